@@ -25,7 +25,7 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { whyUnsuitable } from './standby-nodes.js';
-import { isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+import { isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 export const managersMin = 3;
 /** A copy ages by about this much between the loss of its home and the failover. */
@@ -146,8 +146,7 @@ export function judgeFailover(
   const lease = confirmedLeaseOf(view, group.volumes, home);
   const row = lease && standbys.rows(view).get(lease.standbyId);
   if (row === undefined) return { reason: `node ${home.hostname} has no lease, so it may still be writing` };
-  if (resolveNode(view, home)?.status.stopping === 'reboot')
-    return { reason: `node ${home.hostname} is rebooting, and has newer data` };
+  if (isRebooting(view, home)) return { reason: `node ${home.hostname} is rebooting, and has newer data` };
   const reason = whyStandbyCannot(view, group, row);
   if (reason !== undefined) return { reason };
   const node = resolveNode(view, row.node!);

@@ -1,6 +1,7 @@
 /** Decides whether a standby can be promoted and what that loses, and what is stored when it has been. Pure. */
 import {
   EnxameError,
+  formatSpan,
   isTerminal,
   serviceLabels,
   type Change,
@@ -33,7 +34,7 @@ import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
-import { groupsOf, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
+import { groupsOf, isRebooting, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
 
 export type PromotionRequest = Pick<
   Promotion,
@@ -112,6 +113,9 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     lossReason: source.reason,
     needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
     warnings: [
+      ...(isRebooting(view, source.home)
+        ? [`${source.home.hostname} is rebooting. If you wait for it, nothing is lost`]
+        : []),
       ...leftBehind,
       ...(obstacle === undefined ? [] : [cannotRun]),
       ...uncopied.map(
@@ -126,6 +130,21 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       ...(row.imageError === undefined ? [] : [`${row.node.hostname} lacks an image: ${row.imageError}`]),
     ],
   };
+}
+
+/** How long a promotion may be mistaken for one that was interrupted, and repeated. */
+const repeatMs = 600_000;
+
+/** A user whose command was cut would otherwise move the volumes a second time. */
+export function repeatWarnings(view: ClusterView, volume: string, nowMs: number): string[] {
+  const last = latestPromotionOf(view, volume);
+  if (last?.state !== 'done') return [];
+  const ageMs = Math.max(0, nowMs - (last.loss?.untilMs ?? last.updatedAtMs));
+  return ageMs > repeatMs
+    ? []
+    : [
+        `a promotion to ${last.to.hostname} succeeded ${formatSpan(ageMs)} ago. This one moves the volumes again`,
+      ];
 }
 
 /** True if the node announced its shutdown, and reported the end of every task with these volumes. */

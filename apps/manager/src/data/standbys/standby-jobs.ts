@@ -252,8 +252,9 @@ export class StandbyJobs {
     const { group, from, to } = job;
     return this.#hold(group.volumes, cancelled, async (lock) => {
       const { signal } = lock;
-      for (const name of group.volumes)
-        checkOnlyTasksUse(from, (await nodes.facts(from, name, signal)).volume);
+      for (const node of [from, to])
+        for (const name of group.volumes)
+          checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
       await this.#pullImages(group, to, signal);
       const copy = await this.#sendRound(job, false, signal);
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);

@@ -7,6 +7,7 @@ import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { takesTasks, whyTooOld } from './standby-nodes.js';
 import {
   groupsOf,
+  isRebooting,
   isUp,
   labelledServices,
   localVolumeNames,
@@ -155,6 +156,8 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           causeNode: downNode,
         };
       if (failover?.reason) details.push(`It does not take over by itself, because ${failover.reason}.`);
+      else if (source.home && isRebooting(view, source.home))
+        details.push(`Node ${source.home.hostname} is rebooting. If you wait for it, nothing is lost.`);
       return {
         ...problem(
           `The standby of ${subject} can take over, because ${reason}.`,

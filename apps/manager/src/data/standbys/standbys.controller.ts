@@ -11,7 +11,14 @@ import { obstacleOf } from '../volumes/volumes.presenter.js';
 import { CopyAges } from './copy-ages.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { stretchedIntervalMs } from './plan-standbys.js';
-import { latestPromotionOf, planCancel, planPromotion, planRequest } from './promotion-rules.js';
+import {
+  latestPromotionOf,
+  planCancel,
+  planPromotion,
+  planRequest,
+  repeatWarnings,
+  type PromotionRequest,
+} from './promotion-rules.js';
 import { standbyStates, type StandbyState } from './standby-states.js';
 import {
   PromotionDto,
@@ -62,7 +69,9 @@ export class StandbysController {
   })
   async planVolumePromotion(@Param('name') name: string): Promise<PromotionPlanDto> {
     const loss = await this.#askHome(checkName(name));
-    const { request, services, copiedAtMs, ...rest } = planPromotion(this.store.view(), name, loss);
+    const view = this.store.view();
+    const { request, services, copiedAtMs, warnings, ...rest } = planPromotion(view, name, loss);
+    const namesakes = await this.#askTarget(request);
     return {
       volumes: request.volumes,
       services: services.map(({ spec }) => spec.Name),
@@ -70,6 +79,7 @@ export class StandbysController {
       to: request.to.hostname,
       ...presentAge(this.ages.timeOf(request.id, { atMs: copiedAtMs }), this.clock.nowMs()),
       ...rest,
+      warnings: [...repeatWarnings(view, name, this.clock.nowMs()), ...warnings, ...namesakes],
     };
   }
 
@@ -113,6 +123,17 @@ export class StandbysController {
     if (source.state !== 'usable') return undefined;
     const signal = AbortSignal.timeout(answerWaitMs);
     return findLoss(this.nodes, source.home, originalsOf(view, volumes), signal).catch(() => undefined);
+  }
+
+  /** Warns of the volumes on the standby's node that have the same names, and must make way. */
+  async #askTarget({ id, volumes, to }: PromotionRequest): Promise<string[]> {
+    const signal = AbortSignal.timeout(answerWaitMs);
+    const answers = volumes.map((name) => this.nodes.facts(to, name, signal).catch(() => undefined));
+    return (await Promise.all(answers)).flatMap((facts) =>
+      facts?.volume === undefined || facts.volume.isEmpty || facts.volume.moveId === id
+        ? []
+        : `${to.hostname} already has a volume ${facts.volume.name} with other data, which is kept as ${facts.volume.name}-replaced-TIME`,
+    );
   }
 }
 

@@ -11,10 +11,13 @@ import {
 import { backupTargets, targetId } from '#libs/restic';
 import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
+import { isServing } from '../../traffic/gateway/gateway-endpoints.js';
+import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { mayGoOn, planStandbys } from './plan-standbys.js';
-import { latestPromotionOf, planCancel, planPromotion } from './promotion-rules.js';
+import { latestPromotionOf, planCancel, planPromotion, repeatWarnings } from './promotion-rules.js';
 import { standbyRule } from './standby-rule.js';
+import { standbyFindings } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('the standby of a database on n1', () => {
@@ -62,6 +65,27 @@ describe('the standby of a database on n1', () => {
     ]);
     expect(cluster.findings.join()).to.match(/^advice: .* is on n1, which takes no tasks/);
   });
+
+  const handovers = {
+    'a drain': () => cluster.setAvailability('n1', 'drain'),
+    "a user's promotion": () => cluster.promote(),
+  };
+  for (const [title, begin] of Object.entries(handovers))
+    it(`has the gateways hold requests throughout ${title}`, async () => {
+      const states: string[] = [];
+      cluster.world.checkers.push((_earlier, now) => {
+        const tasks = now.tasksOfService('web' as ServiceId);
+        const state = tasks.some(isServing)
+          ? 'serves'
+          : isBeingReplaced(now, 'web' as ServiceId)
+            ? 'holds'
+            : 'fails';
+        if (state !== states.at(-1)) states.push(state);
+      });
+      begin();
+      await cluster.runFor(30_000);
+      expect(states).to.deep.equal(['serves', 'holds', 'serves']);
+    });
 
   it('does not block a drain while its copy fails, and takes over once the copy succeeds', async () => {
     failAt('before fetch');
@@ -147,6 +171,39 @@ describe('the standby of a database on n1', () => {
       await cluster.runFor(30_000);
       expect(cluster.places).to.deep.equal(['n2', 'n2']);
     });
+
+  it('advises to wait for a node that is rebooting', () => {
+    cluster.world.patchNode('n1' as NodeId, {
+      status: { ...view().nodes.get('n1')!.status, stopping: 'reboot' },
+    });
+    cluster.kill('n1');
+    const advice = 'n1 is rebooting. If you wait for it, nothing is lost';
+    expect(planPromotion(view(), 'rows').warnings).to.deep.equal([advice]);
+    expect(standbyFindings(view(), cluster.world.nowMs)[0]!.details!.join()).to.contain(advice);
+  });
+
+  it('warns for a while that another promotion would move the volumes again', async () => {
+    const warnings = () => repeatWarnings(view(), 'rows', cluster.world.nowMs).join();
+    expect(warnings()).to.equal('');
+    cluster.promote();
+    await cluster.runFor(30_000);
+    expect(warnings()).to.match(/^a promotion to n2 succeeded \d+ seconds ago/);
+    await cluster.runFor(600_000);
+    expect(warnings()).to.equal('');
+  });
+
+  it("gets a new version's images at once, and then keeps its interval", async () => {
+    const labels = { 'enxame.standby': '1h' };
+    cluster.deploy(labels);
+    await cluster.runFor(60_000);
+    const steps: string[] = [];
+    cluster.disturb = (step) => void steps.push(step);
+    cluster.deploy(labels, ['node.hostname!=n3']);
+    await cluster.runFor(30_000);
+    expect(steps.splice(0)).to.contain('after image');
+    await cluster.runFor(600_000);
+    expect(steps).to.deep.equal([]);
+  });
 
   it('names a backup that is newer than the copy, and makes the next one due', async () => {
     const lastBackup = {

@@ -90,6 +90,10 @@ export const overlap = (a: { volumes: readonly string[] }, b: { volumes: readonl
 export const isUp = (node: Readonly<Node> | undefined): node is Readonly<Node> =>
   node?.status.state === 'ready';
 
+/** True for five minutes after a node has announced its reboot. */
+export const isRebooting = (view: ClusterView, node: NodeReference): boolean =>
+  resolveNode(view, node)?.status.stopping === 'reboot';
+
 export type Source =
   | { state: 'usable'; home: NodeReference; node: Readonly<Node> }
   /** `down`: the node is down or has left. `missing`: it is up, but has lost the data. `busy`: this ends by itself. */
