@@ -23,6 +23,8 @@ export type FailureKind = (typeof failureKinds)[number];
 export const machineRestarted = 'the container stopped because the machine restarted';
 export const shimKilled = 'the container stopped because its shim process was killed';
 export const containerGone = 'the container no longer exists';
+/** Followed by a volume's name. The leader recognizes this text, also from older agents: never change it. */
+export const leaseEnded = 'killed, because the node could not renew its lease on volume';
 
 /** The status message of a failed task whose program never ran. Docker and agents of every version send it: never change it. */
 export const failedAtStart = 'starting';

@@ -10,7 +10,15 @@ import { isOfRollout } from './rollouts/proof.js';
 import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { nodeAvailability } from './node-availability.js';
-import { endedByItself, hasEnded, isDone, isLive, isLost, mayRunUnseen } from './task-predicates.js';
+import {
+  endedByItself,
+  hasEnded,
+  hasLostLease,
+  isDone,
+  isLive,
+  isLost,
+  mayRunUnseen,
+} from './task-predicates.js';
 import { hasWaited, ownTime } from './term.js';
 
 export function planRestarts(board: ServiceBoard): void {
@@ -90,7 +98,8 @@ function replace(
   survivors: readonly Readonly<Task>[],
 ): void {
   const { nowMs } = board.input;
-  const lost = !hasEnded(last);
+  // A job may have done half of its work, so its policy still decides.
+  const lost = !hasEnded(last) || (hasLostLease(last) && !board.isJob);
   const isInterruptedRollout = isRolloutActive(board.service) && !endedByItself(last);
   let delayMs = 0;
   if (!lost) {

@@ -1,5 +1,5 @@
 /** Predicates on tasks that several planners share. */
-import { failureOf, isTerminal, isWanted, type ClusterView, type Task } from '#libs/model';
+import { failureOf, isTerminal, isWanted, leaseEnded, type ClusterView, type Task } from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
 
 export function hasEnded(task: Readonly<Task>): boolean {
@@ -10,6 +10,11 @@ export function hasEnded(task: Readonly<Task>): boolean {
 export function wasInterrupted({ status }: Readonly<Task>): boolean {
   const kind = failureOf(status)?.kind;
   return kind === 'machine-restart' || kind === 'container-lost';
+}
+
+/** True for a task that its node killed, because the standby of its volumes might have taken over. */
+export function hasLostLease({ status }: Readonly<Task>): boolean {
+  return status.state === 'failed' && status.error?.includes(leaseEnded) === true;
 }
 
 /** False for a task that was asked to stop or went down with its machine: neither is a failure of its version. */

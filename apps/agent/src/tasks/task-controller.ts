@@ -12,6 +12,7 @@ import {
   failedAtStart,
   isCommandRun,
   isTerminal,
+  leaseEnded,
   mayFollow,
   seenByClients,
   stackLabel,
@@ -453,13 +454,10 @@ export class TaskController {
     const volume = exit?.exitCode === 137 ? this.#deps.endedLeaseOf?.(container) : undefined;
     const why =
       exit?.error ??
-      (exit?.oomKilled
-        ? 'killed by the kernel: out of memory'
-        : volume && `killed, because the node could not renew its lease on volume ${volume}`);
+      (exit?.oomKilled ? 'killed by the kernel: out of memory' : volume && `${leaseEnded} ${volume}`);
     return this.#report('failed', 'started', {
       error: why ? `${code}: ${why}` : code,
-      // The program is not at fault, so a lease's end must not count as a crash or fail a rollout.
-      failure: volume && !exit?.oomKilled ? { kind: 'container-lost', exitCode: 137 } : failureOfExit(exit),
+      failure: failureOfExit(exit, { hasLostLease: volume !== undefined }),
     });
   }
 

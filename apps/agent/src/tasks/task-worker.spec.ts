@@ -54,14 +54,11 @@ describe('tasks of a node', () => {
   const knownToNameServer = new Set<string>();
   let pluginsChanged = (): void => undefined;
   const lastResort = new LastResort();
-  let endedLease: string | undefined;
-  afterEach(() => void (endedLease = undefined));
 
   function startWorker(): TaskWorker {
     const made = new TaskWorker({
       node: { id: 'node1' as NodeId, hostname: 'host-1', os: 'linux', architecture: 'x86_64', cpus: 2 },
       runtime: runtime as unknown as ContainerRuntime,
-      endedLeaseOf: () => endedLease,
       containers: {
         check: () => undefined,
         create: async (body, { id = container, name = '' } = {}) => {
@@ -397,16 +394,6 @@ describe('tasks of a node', () => {
       expect(withdrawn).to.deep.equal(['t1']);
     });
   }
-
-  it('does not blame the program when the end of a lease kills it', async () => {
-    assign(taskOf('running'));
-    await running();
-    endedLease = 'data';
-    runtime.end(container, { exitCode: 137, signal: 9 });
-    await eventually('ended', () => last()?.state === 'failed');
-    expect(last()?.error).to.contain('could not renew its lease on volume data');
-    expect(last()?.failure).to.deep.equal({ kind: 'container-lost', exitCode: 137 });
-  });
 
   it("installs a service's plugin, and removes it with the last task", async () => {
     const ofPlugin = (remote: string): RevisionItem => ({

@@ -18,7 +18,7 @@ export function quorum({ nodes, leaderFault }: ClusterFacts): Found[] {
     'docker swarm init --force-new-cluster   # on this manager, only if the others are permanently lost',
   );
   const details = [
-    'Containers keep running, but nothing can be changed and failed tasks are not replaced.',
+    'Containers keep running, but nothing can be changed and failed tasks are not replaced. A service with enxame.failover=auto stops if its node cannot reach its standby either.',
     `Not responding: ${listed(silent.map(({ name }) => name))}. The cluster recovers by itself once ${needed} managers are up.`,
   ];
   return [{ ...lost, details }];

@@ -35,6 +35,21 @@ describe('task statuses', () => {
       expect(changes).to.include('"failed"').and.not.include('failure');
   });
 
+  it('do not blame the program for a kill after the cluster has given its task up', () => {
+    const kindOf = (desired: 'running' | 'shutdown', exitCode: number): string | undefined => {
+      const { tasks } = viewOf(exampleObjects([plainTask('t1', 'a', 'running', desired)]));
+      const { status, ...ids } = report('t1', 'a', 'failed');
+      const reported = { ...ids, status: { ...status, failure: { kind: 'exit', exitCode } as const } };
+      const { changes } = acceptReports({ tasks, managers: () => [] }, [reported]);
+      return /"kind":"(.*?)"/.exec(JSON.stringify(changes))?.[1];
+    };
+    expect([kindOf('shutdown', 137), kindOf('shutdown', 1), kindOf('running', 137)]).to.deep.equal([
+      'container-lost',
+      'exit',
+      'exit',
+    ]);
+  });
+
   for (const [what, reported, expected] of table) {
     it(`${what} is ${expected}`, () => {
       const { changes, unknown } = acceptReports(view, [reported]);

@@ -7,6 +7,7 @@ import type { Log } from '#libs/log';
 import {
   hasVolumeNews,
   isEnxameError,
+  isWanted,
   managersWithout,
   mayFollow,
   waitingForPorts,
@@ -58,10 +59,17 @@ export function acceptReports(
       op: 'patch',
       table: 'tasks',
       id: taskId,
-      fields: { status: storable(view, status) },
+      fields: { status: storable(view, isWanted(task) ? status : withoutBlame(status)) },
     });
   }
   return accepted;
+}
+
+/** A node that returns after a failover kills the tasks that the cluster has given up. That is no crash of their program. */
+function withoutBlame(status: TaskStatus): TaskStatus {
+  const { failure } = status;
+  const wasKilled = failure?.kind === 'exit' && failure.exitCode === 137;
+  return wasKilled ? { ...status, failure: { ...failure, kind: 'container-lost' } } : status;
 }
 
 function storable(view: Pick<ClusterView, 'managers'>, status: TaskStatus): TaskStatus {

@@ -1,5 +1,12 @@
 import { failoverFeature, type RenewalAnswer } from '#libs/leases';
-import { supportedFeatures, type Change, type NodeId, type ServiceSpec } from '#libs/model';
+import {
+  isWanted,
+  leaseEnded,
+  supportedFeatures,
+  type Change,
+  type NodeId,
+  type ServiceSpec,
+} from '#libs/model';
 import { leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
@@ -107,6 +114,25 @@ describe('the automatic failover of a database on n1', () => {
     cluster.commit([{ op: 'delete', table: 'nodes', id: 'n2' as NodeId }]);
     await cluster.runFor(10_000);
     expect(held()).to.deep.equal([]);
+  });
+
+  it('starts a task again that the end of the lease has killed, whatever its restart policy', () => {
+    const { world } = cluster;
+    const { id, spec } = view().serviceByName('db')!;
+    world.updateService(id, {
+      ...spec,
+      TaskTemplate: { ...spec.TaskTemplate, RestartPolicy: { Condition: 'none' } },
+    });
+    world.runFor(30_000);
+    const endWith = (error: string): number => {
+      const task = view().tasksOfService(id).find(isWanted)!;
+      const status = { ...task.status, state: 'failed', error: `task: non-zero exit (137)${error}` } as const;
+      world.commit([{ op: 'patch', table: 'tasks', id: task.id, fields: { status } }]);
+      world.settle();
+      world.runFor(30_000);
+      return view().tasksOfService(id).filter(isWanted).length;
+    };
+    expect([endWith(`: ${leaseEnded} rows`), endWith('')]).to.deep.equal([1, 0]);
   });
 
   it('says why an attempt has failed', async () => {

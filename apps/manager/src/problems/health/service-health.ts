@@ -13,6 +13,7 @@ import {
   type TaskTrouble,
 } from '#libs/model';
 import {
+  hasLostLease,
   isAwayFromHome,
   isHalted,
   lastRunOf,
@@ -154,7 +155,7 @@ function isInUse(service: Readonly<Service>, slot: Slot, { revisionId }: Readonl
 function isCrashLooping(service: Readonly<Service>, slot: Slot, nowMs: number): boolean {
   const agesMs = slot
     .filter((task) => isInUse(service, slot, task) && hasExited(task))
-    .filter(({ status }) => failureOf(status)?.kind !== 'machine-restart')
+    .filter((task) => failureOf(task.status)?.kind !== 'machine-restart' && !hasLostLease(task))
     .map(({ status }) => nowMs - status.atMs)
     .filter((ageMs) => ageMs < crashLoop.windowMs);
   return agesMs.length >= crashLoop.exits && Math.min(...agesMs) < crashLoop.recoveredAfterMs;

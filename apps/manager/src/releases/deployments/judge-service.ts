@@ -26,6 +26,7 @@ import {
   rolloutWaitOf,
   stableVersion,
   TemplateComparison,
+  wasInterrupted,
 } from '#libs/orchestrator';
 import { takesRequests } from '../../traffic/gateway/takes-requests.js';
 import type { Step } from './deployment-table.js';
@@ -251,6 +252,7 @@ export function hasCrashedSince(
       (task) =>
         task.revisionId === revisionId &&
         task.version > index &&
+        !wasInterrupted(task) &&
         (task.status.state === 'failed' || task.status.state === 'rejected'),
     );
 }
