@@ -125,6 +125,9 @@ export async function useVolume(
   if (data !== undefined && left.length > 0) {
     console.log(`Tasks will no longer see what was written only to:`);
     for (const copy of left) console.log(`  ${describeCopy(copy)}`);
+    for (const copy of left)
+      if (!copy.isReachable)
+        console.log(`If ${copy.node} is only cut off, it still accepts writes. Switch it off first.`);
     for (const line of standbyLines(name, data)) console.log(line);
     await askOnTerminal(yes);
   }

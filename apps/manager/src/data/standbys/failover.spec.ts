@@ -10,6 +10,7 @@ import {
 import { leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
+import { planNewHome } from '../volumes/home-changes.js';
 import { isRevoked } from './failover-rules.js';
 import { LeaseGrantor } from './lease-grantor.js';
 import { planStandbys } from './plan-standbys.js';
@@ -133,6 +134,14 @@ describe('the automatic failover of a database on n1', () => {
       return view().tasksOfService(id).filter(isWanted).length;
     };
     expect([endWith(`: ${leaseEnded} rows`), endWith('')]).to.deep.equal([1, 0]);
+  });
+
+  it('lets no other copy become the home while it waits for the lease', () => {
+    const { world } = cluster;
+    cluster.kill('n1');
+    cluster.commit(planStandbys({ view: view(), nowMs: world.nowMs, newId: world.newId }).changes);
+    const other = { id: 'n3' as NodeId, hostname: 'n3' };
+    expect(() => planNewHome(view(), 'rows', other)).to.throw('is being promoted');
   });
 
   it('says why an attempt has failed', async () => {

@@ -287,9 +287,7 @@ function planGroup(
       to,
       dueAtMs: nextRoundAtMs(
         updated,
-        hasGivenUpFailover(input, updated) || hasNewRevision(input, updated, group)
-          ? { ...group, intervalMs: 0 }
-          : group,
+        hasGivenUpFailover(input, updated) ? { ...group, intervalMs: 0 } : group,
         nowMs,
       ),
     });
@@ -299,18 +297,6 @@ function planGroup(
 function hasGivenUpFailover({ view, nowMs }: Input, { id, copy }: Readonly<Standby>): boolean {
   const { cause, updatedAtMs = 0 } = promotions.rows(view).get(id) ?? {};
   return cause === 'failover' && copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;
-}
-
-/** Images are pulled after a round. A new one must not wait for the interval, because the home may be the only node that has it. */
-function hasNewRevision(
-  { view, nowMs }: Input,
-  { copy }: Readonly<Standby>,
-  { services }: VolumeGroup,
-): boolean {
-  return services.some(({ revisionId }) => {
-    const { createdAtMs = 0 } = view.revisions.get(revisionId) ?? {};
-    return copy !== undefined && copy.atMs - copy.durationMs < createdAtMs && createdAtMs <= nowMs;
-  });
 }
 
 function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {

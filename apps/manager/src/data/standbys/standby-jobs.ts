@@ -69,6 +69,9 @@ const pullMsMax = 600_000;
  */
 const keepMarginMs = 600_000;
 
+const revisionsOf = ({ services }: VolumeGroup): string =>
+  services.map(({ revisionId }) => revisionId).join();
+
 export class StandbyJobs {
   readonly #deps: JobDependencies;
   /** By standby: the revisions whose images were last pulled, and when to look again. */
@@ -76,6 +79,21 @@ export class StandbyJobs {
 
   constructor(deps: JobDependencies) {
     this.#deps = deps;
+  }
+
+  /**
+   * A round's job is also due early, for its images alone: after a release, because the home may be the only node with
+   * the new image, and to repeat a pull that has failed.
+   */
+  isDue(job: Job): boolean {
+    const { store, clock } = this.#deps;
+    if (job.dueAtMs <= clock.nowMs()) return true;
+    if (job.kind !== 'round' || this.#hasPulled(job)) return false;
+    const { copy, imageError } = this.#rowOf(job);
+    if (copy === undefined) return false;
+    const isNew = ({ revisionId }: VolumeGroup['owner']): boolean =>
+      (store.view().revisions.get(revisionId)?.createdAtMs ?? 0) > copy.atMs;
+    return imageError !== undefined || this.#pulls.has(job.standbyId) || job.group.services.some(isNew);
   }
 
   /** Stores the job's outcome, also if it is a failure. An aborted job stores nothing more. */
@@ -172,18 +190,24 @@ export class StandbyJobs {
   }
 
   async #update(job: Round, signal: AbortSignal): Promise<void> {
-    const copy = await this.#sendRound(job, false, signal);
-    await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure: undefined })]);
-    const [last, nowMs] = [this.#pulls.get(job.standbyId), this.#deps.clock.nowMs()];
-    const revisions = job.group.services.map(({ revisionId }) => revisionId).join();
-    if (last?.revisions === revisions && nowMs < last.untilMs) return;
+    const { clock } = this.#deps;
+    if (job.dueAtMs <= clock.nowMs()) {
+      const copy = await this.#sendRound(job, false, signal);
+      await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure: undefined })]);
+    }
+    if (this.#hasPulled(job)) return;
     const imageError = await this.#pullImages(job.group, job.to, signal).then(() => undefined, describeError);
     if (imageError !== this.#rowOf(job).imageError)
       await this.#write(job, signal, (row) => [standbys.patch(row, { imageError })]);
     this.#pulls.set(job.standbyId, {
-      revisions,
-      untilMs: nowMs + (imageError ? imageRetryMs : imageCheckMs),
+      revisions: revisionsOf(job.group),
+      untilMs: clock.nowMs() + (imageError ? imageRetryMs : imageCheckMs),
     });
+  }
+
+  #hasPulled({ standbyId, group }: Round): boolean {
+    const last = this.#pulls.get(standbyId);
+    return last?.revisions === revisionsOf(group) && this.#deps.clock.nowMs() < last.untilMs;
   }
 
   async #sendRound(job: Round, isLast: boolean, signal: AbortSignal): Promise<StandbyCopy> {

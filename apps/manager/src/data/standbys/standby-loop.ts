@@ -95,7 +95,7 @@ export class StandbyLoop extends LeaderLoop {
     for (const [id, { job, controller }] of this.#running)
       if (!mayGoOn(job, wanted.get(id))) controller.abort();
     const waiting = jobs.filter(({ standbyId }) => !this.#running.has(standbyId));
-    for (const job of waiting) if (job.dueAtMs <= nowMs) void this.#start(job);
+    for (const job of waiting) if (this.#jobs.isDue(job)) void this.#start(job);
     const later = waiting.flatMap(({ dueAtMs }) => (dueAtMs > nowMs ? dueAtMs : []));
     this.wakeAt(later.length === 0 ? undefined : Math.min(...later));
     return restMs;

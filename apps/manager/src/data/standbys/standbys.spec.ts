@@ -192,7 +192,7 @@ describe('the standby of a database on n1', () => {
     expect(warnings()).to.equal('');
   });
 
-  it("gets a new version's images at once, and then keeps its interval", async () => {
+  it("gets a new version's images at once, without a round", async () => {
     const labels = { 'enxame.standby': '1h' };
     cluster.deploy(labels);
     await cluster.runFor(60_000);
@@ -200,7 +200,7 @@ describe('the standby of a database on n1', () => {
     cluster.disturb = (step) => void steps.push(step);
     cluster.deploy(labels, ['node.hostname!=n3']);
     await cluster.runFor(30_000);
-    expect(steps.splice(0)).to.contain('after image');
+    expect(steps.splice(0)).to.contain('after image').and.not.contain('after fetch');
     await cluster.runFor(600_000);
     expect(steps).to.deep.equal([]);
   });

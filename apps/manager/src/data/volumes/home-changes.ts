@@ -10,6 +10,7 @@ import {
   operationOn,
   planFound,
   planStandbysKept,
+  promotions,
   recordedLossOf,
   resolveNode,
   servicesMounting,
@@ -19,6 +20,7 @@ import {
   volumeOperations,
   type NodeReference,
 } from '#libs/orchestrator';
+import { leaseToOutlast } from '../standbys/failover-rules.js';
 import { recordedNodesOf } from './move-rules.js';
 
 /** Forgets which node has the volume. The volume stays pinned if a service mounts it. */
@@ -84,7 +86,11 @@ function forgetMove(view: ClusterView, volume: string): Change[] {
   const move = volumeMoves.rows(view).get(volume);
   if (isActiveMove(move))
     throw new EnxameError('conflict', `volume ${volume} is being moved. Cancel the move first`);
-  const operation = operationOn(view, volume);
+  // A promotion takes its lock only when the old node's lease has ended. Until then, that node may still be writing.
+  const awaitsLease = [...promotions.rows(view).all()].some(
+    (each) => each.state === 'running' && each.volumes.includes(volume) && leaseToOutlast(view, each),
+  );
+  const operation = awaitsLease ? 'promotion' : operationOn(view, volume);
   // A backup or an export does not block this: it only reads, and may be waiting for the node that the user is giving
   // up.
   if (operation === 'restore' || operation === 'import' || operation === 'undo' || operation === 'promotion')

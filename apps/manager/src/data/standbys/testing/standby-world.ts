@@ -243,7 +243,7 @@ export class StandbyWorld {
   async runFor(ms: number): Promise<void> {
     const { world } = this;
     for (const untilMs = world.nowMs + ms; world.nowMs < untilMs; ) {
-      const job = this.#plan().find(({ dueAtMs }) => dueAtMs <= this.#clock.nowMs());
+      const job = this.#plan().find((each) => this.#jobs.isDue(each));
       if (job === undefined) this.#pass(5_000);
       else {
         this.#running = { job, controller: new AbortController() };
