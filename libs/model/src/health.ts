@@ -63,9 +63,11 @@ export interface ListeningPort {
   port: number;
   /** Clients cannot reach it. */
   isLoopback: boolean;
-  /** Set if it is bound to one IPv4 address other than localhost. */
+  /** Set if it is bound to one IPv4 address other than localhost, or else `onlyIpv6` if the port refuses IPv4. */
   address?: string;
 }
+
+export const onlyIpv6 = 'IPv6';
 
 /** Routes and published ports lead to a task's address on its first network, so they miss a listener on another one. */
 export function seenByClients(

@@ -1,5 +1,5 @@
 /** Finds out whether a port speaks a route's protocol. Opens a connection as the gateway does. */
-import type { ListeningPort } from '#libs/model';
+import { onlyIpv6, type ListeningPort } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
@@ -54,7 +54,7 @@ export async function greet(
     const [, protocol, port, site] = /^(http|h2c|https):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
     const host = listener?.address ?? (mode === 'host' ? '127.0.0.1' : interfaces[0]?.address);
-    if (listener === undefined || host === undefined) return;
+    if (listener === undefined || host === undefined || host === onlyIpv6) return;
     const key = `${protocol}:${port}`;
     const to = { host, port: listener.port, localAddress: mode === 'host' ? undefined : source };
     const limits = { waitMs: waitMsMax.connection, signal: AbortSignal.timeout(waitMsMax.total) };

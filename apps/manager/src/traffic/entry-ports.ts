@@ -72,6 +72,20 @@ export function movesOnlyPorts(view: ClusterView, service: Readonly<Service>): b
   return isRepublished || previousListenersOf(view, service) !== undefined;
 }
 
+/** Returns the routes' targets and the published ports' targets that the last change of the spec has moved. */
+export function movedTargetsOf(view: ClusterView, service: Readonly<Service>): (Target | number)[] {
+  const { spec, previousSpec = spec } = service;
+  const [listeners, earlier] = [previousListenersOf(view, service), tcpPortsOf(previousSpec)];
+  const isMoved = ({ target, published }: (typeof earlier)[number]): boolean =>
+    published > 0 && earlier.some((port) => port.published === published && port.target !== target);
+  return [
+    ...routedTargets(view, service).filter((target) => targetFor(target, { listeners }) !== target),
+    ...tcpPortsOf(spec)
+      .filter(isMoved)
+      .map(({ target }) => target),
+  ];
+}
+
 /** A running task, and the ports on which other machines can reach it. */
 export interface Model {
   task: Readonly<Task>;

@@ -32,6 +32,7 @@ interface Options {
   isPublished?: true;
   alsoPublishes?: number;
   hasVolume?: true;
+  canSleep?: true;
 }
 
 interface Events {
@@ -191,6 +192,7 @@ class Cluster {
         },
       },
     };
+    if (this.#options.canSleep) spec.Labels!['enxame.scale'] = '0..2';
     if (world.view.services.get(web)) world.updateService(web, spec);
     else world.createService(spec);
     const { id } = world.service(web).rollouts!.at(-1)!;
@@ -238,6 +240,14 @@ class Cluster {
         servedPorts ? { ...rest, message: 'the old tasks served port 80' } : rest,
       );
     this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { rollouts } }]);
+  }
+
+  sleep(): void {
+    const scaleDecisions = [{ from: 1, to: 0, reason: 'idle', atMs: this.#world.nowMs }];
+    this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { scaleDecisions } }]);
+    this.#world.settle();
+    this.#world.runFor(5_000);
+    expect(this.#alive()).to.deep.equal([]);
   }
 
   get isStable(): boolean {
@@ -446,6 +456,21 @@ describe("the ports in a rollout's proof", () => {
     expect(await cluster.release('both', { port: 8080, replicas: 3, untilS: 4 })).to.equal('running');
     expect([...cluster.routed]).to.deep.equal(['http:80', 'http:8080']);
   });
+
+  for (const [options, before] of [
+    [{}, 'http:80'],
+    [{ isPublished: true }, 'tcp:80'],
+  ] as const)
+    it(`wake a service to try a new port, with ${JSON.stringify(options)}`, async () => {
+      const cluster = await running('both', { ...options, canSleep: true });
+      cluster.sleep();
+      expect(await cluster.release('both', { port: 81 })).to.match(/^rolled-back: a closed/);
+      expect([...cluster.routed]).to.deep.equal([before]);
+      cluster.sleep();
+      expect(await cluster.release('both', { port: 8080 })).to.equal('succeeded');
+      cluster.sleep();
+      expect(await cluster.release('both', { port: 8080 })).to.match(/^untried/);
+    });
 
   it('fail plain HTTP to a server that does not speak it', async () => {
     expect(await new Cluster({}).release('grpc')).to.match(/^failed: .* does not speak http on port 80/);

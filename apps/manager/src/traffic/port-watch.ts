@@ -2,6 +2,7 @@
  * Asks the nodes where the tasks of a rollout listen, for the orchestrator's verdict (`rollouts/ports.ts`). The answers
  * are kept only in memory, so a new leader asks again. The rollout's record keeps what the old tasks served.
  */
+import type { Target } from '#libs/gateway';
 import {
   chosenPortMin,
   isWanted,
@@ -14,10 +15,11 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import type { Entrance, PortFinding } from '#libs/orchestrator';
+import { keepsTasks, type Entrance, type PortFinding } from '#libs/orchestrator';
 import {
   formerPortOf,
   greetingsOf,
+  movedTargetsOf,
   movesOnlyPorts,
   portsLike,
   publishedTargetsOf,
@@ -84,12 +86,16 @@ export class PortWatch {
     if (watch.old === undefined) return undefined;
     const old = watch.old.map((model) => ({ ...model, like: portsLike(view, service, model) }));
     const answered = old.filter(({ open }) => open !== undefined);
+    // A service that sleeps has no task to ask, but its version was proven with the ports that it had before.
+    const moved = old.length === 0 && keepsTasks(service) ? movedTargetsOf(view, service) : [];
     const servedBy = (
       key: string,
+      target: Target | number,
       serves: (model: (typeof old)[number]) => boolean,
     ): Entrance['servedBy'] => {
       const recorded = service.rollouts!.at(-1)!.servedPorts?.[key];
       if (recorded !== undefined) return recorded;
+      if (moved.includes(target)) return 'one';
       const count = answered.filter(serves).length;
       if (count === 0) return answered.length < Math.max(old.length, 1) ? 'unknown' : 'none';
       return count < answered.length ? 'some' : old.length > 1 ? 'every' : 'one';
@@ -118,12 +124,12 @@ export class PortWatch {
     const routes = targets.map((target) => {
       const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
       const key = String(target.port ?? 'exposed');
-      const facts = { key, isPublished: false, servedBy: servedBy(key, serves) };
+      const facts = { key, isPublished: false, servedBy: servedBy(key, target, serves) };
       return entrance(facts, (task) => routedPortOf(view, target, task), target.protocol);
     });
     const ports = published.map((port) => {
       const key = String(port);
-      const before = servedBy(key, ({ like }) => like.published.includes(port));
+      const before = servedBy(key, port, ({ like }) => like.published.includes(port));
       return entrance({ key, isPublished: true, servedBy: before }, () => port);
     });
     return [...routes, ...ports];
@@ -159,10 +165,10 @@ export class PortWatch {
   }
 
   async #askOld(view: ClusterView, service: Readonly<Service>, watch: Watch): Promise<void> {
-    const keepsTasks = movesOnlyPorts(view, service);
+    const asksAll = movesOnlyPorts(view, service);
     const old = view
       .tasksOfService(service.id)
-      .filter(({ revisionId }) => keepsTasks || revisionId !== service.revisionId)
+      .filter(({ revisionId }) => asksAll || revisionId !== service.revisionId)
       .filter((task) => isWanted(task) && task.status.state === 'running')
       .filter(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state !== 'down')
       .slice(0, questionsMax);

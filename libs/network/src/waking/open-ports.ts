@@ -1,9 +1,13 @@
 /** Checks whether a container's program has opened a port that other containers can reach. */
-import type { ListeningPort } from '#libs/model';
+import { onlyIpv6, type ListeningPort } from '#libs/model';
 import { readdir, readFile, readlink } from 'node:fs/promises';
+import { runCommand } from '../kernel/command.js';
+import { networkOf } from '../kernel/plug.js';
 
 /** 127.0.0.0/8, also mapped to IPv6, and ::1. The kernel prints each 32-bit word with its last byte first. */
 const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
+/** An IPv4 address, also mapped to IPv6. */
+const ipv4 = /^(?:0{16}FFFF0000)?(\w{8})$/;
 const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)(?:(?: +\S+){5} +(\d+))?/gm;
 const states = { listening: '0A', unconnected: '07', established: '01', timeWait: '06' };
 /** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
@@ -21,11 +25,36 @@ export async function hasOpenPort(pid: number): Promise<boolean> {
 export async function listeningPorts(pid: number, owners?: readonly number[]): Promise<ListeningPort[]> {
   const table = await tcpTableOf(pid);
   const held = owners && new Set((await Promise.all(owners.map(openFilesOf))).flat());
-  return [...table.matchAll(socketLine)].flatMap(([, address = '', port = '', state, inode]) =>
+  const sockets = [...table.matchAll(socketLine)].flatMap(([, address = '', port = '', state, inode = '']) =>
     state === states.listening && (held?.has(`socket:[${inode}]`) ?? true)
-      ? { port: Number.parseInt(port, 16), isLoopback: loopback.test(address), ...boundAddress(address) }
+      ? { hex: address, inode, port: Number.parseInt(port, 16), isLoopback: loopback.test(address) }
       : [],
   );
+  const ofIpv4 = new Set(
+    sockets.filter(({ hex, isLoopback }) => !isLoopback && ipv4.test(hex)).map(({ port }) => port),
+  );
+  const listeners: ListeningPort[] = [];
+  for (const { hex, inode, port, isLoopback } of sockets) {
+    const missesIpv4 =
+      !isLoopback && !ofIpv4.has(port) && (/[^0]/.test(hex) || (await refusesIpv4(pid, inode)));
+    listeners.push({ port, isLoopback, ...(missesIpv4 ? { address: onlyIpv6 } : boundAddress(hex)) });
+  }
+  return listeners;
+}
+
+/** `IPV6_V6ONLY` by the socket's inode. It cannot change, and reading it takes a process. */
+const ipv6OnlySockets = new Map<string, boolean>();
+const rememberedSocketsMax = 10_000;
+
+/** For a socket that is bound to `::`. False if the kernel does not say. */
+async function refusesIpv4(pid: number, inode: string): Promise<boolean> {
+  if (!ipv6OnlySockets.has(inode)) {
+    const listing = await runCommand('nsenter', [...networkOf(pid), 'ss', '-6HOlnte']).catch(() => undefined);
+    if (ipv6OnlySockets.size >= rememberedSocketsMax) ipv6OnlySockets.clear();
+    for (const [line, each = ''] of listing?.stdout.matchAll(/ ino:(\d+).*/g) ?? [])
+      ipv6OnlySockets.set(each, line.includes('v6only:1'));
+  }
+  return ipv6OnlySockets.get(inode) ?? false;
 }
 
 /** True if the network namespace of `pid` has a connection that leaves it, or has just closed one. */
@@ -45,7 +74,7 @@ async function tcpTableOf(pid: number): Promise<string> {
 }
 
 function boundAddress(hex: string): Pick<ListeningPort, 'address'> {
-  const word = /^(?:0{16}FFFF0000)?(\w{8})$/.exec(hex)?.[1];
+  const word = ipv4.exec(hex)?.[1];
   if (word === undefined || word === '00000000' || loopback.test(hex)) return {};
   return { address: [...Buffer.from(word, 'hex')].reverse().join('.') };
 }

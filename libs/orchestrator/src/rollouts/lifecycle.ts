@@ -154,7 +154,8 @@ function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
     else end(board, { state: 'failed', ...ports.failure });
   } else if (ports.is === 'open') {
     if (hasRun) end(board, { state: 'succeeded', unconfirmed: ports.unconfirmed });
-    else board.patchService(amended(board.service, { arePortsChecked: true }));
+    else if (board.tasks().some((task) => isWanted(task) && board.isRunning(task)))
+      board.patchService(amended(board.service, { arePortsChecked: true }));
   }
 }
 

@@ -13,7 +13,15 @@ import { hasEnded, isLost } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
 import { closedReason, doubtOf, noAnswer, portless } from './port-texts.js';
-import { amended, isProven, keepsTasks, latestOf, rolloutRules, type Failure } from './record.js';
+import {
+  amended,
+  holdsEarlierPorts,
+  isProven,
+  keepsTasks,
+  latestOf,
+  rolloutRules,
+  type Failure,
+} from './record.js';
 import { rolloutSettings } from './settings.js';
 import { isOnTrial } from './status.js';
 import { startedAtMsOf } from './uptime.js';
@@ -49,6 +57,11 @@ const sampleSize = 16;
 
 const hasServed = (entrance: Entrance): entrance is Entrance & { servedBy: ServedBy } =>
   entrance.servedBy !== 'none' && entrance.servedBy !== 'unknown';
+
+/** True while a change that keeps the tasks has yet to show that it serves what the earlier spec did. */
+export function hasPortsToTry({ input, service }: ServiceBoard): boolean {
+  return holdsEarlierPorts(service) && input.entrancesOf?.(input.view, service)?.some(hasServed) === true;
+}
 
 /** Shares a transaction with the first replacement, after which the old tasks can no longer be asked. */
 function recordServedPorts(board: ServiceBoard, entrances: readonly Entrance[]): void {

@@ -3,6 +3,7 @@ import { canScaleToZero, isWanted, wantedReplicas, type ClusterView, type Servic
 import { withDecision } from '../scaling/replica-count.js';
 import type { ServiceBoard } from '../service-board.js';
 import { TemplateComparison } from '../template.js';
+import { hasPortsToTry } from './ports.js';
 import { latestOf } from './record.js';
 
 /** True if the service may have had no task when its latest update came. */
@@ -31,7 +32,9 @@ export function wakeForUpdate(board: ServiceBoard): void {
   if (wantedReplicas(service) !== 0 || !canScaleToZero(service.spec)) return;
   const { state, kind, stage } = latestOf(service);
   if (state !== 'running' || kind === 'rollback') return;
-  if (stage !== 'replacing' && !(kind === 'update' && isAsleepWithUpdate(input.view, service))) return;
+  const hasNewVersion =
+    stage === 'replacing' || (kind === 'update' && isAsleepWithUpdate(input.view, service));
+  if (!hasNewVersion && !hasPortsToTry(board)) return;
   const decision = { to: 1, reason: 'trying an update', atMs: input.nowMs };
   board.patchService({ scaleDecisions: withDecision(service, decision) });
 }
