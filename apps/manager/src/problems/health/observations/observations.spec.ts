@@ -86,6 +86,10 @@ describe('failing requests', () => {
     ];
     expect(wrongPort(spec, 80, listeners)?.commands[0]).to.contain(`--label-add ${label}=3000 web`);
     expect(wrongPort(spec, 3000, listeners)).to.equal(undefined);
+    const named = { Name: 'web', Labels: { 'enxame.http': 'a.test:8080, *.b.test:80/api' } };
+    expect(wrongPort(named, 80, listeners)?.commands[0]).to.contain(
+      "'enxame.http=a.test:8080,*.b.test:3000/api' web",
+    );
   });
 });
 

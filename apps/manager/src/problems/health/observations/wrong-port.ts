@@ -5,6 +5,8 @@ import { listed } from '#libs/status';
 
 const portsShownMax = 3;
 
+type Spec = Pick<ServiceSpec, 'Name' | 'Labels'>;
+
 export interface PortFault {
   text: string;
   commands: string[];
@@ -12,7 +14,7 @@ export interface PortFault {
 
 /** Undefined if the task listens on `port`. */
 export function wrongPort(
-  { Name, Labels = {} }: Pick<ServiceSpec, 'Name' | 'Labels'>,
+  spec: Spec,
   port: number,
   listeners: readonly ListeningPort[],
 ): PortFault | undefined {
@@ -29,20 +31,29 @@ export function wrongPort(
     };
   if (open.length === 0) return { text: `${start} on no port that the gateway can reach.`, commands: [] };
   const shown = open.slice(0, portsShownMax);
-  const names = Object.keys(Labels);
-  // The pattern also keeps shell characters in a label's name out of the command.
-  const written = names.find(
-    (name) =>
-      /^(enxame\.http|traefik\.http\.services)[\w.-]*\.port$/i.test(name) && Number(Labels[name]) === port,
-  );
-  const usual = !hasTraefikLabels(Labels)
-    ? serviceLabels.http.port.name
-    : `traefik.http.services.${Name}.loadbalancer.server.port`;
   return {
     text: `${start} on ${shown.length === 1 ? 'port' : 'ports'} ${listed(shown.map(String))}.`,
     commands: shown.map(
       (each) =>
-        `docker service update --label-add ${written ?? usual}=${each} ${Name}   # send the requests to port ${each}`,
+        `docker service update --label-add ${labelFor(spec, port, each)} ${spec.Name}   # send the requests to port ${each}`,
     ),
   };
+}
+
+/** Returns the `NAME=VALUE`, quoted for a shell, that sends the requests for one port to another. */
+function labelFor({ Name, Labels = {} }: Spec, from: number, to: number): string {
+  const { sites, port } = serviceLabels.http;
+  // A port behind a host name overrides the other label.
+  const hosts = sites.textIn({ Labels }) ?? '';
+  const moved = hosts.replace(new RegExp(`:${from}(?=[\\s,/]|$)`, 'g'), `:${to}`);
+  if (moved !== hosts) return `'${sites.name}=${moved.replace(/[\s,]+/g, ',').replaceAll("'", "'\\''")}'`;
+  // The pattern also keeps shell characters in a label's name out of the command.
+  const written = Object.keys(Labels).find(
+    (name) =>
+      /^(enxame\.http|traefik\.http\.services)[\w.-]*\.port$/i.test(name) && Number(Labels[name]) === from,
+  );
+  const usual = hasTraefikLabels(Labels)
+    ? `traefik.http.services.${Name}.loadbalancer.server.port`
+    : port.name;
+  return `${written ?? usual}=${to}`;
 }
