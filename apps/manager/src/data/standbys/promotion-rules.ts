@@ -9,6 +9,7 @@ import {
   type Service,
 } from '#libs/model';
 import {
+  backupRecords,
   completeStandbysOf,
   dataMountsOf,
   dataNodesOf,
@@ -127,6 +128,11 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
           ? `volume ${name} has a backup that is newer than this copy. To use that instead: ${backup.command}`
           : [];
       }),
+      ...volumes.flatMap((name) =>
+        (backupRecords.rows(view).get(name)?.lastRestore?.atMs ?? 0) > row.copy.atMs
+          ? `this copy is from before the last restore of volume ${name}, so promoting it undoes that restore`
+          : [],
+      ),
       ...(row.imageError === undefined ? [] : [`${row.node.hostname} lacks an image: ${row.imageError}`]),
     ],
   };

@@ -227,6 +227,13 @@ describe('the standby of a database on n1', () => {
     expect(backupRecords.rows(view()).get('rows')!.replacedAtMs).to.be.above(lastBackup.atMs);
   });
 
+  it('warns that a copy from before a restore undoes it', () => {
+    const lastRestore = { atMs: cluster.world.nowMs, node: { id: 'n1' as NodeId, hostname: 'n1' } };
+    cluster.commit([backupRecords.put({ id: 'rows', target: '/backups', lastRestore })]);
+    cluster.kill('n1');
+    expect(planPromotion(view(), 'rows').warnings.join()).to.contain('undoes that restore');
+  });
+
   it('reports the latest promotion, although the old node of an earlier one returns later', async () => {
     cluster.kill('n1');
     cluster.promote(consent);

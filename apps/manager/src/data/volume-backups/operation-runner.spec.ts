@@ -180,7 +180,7 @@ describe('a restore of two volumes', () => {
     const plan = undoTo(['one'], [`one-replaced-${newer}`]);
     const names = ['one', `one-replaced-${newer}`, `one-replaced-${older}`, `two-replaced-${older}`];
     expect(earlierDataWarnings(store.view(), plan, names)).to.deep.equal([
-      `node-2 also keeps earlier data of one, oldest first: one-replaced-${older}. To bring that back: enxame volume restore one --undo --to one-replaced-${older}`,
+      `node node-2 also keeps earlier data of one, oldest first: one-replaced-${older}. To bring that back: enxame volume restore one --undo --to one-replaced-${older}`,
     ]);
     expect(earlierDataWarnings(store.view(), plan, undefined).join()).to.contain('--to one-replaced-1');
     expect(earlierDataWarnings(store.view(), plan, ['one'])).to.deep.equal([]);

@@ -125,7 +125,7 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
     ...(companions.length === 0
       ? []
       : [
-          `${companions.join(', ')} will not be restored. If the data must match, name all volumes in one command`,
+          `volume${companions.length > 1 ? 's' : ''} ${companions.join(', ')} will not be restored. If the data must match, name all volumes in one command`,
         ]),
     ...volumes.flatMap((name) =>
       dataNodesOf(view, name)

@@ -37,7 +37,7 @@ export function earlierDataWarnings(
       .filter((name) => name !== fromVolume)
       .sort();
     if (into !== volume || earlier.length === 0) return [];
-    return `${node.hostname} also keeps earlier data of ${volume}, oldest first: ${earlier.join(', ')}. To bring that back: enxame volume restore ${volume} --undo --to ${earlier.length > 1 ? 'NAME' : earlier[0]}`;
+    return `node ${node.hostname} also keeps earlier data of ${volume}, oldest first: ${earlier.join(', ')}. To bring that back: enxame volume restore ${volume} --undo --to ${earlier.length > 1 ? 'NAME' : earlier[0]}`;
   });
 }
 

@@ -27,6 +27,7 @@ import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
 import { inScope, type Access } from '../../api/routing/index.js';
+import { repositoryNameOf, repositoryRecordOf } from '../backup/repository-records.js';
 import { requireTarget, requireWritable } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
@@ -186,6 +187,11 @@ export class VolumeBackupsService {
         );
       warnings.push(...lossWarnings(view, volume, backup, { backups: all, writer }));
       warnings.push(...lateBackupWarnings(view, volume, backup));
+      const { lostBackups = [] } = repositoryRecordOf(view, repositoryNameOf(volume)) ?? {};
+      if (lostBackups.some((start) => backup.id.startsWith(start)))
+        warnings.push(
+          `this backup of ${volume} is known to be damaged. For other backups, see: enxame volume backups ${volume}`,
+        );
       const failedDrill = failedDrillOf(volume, recordOf(view, volume), backup);
       if (failedDrill !== undefined) warnings.push(failedDrill.text);
       if (as === undefined) warnings.push(...restoreWarnings(view, volume, backup));
