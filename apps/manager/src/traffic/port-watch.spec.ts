@@ -472,6 +472,13 @@ describe("the ports in a rollout's proof", () => {
       expect(await cluster.release('both', { port: 8080 })).to.match(/^untried/);
     });
 
+  for (const silentForS of [20, 200])
+    it(`keep a route's port while the node is silent for ${silentForS} s, and roll a wrong one back`, async () => {
+      const cluster = await running('good');
+      expect(await cluster.release('good', { port: 81, silentForS })).to.match(/^rolled-back/);
+      expect([...cluster.routed]).to.deep.equal(['http:80']);
+    });
+
   it('fail plain HTTP to a server that does not speak it', async () => {
     expect(await new Cluster({}).release('grpc')).to.match(/^failed: .* does not speak http on port 80/);
     const cluster = await running('grpc', { protocol: 'h2c' });

@@ -86,8 +86,8 @@ export class PortWatch {
     if (watch.old === undefined) return undefined;
     const old = watch.old.map((model) => ({ ...model, like: portsLike(view, service, model) }));
     const answered = old.filter(({ open }) => open !== undefined);
-    // A service that sleeps has no task to ask, but its version was proven with the ports that it had before.
-    const moved = old.length === 0 && keepsTasks(service) ? movedTargetsOf(view, service) : [];
+    // If the service sleeps or its nodes are away, no task can be asked. Its version was proven with the earlier ports.
+    const moved = answered.length === 0 && keepsTasks(service) ? movedTargetsOf(view, service) : [];
     const servedBy = (
       key: string,
       target: Target | number,

@@ -149,7 +149,9 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
       if (!isPast(board, finding.sinceMs + unansweredMsMax)) return blocks;
-      return [{ is: 'failed', action: 'record', failure: { reason: noAnswer(board, task) } }];
+      // Ending the rollout would send the clients to a port that nobody has seen open.
+      const action = holdsEarlierPorts(board.service) && hasServed(entrance) ? 'rollback' : 'record';
+      return [{ is: 'failed', action, failure: { reason: noAnswer(board, task) } }];
     }
     const mayFollow = servedBy === 'some' || (servedBy !== 'every' && finding.is !== 'loopback');
     if (mayFollow && openSinceMs < Infinity && !isWaiting(task)) {
