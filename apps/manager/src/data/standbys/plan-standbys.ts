@@ -13,6 +13,7 @@ import {
   type Node,
 } from '#libs/model';
 import {
+  homeOf,
   isNode,
   isSameNode,
   promotions,
@@ -287,7 +288,9 @@ function planGroup(
       to,
       dueAtMs: nextRoundAtMs(
         updated,
-        hasGivenUpFailover(input, updated) ? { ...group, intervalMs: 0 } : group,
+        hasGivenUpFailover(input, updated) || isOfReplacedData(input, updated)
+          ? { ...group, intervalMs: 0 }
+          : group,
         nowMs,
       ),
     });
@@ -297,6 +300,14 @@ function planGroup(
 function hasGivenUpFailover({ view, nowMs }: Input, { id, copy }: Readonly<Standby>): boolean {
   const { cause, updatedAtMs = 0 } = promotions.rows(view).get(id) ?? {};
   return cause === 'failover' && copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;
+}
+
+/** A restore, an import, an undo and a move write the home's record again. Promoting an older copy would take them back. */
+function isOfReplacedData({ view, nowMs }: Input, { volumes, copy }: Readonly<Standby>): boolean {
+  return volumes.some((name) => {
+    const { updatedAtMs = 0 } = homeOf(view, name) ?? {};
+    return copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;
+  });
 }
 
 function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {

@@ -14,6 +14,7 @@ import { describeVolumeWork } from '../../problems/events/describe-volume-work.j
 import { isServing } from '../../traffic/gateway/gateway-endpoints.js';
 import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
+import { relocate } from '../volumes/move-rules.js';
 import { mayGoOn, planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel, planPromotion, repeatWarnings } from './promotion-rules.js';
 import { standbyRule } from './standby-rule.js';
@@ -203,6 +204,17 @@ describe('the standby of a database on n1', () => {
     expect(steps.splice(0)).to.contain('after image').and.not.contain('after fetch');
     await cluster.runFor(600_000);
     expect(steps).to.deep.equal([]);
+  });
+
+  it('gets one round at once when a restore has replaced the data', async () => {
+    cluster.deploy({ 'enxame.standby': '1h' });
+    await cluster.runFor(60_000);
+    let rounds = 0;
+    cluster.disturb = (step) => step === 'after commit' && rounds++;
+    const node = { id: 'n1' as NodeId, hostname: 'n1' };
+    cluster.commit(relocate(view(), { id: 'rows', moveId: 'restore', from: node, to: node, replace: true }));
+    await cluster.runFor(600_000);
+    expect(rounds).to.equal(1);
   });
 
   it('names a backup that is newer than the copy, and makes the next one due', async () => {
