@@ -1,6 +1,6 @@
 /** Takes the data project through seeded random steps on three managers, and counts the acknowledged data that is lost. */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { VolumeHomeList } from '#libs/api-client';
+import type { Operations, VolumeHomeList } from '#libs/api-client';
 import { SeededRandom } from '#libs/sim';
 import { enxameMain, eventually, run, TestCluster, type CommandResult } from './cluster.js';
 import { DataProject, stack, type Role } from './data-project.js';
@@ -12,17 +12,25 @@ const recoveryMs = 180_000;
 export interface DataOutcome {
   rows: number;
   uploads: number;
+  /** These two leave out the losses that a failover has reported. */
   lostRows: number[];
   lostUploads: number[];
+  /** Rows and uploads that were lost within the time that a failover has reported. */
+  reportedLosses: number;
+  failovers: number;
   /** Steps whose command failed, such as a move to a drained node. */
   refused: number;
 }
 
+type Standby = Operations['listVolumeStandbys']['response']['standbys'][number];
+type Promotion = Operations['getVolumePromotion']['response'];
 type Step = () => Promise<CommandResult | void>;
 
 class DataChurn {
   readonly cluster = new TestCluster('e2e-data', 0, nodes.length);
   readonly project = new DataProject(this.cluster);
+  /** What each failover has reported. */
+  readonly losses: { volume: string; sinceMs: number; untilMs: number }[] = [];
   readonly #random: SeededRandom;
   readonly #inactive = new Set<number>();
   #renames = 0;
@@ -73,9 +81,62 @@ class DataChurn {
 
   /** With every node up, a promotion must lose nothing. */
   useStandbys(): void {
-    this.project.standby = '5s';
+    this.project.labels = ['enxame.standby=5s', 'enxame.failover=auto'];
+    this.steps['fail over'] = () => this.#failOver(`${stack}_${this.pick(['rows', 'uploads'])}`);
     this.steps['promote'] = () =>
       this.enxame('volume', 'promote', `${stack}_${this.pick(['rows', 'uploads'])}`, '--yes');
+  }
+
+  /** Hangs the daemons of the volume's home until the standbys of all its volumes have taken over. */
+  async #failOver(volume: string): Promise<CommandResult | void> {
+    const { cluster } = this;
+    const homeIn = (list: Standby[]): string => list.find(({ volumes }) => volumes.includes(volume))!.home!;
+    await this.recover();
+    // The clients and the commands enter through node 1.
+    if (homeIn(await this.#automaticStandbys()) === 'node-1') {
+      const result = await this.enxame('volume', 'promote', volume, '--yes');
+      if (result.code !== 0) return result;
+    }
+    const standbys = await this.#automaticStandbys();
+    const home = homeIn(standbys);
+    const pids = [cluster.agentPid(Number(home.at(-1))), cluster.managerPid(Number(home.at(-1)))];
+    const faultAtMs = Date.now();
+    for (const pid of pids) process.kill(pid, 'SIGSTOP');
+    try {
+      for (const name of standbys.flatMap((each) => (each.home === home ? each.volumes : []))) {
+        const loss = await eventually(`the failover of ${name}`, recoveryMs, async () => {
+          const { body } = await cluster.ask<Promotion>(1, 'GET', `/enxame/v1/volumes/${name}/promotion`);
+          const sinceMs = Date.parse(body.lostSince!);
+          const untilMs = sinceMs + body.lostSeconds! * 1_000;
+          return body.from === home && untilMs > faultAtMs && { sinceMs, untilMs };
+        });
+        this.losses.push({ volume: name, ...loss });
+      }
+    } finally {
+      for (const pid of pids) process.kill(pid, 'SIGCONT');
+    }
+    await cluster.allReachable(nodes, nodes.length, recoveryMs);
+  }
+
+  #automaticStandbys(): Promise<Standby[]> {
+    return eventually('automatic standbys', recoveryMs, async () => {
+      const { body } = await this.cluster.ask<{ standbys: Standby[] }>(
+        1,
+        'GET',
+        '/enxame/v1/volume-standbys',
+      );
+      if (body.standbys.filter(({ isAutomatic }) => isAutomatic).length < 2)
+        throw new Error(JSON.stringify(body));
+      return body.standbys;
+    });
+  }
+
+  /** `times` says when each write was acknowledged. */
+  unreported(volume: string, lost: readonly number[], times: ReadonlyMap<number, number>): number[] {
+    const own = this.losses.filter((loss) => loss.volume === `${stack}_${volume}`);
+    return lost.filter(
+      (id) => !own.some(({ sinceMs, untilMs }) => sinceMs <= times.get(id)! && times.get(id)! <= untilMs),
+    );
   }
 
   enxame(...args: string[]): Promise<CommandResult> {
@@ -134,9 +195,9 @@ class DataChurn {
     const { code, stdout, stderr } = await this.#deploy();
     if (code !== 0) throw new Error(`cannot deploy on a healthy cluster:\n${stdout}${stderr}`);
     const { rows, uploads } = this.project;
-    const [rowsBefore, uploadsBefore] = [rows.acknowledged, uploads.length];
+    const [rowsBefore, uploadsBefore] = [rows.acknowledged, uploads.size];
     await eventually('a new row', recoveryMs, () => rows.acknowledged > rowsBefore);
-    await eventually('a new upload', recoveryMs, () => uploads.length > uploadsBefore);
+    await eventually('a new upload', recoveryMs, () => uploads.size > uploadsBefore);
   }
 }
 
@@ -171,13 +232,19 @@ export async function churnData(
     }
     await project.stopClients();
     // The worker needs a moment for the last uploads. Those that it never copies are reported below.
-    await eventually(async () => (await project.lostUploads()).length === 0).catch(() => undefined);
-    const [lostRows, lostUploads] = [await project.rows.lost(), await project.lostUploads()];
+    await eventually(
+      async () => churn.unreported('uploads', await project.lostUploads(), project.uploads).length === 0,
+    ).catch(() => undefined);
+    const [missingRows, missingUploads] = [await project.rows.lost(), await project.lostUploads()];
+    const lostRows = churn.unreported('rows', missingRows, project.rows.times);
+    const lostUploads = churn.unreported('uploads', missingUploads, project.uploads);
     return {
       rows: project.rows.acknowledged,
-      uploads: project.uploads.length,
+      uploads: project.uploads.size,
       lostRows,
       lostUploads,
+      reportedLosses: missingRows.length + missingUploads.length - lostRows.length - lostUploads.length,
+      failovers: churn.losses.length,
       refused,
     };
   } catch (error) {

@@ -39,9 +39,10 @@ export class DataProject {
   readonly rows = new RecordingClient(`127.0.0.1 port=${ports.db}`, (program, ...args) =>
     delay(pauseMs).then(() => run(program, args)),
   );
-  /** The interval of the standbys of both volumes. */
-  standby: string | undefined;
-  readonly uploads: number[] = [];
+  /** For the database and the web server, and so for both volumes. */
+  labels: string[] = [];
+  /** When each upload was acknowledged. */
+  readonly uploads = new Map<number, number>();
   #uploading: Promise<void> | undefined;
   #isStopped = false;
 
@@ -77,7 +78,7 @@ export class DataProject {
       worker: { ...app, command: '/work' },
     };
     const services = Object.entries(this.services).map(([role, { name, release, replicas }]) => {
-      const labels = this.standby && role !== 'worker' ? { labels: [`enxame.standby=${this.standby}`] } : {};
+      const labels = this.labels.length > 0 && role !== 'worker' ? { labels: this.labels } : {};
       const deploy = {
         replicas,
         ...labels,
@@ -106,7 +107,7 @@ export class DataProject {
     this.rows.start();
     this.#uploading = (async () => {
       for (let id = 1; !this.#isStopped; id++) {
-        if ((await this.#call(`upload?${id}`).catch(String)) === 'stored') this.uploads.push(id);
+        if ((await this.#call(`upload?${id}`).catch(String)) === 'stored') this.uploads.set(id, Date.now());
         await delay(pauseMs);
       }
     })();
@@ -120,6 +121,6 @@ export class DataProject {
   /** Returns the acknowledged uploads for which the web server cannot read the worker's copy. */
   async lostUploads(): Promise<number[]> {
     const stored = new Set((await this.#call('list')).split('\n').map(Number));
-    return this.uploads.filter((id) => !stored.has(id));
+    return [...this.uploads.keys()].filter((id) => !stored.has(id));
   }
 }

@@ -57,7 +57,8 @@ export function postgresClient(name: string): string {
 
 export class RecordingClient {
   readonly #run: (program: string, ...args: string[]) => Promise<CommandResult>;
-  readonly #acknowledged: number[] = [];
+  /** When each row was acknowledged. */
+  readonly times = new Map<number, number>();
   #writing: Promise<void> | undefined;
   #isStopped = false;
 
@@ -70,7 +71,7 @@ export class RecordingClient {
   }
 
   get acknowledged(): number {
-    return this.#acknowledged.length;
+    return this.times.size;
   }
 
   async query(sql: string): Promise<string> {
@@ -85,7 +86,7 @@ export class RecordingClient {
     this.#writing = (async () => {
       for (let id = 1; !this.#isStopped; id++) {
         await this.query(`create table if not exists rows (id int); insert into rows values (${id})`).then(
-          () => this.#acknowledged.push(id),
+          () => this.times.set(id, Date.now()),
           () => undefined,
         );
         await sleep(50);
@@ -100,7 +101,7 @@ export class RecordingClient {
 
   /** Acknowledged rows that the database does not have. */
   async lost(): Promise<number[]> {
-    const expected = [...this.#acknowledged];
+    const expected = [...this.times.keys()];
     const stored = new Set((await this.query('select id from rows')).split('\n').map(Number));
     return expected.filter((id) => !stored.has(id));
   }
