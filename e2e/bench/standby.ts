@@ -113,25 +113,41 @@ async function measureDrains(
   return home;
 }
 
+/** Measures before and after the volume grows, so that the memory can be compared. */
 async function measureUnchanged(cluster: TestCluster, home: number, megabytes: number): Promise<void> {
   const volumes = `${cluster.stateDir}/node-${home}/volumes`;
+  const figure = (pid: number, file: string, key: string): number => {
+    const [, value] = new RegExp(`${key}:\\s*(\\d+)`).exec(readProcessFile(pid, file)) ?? [];
+    if (value === undefined) throw new Error(`cannot read ${key} of process ${pid}`);
+    return Number(value);
+  };
+  const memory = (pid: number, key: string): string => formatBytes(figure(pid, 'status', key) * 1_024);
+  const measure = async (subject: string): Promise<void> => {
+    // A file is read once more if it changed within seconds before a round.
+    await nextCopy(cluster, Date.now() + 5_000);
+    await nextCopy(cluster);
+    const sender = Number(
+      readdirSync('/proc').find((each) =>
+        readProcessFile(Number(each), 'cmdline').includes(`\0${volumes}/.standbys\0`),
+      ),
+    );
+    const readBefore = figure(sender, 'io', 'rchar');
+    const { sentBytes } = await nextCopy(cluster);
+    const readBytes = figure(sender, 'io', 'rchar') - readBefore;
+    const agents = [home, 5 - home].map((node) => memory(cluster.agentPid(node), 'VmHWM'));
+    console.log(
+      `  a round without changes, ${subject}: reads ${formatBytes(readBytes)} of files and sends ${formatBytes(sentBytes!)}; aim: under 1 % of the volume`,
+    );
+    console.log(
+      `    the sender has ${memory(sender, 'RssAnon')} of memory of its own, and the two agents have had at most ${agents.join(' and ')}`,
+    );
+  };
   await cluster.scale('db', 0);
+  await setLabel(cluster, '2s');
+  await measure('with the database alone');
+  await setLabel(cluster, '24h');
   const fill = `head -c ${megabytes}000000 /dev/urandom | split -b 10000000 -a 4 - ${volumes}/rows/_data/file-`;
   check(await run('sh', ['-c', fill], { timeoutMs: waitMs }));
   await setLabel(cluster, '2s');
-  // A file is read once more if it changed within seconds before a round.
-  await nextCopy(cluster, Date.now() + 5_000);
-  await nextCopy(cluster);
-  const pid = Number(
-    readdirSync('/proc').find((each) =>
-      readProcessFile(Number(each), 'cmdline').includes(`\0${volumes}/.standbys\0`),
-    ),
-  );
-  const figure = (file: string, key: string): number =>
-    Number(new RegExp(`${key}:\\s*(\\d+)`).exec(readProcessFile(pid, file))?.[1]);
-  const readBefore = figure('io', 'rchar');
-  const { sentBytes } = await nextCopy(cluster);
-  console.log(
-    `  a round with ${formatBytes(megabytes * 1e6)} more and no changes: reads ${formatBytes(figure('io', 'rchar') - readBefore)} of files and sends ${formatBytes(sentBytes!)}; the sender has ${formatBytes(figure('status', 'RssAnon') * 1_024)} of memory of its own`,
-  );
+  await measure(`with ${formatBytes(megabytes * 1e6)} more`);
 }
