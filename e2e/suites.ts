@@ -82,6 +82,7 @@ export const releaseFiles = [
   'rhel-like',
   'self-test',
   'server-traits',
+  'stock-failover',
   'take-over',
   'telemetry',
   'ubuntu-like',

@@ -6,11 +6,13 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { eventually, run, type CommandResult } from '../harness/cluster.js';
+import type { NetworkSegment } from '../machines/network-segment.js';
 
 /** These match the configuration in deploy/setup/stock-server-disk.mjs. */
 export const serverAddress = '10.77.1.11';
@@ -28,6 +30,8 @@ interface StartOptions {
   bootOptions?: string[];
   /** An image file, which becomes /dev/vdb. */
   secondDisk?: string;
+  /** Adds eth1, for `plugIn`. */
+  hasSecondCard?: boolean;
 }
 
 export class StockServer {
@@ -36,7 +40,10 @@ export class StockServer {
   #emulator: ChildProcess | undefined;
 
   /** Makes the disk if it is not cached, which takes a minute. Resolves when sshd answers. */
-  async start(kind: string, { bootOptions = [], secondDisk }: StartOptions = {}): Promise<void> {
+  async start(
+    kind: string,
+    { bootOptions = [], secondDisk, hasSecondCard }: StartOptions = {},
+  ): Promise<void> {
     this.#disk = output('making the disk', await run(process.execPath, [diskProgram, kind], { timeoutMs }));
     const flags = {
       machine: 'q35',
@@ -57,6 +64,7 @@ export class StockServer {
       drive: `file=${join(this.#disk, 'disk')},format=raw,if=virtio,snapshot=on`,
       netdev: 'tap,id=lan,ifname=lan,script=no,downscript=no',
       serial: `file:${join(this.#folder, 'console')}`,
+      monitor: `unix:${join(this.#folder, 'monitor')},server,nowait`,
     };
     const qemu = [
       'qemu-system-x86_64',
@@ -68,6 +76,14 @@ export class StockServer {
       'virtio-rng-pci',
       '-device',
       'virtio-net-pci,netdev=lan,romfile=',
+      ...(hasSecondCard
+        ? [
+            '-netdev',
+            'tap,id=second,ifname=second,script=no,downscript=no',
+            '-device',
+            'virtio-net-pci,netdev=second,romfile=',
+          ]
+        : []),
     ];
     const network = `ip link set lo up; ip tuntap add lan mode tap; ip addr add ${clientAddress}/24 dev lan; ip link set lan up`;
     // With less than a whole processor, the server's own timeouts expire. Linux may share processors by session ("autogroup").
@@ -99,6 +115,39 @@ export class StockServer {
     await this.#awaitBoot(bootId);
   }
 
+  /** Connects the second card to the test machines' switch. Its address survives a reboot. */
+  async plugIn({ gateway }: NetworkSegment, address: string): Promise<void> {
+    const cable = `ip link set second netns ${gateway}; ip -n ${gateway} link set second master switch up`;
+    output('ip', await this.fromClient('sh', '-ec', cable));
+    await this.sh(`printf '[Match]\\nName=eth1\\n[Network]\\nAddress=${address}/24\\n' > /etc/systemd/network/20-eth1.network
+      networkctl reload; until ip -4 address show eth1 | grep -q ${address}; do sleep 1; done`);
+  }
+
+  /** The server stops at once, and loses whatever it has not written to its disk. */
+  async cutPower(): Promise<void> {
+    await this.#tellEmulator('stop', 'system_reset');
+    await this.#disconnect();
+  }
+
+  async powerOn(): Promise<void> {
+    await this.#tellEmulator('cont');
+    await this.#awaitBoot('');
+  }
+
+  /** The emulator's monitor prompts once at the start, and once after each command. */
+  async #tellEmulator(...commands: string[]): Promise<void> {
+    const monitor = connect(join(this.#folder, 'monitor')).setEncoding('utf8');
+    monitor.write(`${commands.join('\n')}\n`);
+    let said = '';
+    for await (const text of monitor as AsyncIterable<string>)
+      if ((said += text).split('(qemu) ').length > commands.length + 1) return;
+    throw new Error(`the emulator has exited: ${said}`);
+  }
+
+  async #disconnect(): Promise<void> {
+    await this.fromClient('ssh', ...this.#sshOptions, '-O', 'exit', `root@${serverAddress}`);
+  }
+
   async #awaitBoot(previousBootId: string): Promise<void> {
     const deadline = performance.now() + timeoutMs;
     while (
@@ -124,7 +173,7 @@ export class StockServer {
 
   async stop(): Promise<void> {
     if (this.#emulator !== undefined && this.#isRunning) {
-      await this.fromClient('ssh', ...this.#sshOptions, '-O', 'exit', `root@${serverAddress}`);
+      await this.#disconnect();
       this.#emulator.kill('SIGKILL');
       await once(this.#emulator, 'exit');
     }
