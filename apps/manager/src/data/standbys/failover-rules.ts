@@ -57,15 +57,31 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
 }
 
+function whyTooStale(
+  { maxLossMs = 0 }: VolumeGroup,
+  { copy }: Readonly<Standby>,
+  nowMs: number,
+): string | undefined {
+  const ageMs = nowMs - copy!.atMs;
+  return ageMs <= maxLossMs
+    ? undefined
+    : `the copy is ${formatSpan(ageMs)} old, and ${serviceLabels.standby.maxLossMs.name} allows ${formatDuration(maxLossMs)}`;
+}
+
 /** Returns the standby that could take over from a home that is up, or why there is none. */
 export function chooseSuccessor(
   view: ClusterView,
   group: VolumeGroup,
   home: Readonly<Node>,
+  nowMs: number,
 ): { standbyId: string; reason?: undefined } | { standbyId?: undefined; reason: string } {
   const row = completeStandbysOf(view, group.volumes[0]!).find(({ node }) => !isNode(view, node, home.id));
   if (row === undefined) return { reason: 'there is no complete copy' };
-  const reason = whyClusterCannot(view) ?? whyNoLeases(home) ?? whyStandbyCannot(view, group, row);
+  const reason =
+    whyClusterCannot(view) ??
+    whyNoLeases(home) ??
+    whyStandbyCannot(view, group, row) ??
+    whyTooStale(group, row, nowMs);
   return reason === undefined ? { standbyId: row.id } : { reason };
 }
 
@@ -106,7 +122,10 @@ export function witnessOf(view: ClusterView, { standbyId }: Readonly<Lease>): Re
 }
 
 /** A lease exists only while a failover is possible. Otherwise its end would stop a database for nothing. */
-export function planLeases(view: ClusterView, groups: readonly VolumeGroup[], newId: IdSource): Change[] {
+export function planLeases(
+  { view, nowMs, newId }: { view: ClusterView; nowMs: number; newId: IdSource },
+  groups: readonly VolumeGroup[],
+): Change[] {
   const left = new Set(leases.rows(view).all());
   const revoked = [...left].filter((lease) => isRevoked(view, lease) && left.delete(lease));
   const changes: Change[] = [];
@@ -121,7 +140,7 @@ export function planLeases(view: ClusterView, groups: readonly VolumeGroup[], ne
       for (const lease of own) if (witnessOf(view, lease) !== undefined) left.delete(lease);
       continue;
     }
-    const { standbyId } = chooseSuccessor(view, group, source.node);
+    const { standbyId } = chooseSuccessor(view, group, source.node, nowMs);
     const same = own.find(
       (lease) => lease.standbyId === standbyId && lease.volumes.join() === volumes.join(),
     );
@@ -151,9 +170,6 @@ export function judgeFailover(
   if (reason !== undefined) return { reason };
   const node = resolveNode(view, row.node!);
   if (!isUp(node)) return { reason: `node ${row.node!.hostname} is reconnecting` };
-  const ageMs = nowMs - row.copy!.atMs;
-  if (ageMs <= group.maxLossMs) return { standbyId: row.id, to: referenceTo(node) };
-  return {
-    reason: `the copy is ${formatSpan(ageMs)} old, and ${serviceLabels.standby.maxLossMs.name} allows ${formatDuration(group.maxLossMs)}`,
-  };
+  const stale = whyTooStale(group, row, nowMs);
+  return stale === undefined ? { standbyId: row.id, to: referenceTo(node) } : { reason: stale };
 }

@@ -178,6 +178,19 @@ describe('the automatic failover of a database on n1', () => {
     expect(cluster.home).to.equal('n2');
   });
 
+  it('has no lease while the copy is too old, because its end would stop the database for nothing', async () => {
+    cluster.disturb = (step) => {
+      if (step === 'before fetch') throw new Error('the port is blocked');
+    };
+    await cluster.runFor(240_000);
+    expect(held()).to.deep.equal(['n1 true']);
+    await cluster.runFor(90_000);
+    expect(held()).to.deep.equal([]);
+    cluster.disturb = () => undefined;
+    await cluster.runFor(120_000);
+    expect(held()).to.deep.equal(['n1 true']);
+  });
+
   it("makes a user's promotion wait for the lease too", async () => {
     const killedAtMs = cluster.world.nowMs;
     cluster.kill('n1');

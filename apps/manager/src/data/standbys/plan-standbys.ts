@@ -127,7 +127,7 @@ export function planStandbys(input: Input): StandbyPlan {
     if (isUp(node) && !plan.jobs.some(({ standbyId }) => standbyId === id))
       plan.jobs.push({ kind: 'check-diverged', standbyId: id, to: referenceTo(node), dueAtMs: 0 });
   }
-  plan.changes.push(...planLeases(view, groups, input.newId), ...expiredPromotions(input));
+  plan.changes.push(...planLeases(input, groups), ...expiredPromotions(input));
   return plan;
 }
 

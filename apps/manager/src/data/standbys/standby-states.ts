@@ -77,11 +77,9 @@ function failoverOf(
     const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
     return reason === undefined ? { isReady: true } : not(reason);
   }
-  const { reason } = chooseSuccessor(view, group, source.node);
+  const { reason } = chooseSuccessor(view, group, source.node, nowMs);
   if (reason !== undefined || standby?.copy === undefined) return not(reason);
-  if (
-    Math.max(stretchedIntervalMs(standby, group) + failoverMs, nowMs - standby.copy.atMs) > group.maxLossMs!
-  )
+  if (stretchedIntervalMs(standby, group) + failoverMs > group.maxLossMs!)
     return not(`its copy can be older than ${serviceLabels.standby.maxLossMs.name} allows`);
   if (lease !== undefined) return { isReady: true };
   const offered = [...leases.rows(view).all()].find((each) => overlap(each, group));
