@@ -153,12 +153,12 @@ describe('a database with an automatic failover on a stock server', function () 
       .and.not.have.property('lostSince');
   });
 
-  it('is killed while the agent hangs, before the standby takes over', async () => {
-    await server.sh('pgrep postgres; systemctl kill --kill-whom=main -s STOP enxame');
+  it('is killed while the whole daemon is frozen, before the standby takes over', async () => {
+    await server.sh('pgrep postgres; systemctl freeze enxame');
     await expectFailover(async () => {
       expect(await server.sh('ps -C postgres -o stat= | grep -v Z || true'), 'live processes').to.equal('');
     });
-    await server.sh('systemctl kill --kill-whom=main -s CONT enxame');
+    await server.sh('systemctl thaw enxame');
     await untilDiverged(2);
   });
 });
