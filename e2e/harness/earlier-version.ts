@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 export const ownTree = fileURLToPath(new URL('../../..', import.meta.url));
 
-export const previousRelease = { version: '0.8.0', commit: '13d946cb' };
+export const previousRelease = { version: '0.9.0', commit: 'c4cb9a76' };
 
 /** The files of an installation. The programs find them relative to their own path. */
 const installed = [
