@@ -49,26 +49,59 @@ export async function benchStandby(isQuick: boolean): Promise<void> {
   }
 }
 
-/** Each run lasts one interval, so it contains one round. Both nodes share this machine's processors and disk. */
+/**
+ * A run lasts one interval. Every second run contains one whole round, and is compared with the runs before and after it,
+ * because the rate drifts. Both nodes share this machine's processors and disk.
+ */
 async function measureCost(cluster: TestCluster, client: RecordingClient, isQuick: boolean): Promise<void> {
-  const seconds = isQuick ? 5 : 60;
+  const seconds = isQuick ? 10 : 60;
   const rate = async (): Promise<number> =>
     Number(/tps = ([\d.]+)/.exec((await pgbench(client.host, `-n -c 4 -T ${seconds}`)).stdout)?.[1]);
+  const round = async (): Promise<Standby> => {
+    const sinceMs = Date.now();
+    await setLabel(cluster, `${seconds}s`);
+    const standby = await nextCopy(cluster, sinceMs);
+    await setLabel(cluster, '24h');
+    return standby;
+  };
   const ratios: number[] = [];
   const pausesMs: number[] = [];
-  for (let pair = 0; pair < (isQuick ? 1 : 3); pair++) {
-    await setLabel(cluster, '1s');
-    await nextCopy(cluster);
-    await setLabel(cluster, `${seconds}s`);
-    const withRounds = await rate();
-    pausesMs.push((await nextCopy(cluster, Date.now() - seconds * 1_000)).pauseMs!);
-    await setLabel(cluster, '24h');
-    ratios.push(withRounds / (await rate()));
+  await round();
+  let before = await rate();
+  for (let count = 0; count < (isQuick ? 1 : 3); count++) {
+    const [withRound, { pauseMs }] = await Promise.all([rate(), round()]);
+    const after = await rate();
+    ratios.push((200 * withRound) / (before + after));
+    pausesMs.push(pauseMs!);
+    before = after;
   }
   console.log(
-    `  pgbench with a round every ${seconds} s, as a share of none: ${spread(summarize(ratios))}; aim: over 0.9`,
+    `  pgbench with a round every ${seconds} s, in % of none: ${spread(summarize(ratios))}; aim: over 90`,
   );
   console.log(`  pause in ms: ${spread(summarize(pausesMs))}`);
+}
+
+/** Divides the longest time without a new row, since `sinceMs`, at the events of the two containers. */
+async function profileOf(cluster: TestCluster, client: RecordingClient, sinceMs: number): Promise<string> {
+  const times = [...client.times.values()].filter((atMs) => atMs > sinceMs);
+  const [gap] = times
+    .slice(1)
+    .map((toMs, index) => ({ fromMs: times[index]!, toMs }))
+    .sort((a, b) => b.toMs - b.fromMs - (a.toMs - a.fromMs));
+  const period = [`--since=${sinceMs / 1_000}`, `--until=${Date.now() / 1_000}`];
+  const events = await cluster.docker(['events', ...period, '--format={{.Action}} {{.TimeNano}}']);
+  const timeOf = (action: string): number =>
+    Number(new RegExp(`^${action} (\\d+)`, 'm').exec(events)?.[1]) / 1e6;
+  const ends = {
+    'open connections end': timeOf('kill'),
+    'the server stops': timeOf('die'),
+    'the last changes and the promotion': timeOf('start'),
+    'the start, until the first row': gap!.toMs,
+  };
+  const starts = [gap!.fromMs, ...Object.values(ends)];
+  return Object.entries(ends)
+    .map(([step, endMs], index) => `${step} ${Math.round(endMs - starts[index]!)} ms`)
+    .join('; ');
 }
 
 /** Returns the number of the last home. */
@@ -92,11 +125,13 @@ async function measureDrains(
         cluster.docker(['node', 'update', '--availability', availability, `node-${home}`]);
       const hasMoved = async (): Promise<boolean> => (await nextCopy(cluster, 0)).home === `node-${5 - home}`;
       await nextCopy(cluster);
+      const sinceMs = Date.now();
       gaps.push(
         await longestGapSeconds(client, () =>
           set('drain').then(() => eventually('the new home', waitMs, hasMoved)),
         ),
       );
+      console.log(`    ${await profileOf(cluster, client, sinceMs)}`);
       await set('active');
     }
   } finally {
