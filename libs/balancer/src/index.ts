@@ -13,4 +13,4 @@ export { buildIpv6Ruleset } from './ipv6-ruleset.js';
 export { buildRelayRuleset, relayTable } from './relay-ruleset.js';
 export { buildUnderlayRuleset, underlayTable } from './underlay-ruleset.js';
 export { diffPrograms, diffRulesets, readGeneration, removalScript } from './script.js';
-export { portKey } from './translations.js';
+export { portKey, targetPortOf } from './translations.js';

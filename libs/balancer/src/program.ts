@@ -60,6 +60,8 @@ export interface PublishedPort {
   protocol: BalancedProtocol;
   publishedPort: number;
   targetPort: number;
+  /** The backends that listen on another port than `targetPort`, by address. */
+  ownPorts?: Readonly<Record<string, number>>;
   backends: readonly string[];
   share?: BackendShare;
   /** If absent, the port is published on every address of the node. */

@@ -264,6 +264,17 @@ describe('the kernel accepts every script', function () {
     run(removalScript('spec') + removalScript('spec', 'ip6'));
   });
 
+  it('sends a published port to the own port of each backend', () => {
+    const backends = ['10.0.1.5', '10.0.2.5', '10.0.3.5'];
+    const port = { ...base.publishedPorts[0]!, backends, ownPorts: { '10.0.1.5': 81, '10.0.3.5': 82 } };
+    const publishedPorts = [{ ...port, share: { percent: 10, backends: backends.slice(2) } }];
+    run(diffPrograms(undefined, { ...base, publishedPorts }));
+    expect(nft('list', 'chain', 'ip', 'enxame_spec', 'port_tcp_8080')).to.match(
+      /0 : 10.0.3.5 \. 82 .* to 10.0.1.5:81\s.* to 10.0.2.5:80\s/s,
+    );
+    run(removalScript('spec'));
+  });
+
   it('accepts a large program', () => {
     const backends = Array.from({ length: 1000 }, (_, index) => `10.0.${1 + (index >> 8)}.${index & 255}`);
     const virtualAddresses = Array.from({ length: 1000 }, (_, index) => ({

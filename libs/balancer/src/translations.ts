@@ -9,6 +9,12 @@ import type { PublishedPort, VirtualAddress } from './program.js';
  */
 const backendRulesMax = 32;
 
+type PortOf = (backend: string) => number;
+
+export function targetPortOf({ ownPorts, targetPort }: PublishedPort, backend: string): number {
+  return ownPorts?.[backend] ?? targetPort;
+}
+
 /**
  * Round robin with per-rule counters: of n backends, the first rule takes every nth connection, the second every (n -
  * 1)th of the rest, and so on. The port is translated only for published ports. A virtual address keeps the port that
@@ -17,19 +23,22 @@ const backendRulesMax = 32;
  * The rule after a map is a fallback for a packet that is inside the chain just as a transaction takes effect. That
  * packet still runs through the old rules, whose map already appears empty, and would otherwise be rejected.
  */
-function toBackends(backends: readonly string[], match: string, port?: number): string[] {
+function toBackends(backends: readonly string[], match: string, portOf?: PortOf): string[] {
   if (backends.length <= backendRulesMax) {
     return backends.map((address, index) => {
       const left = backends.length - index;
-      return `${match}${left === 1 ? '' : `numgen inc mod ${left} == 0 `}${translation(address, port)}`;
+      return `${match}${left === 1 ? '' : `numgen inc mod ${left} == 0 `}${translation(address, portOf?.(address))}`;
     });
   }
-  return [`${match}${byMap(backends, port)}`, `${match}${translation(backends[0]!, port)}`];
+  return [
+    `${match}${byMap(backends, portOf)}`,
+    `${match}${translation(backends[0]!, portOf?.(backends[0]!))}`,
+  ];
 }
 
-function byMap(backends: readonly string[], port: number | undefined): string {
+function byMap(backends: readonly string[], portOf: PortOf | undefined): string {
   const map = backends.map(
-    (address, index) => `${index} : ${address}${port === undefined ? '' : ` . ${port}`}`,
+    (address, index) => `${index} : ${address}${portOf === undefined ? '' : ` . ${portOf(address)}`}`,
   );
   const family = backends[0]!.includes(':') ? 'ip6' : 'ip';
   return `dnat ${family} to numgen inc mod ${backends.length} map { ${map.join(', ')} }`;
@@ -42,15 +51,15 @@ function byMap(backends: readonly string[], port: number | undefined): string {
 function toShares(
   { backends, share }: Pick<VirtualAddress, 'backends' | 'share'>,
   match: string,
-  port?: number,
+  portOf?: PortOf,
 ): string[] {
-  if (share === undefined) return toBackends(backends, match, port);
+  if (share === undefined) return toBackends(backends, match, portOf);
   const inShare = new Set(share.backends);
   const others = backends.filter((address) => !inShare.has(address));
-  if (inShare.size === 0 || others.length === 0) return toBackends(backends, match, port);
+  if (inShare.size === 0 || others.length === 0) return toBackends(backends, match, portOf);
   return [
-    `${match}numgen random mod 100 < ${share.percent} ${byMap(share.backends, port)}`,
-    ...toBackends(others, match, port),
+    `${match}numgen random mod 100 < ${share.percent} ${byMap(share.backends, portOf)}`,
+    ...toBackends(others, match, portOf),
   ];
 }
 
@@ -63,8 +72,8 @@ function translation(address: string, port: number | undefined): string {
  * All ports that go to a single container with their number unchanged share one chain, because a container may publish
  * tens of thousands.
  */
-function isShared({ backends, publishedPort, targetPort }: PublishedPort): boolean {
-  return backends.length === 1 && publishedPort === targetPort;
+function isShared(port: PublishedPort): boolean {
+  return port.backends.length === 1 && port.publishedPort === targetPortOf(port, port.backends[0]!);
 }
 
 function chainOf(port: PublishedPort): string {
@@ -106,10 +115,10 @@ const virtualChain = memoized((virtual: VirtualAddress) =>
 );
 
 const renderedPort = memoized((port: PublishedPort) => {
-  const { address, protocol, publishedPort, targetPort, backends } = port;
+  const { address, protocol, publishedPort, backends } = port;
   const rules = isShared(port)
     ? toBackends(backends, '')
-    : toShares(port, `meta l4proto ${protocol} `, targetPort);
+    : toShares(port, `meta l4proto ${protocol} `, (backend) => targetPortOf(port, backend));
   const key = `${address === undefined ? '' : `${address} . `}${protocol} . ${publishedPort}`;
   return { key, chain: chain(chainOf(port), rules) };
 });

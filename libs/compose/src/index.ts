@@ -8,6 +8,6 @@ export type * from './plan/cluster.js';
 export { consequencesOf } from './plan/consequences.js';
 export { unexpectedWarnings, type DataPlan } from './plan/data.js';
 export type { Difference } from './plan/differences.js';
-export { runsSameImage, type Images, type ResolvedImage } from './plan/images.js';
+export { pinnedImageOf, runsSameImage, type Images, type ResolvedImage } from './plan/images.js';
 export * from './plan/plan.js';
 export type { ServicePlan } from './plan/service-plan.js';

@@ -20,7 +20,7 @@ export { borrowedMiddlewares, hasTraefikLabels } from './labels/traefik-labels.j
 export { hostsOf, matchersOf, requires, wildcardOf } from './rules/match.js';
 export { addressRange, attempt, quoted } from './rules/values.js';
 export { type RouteStatus, type ServiceRoutes } from './table/resolve.js';
-export { changedListeners, targetFor } from './table/listeners.js';
+export { changedListeners, hasListener, targetFor } from './table/listeners.js';
 export { RouteTable } from './table/route-table.js';
 export {
   claimedAtMs,

@@ -203,6 +203,8 @@ export interface EndpointItem {
   hostnames?: string[];
   /** The task runs the new version, to which `BalanceItem.newPercent` applies. */
   isNew?: true;
+  /** The task runs another version, in which these published ports had other targets. The keys are `PORT/PROTOCOL`. */
+  targetPorts?: Record<string, number>;
   networks: TaskNetwork[];
 }
 

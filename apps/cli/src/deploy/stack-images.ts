@@ -1,6 +1,6 @@
 /** Finds the digests of a stack's images, and builds those that have sources. */
 import { ApiError, jsonLines, type ApiClient } from '#libs/api-client';
-import { ComposeError, imageNameOf, planStack, runsSameImage } from '#libs/compose';
+import { ComposeError, imageNameOf, pinnedImageOf, planStack, runsSameImage } from '#libs/compose';
 import type { Build, ClusterState, Images, Plan, ResolvedImage, Stack, Warning } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
 import { formatBytes } from '#libs/model';
@@ -35,6 +35,7 @@ export class StackImages implements Images {
   readonly resolved = new Map<string, ResolvedImage>();
   readonly fingerprints = new Map<Build, string>();
   readonly lost = new Set<string>();
+  readonly unmoved = new Set<string>();
   readonly rebuilds: boolean;
   readonly warnings: Warning[] = [];
   readonly unchecked: string[] = [];
@@ -104,6 +105,22 @@ export class StackImages implements Images {
         });
       }
     });
+    const pinned = this.#stack.services.flatMap((service) => {
+      const running = live.get(service.spec.Name);
+      const isResolved = this.resolved.has(imageNameOf(service.spec));
+      return (running && !isResolved && pinnedImageOf(service, running)) || [];
+    });
+    await forEachLimited([...new Set(pinned)], requestsAtOnce, (image) => this.#compareWithTag(api, image));
+  }
+
+  /** Asks only the manager's own images, because no registry was to be asked, or none has answered. */
+  async #compareWithTag(api: ApiClient, pinned: string): Promise<void> {
+    const idOf = async (name: string) => (await api.json<{ Id: string }>('GET', `/images/${name}/json`)).Id;
+    try {
+      if ((await idOf(pinned.split('@')[0]!)) === (await idOf(pinned))) this.unmoved.add(pinned);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+    }
   }
 
   /** Records the previously built images that no connected node has, so that they are built again. */

@@ -191,6 +191,18 @@ describe("the plans that the dashboard's dialogs show", function () {
     ]);
     const differences = [{ field: 'port 80:80/tcp', change: 'added' as const, after: 'ingress' }];
     expect(consequenceNotes(view(), { ...undo, changes: [{ name, differences }] })).to.deep.equal([]);
+
+    // The task stays if the undo only adds the digest of the image that it runs.
+    const { id, status } = view().tasksOfService(view().serviceByName(name)!.id)[0]!;
+    const container = { image: { id: 'one', digest: 'sha256:1' } };
+    const fields = { status: { ...status, container } } as Partial<Task>;
+    await api.local.store.propose([{ op: 'patch', table: 'tasks', id, fields }]);
+    const notesFor = (image: string) =>
+      consequenceNotes(view(), {
+        ...undo,
+        content: { ...undo.content, services: [{ spec: withImage(spec, image), after: [] }] },
+      });
+    expect([notesFor('web:1@sha256:1').length, notesFor('web:1@sha256:2').length]).to.deep.equal([0, 1]);
   });
 
   it('say how a new cron run affects the run in progress', async () => {

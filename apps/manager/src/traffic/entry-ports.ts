@@ -1,7 +1,15 @@
 /** The TCP ports on which clients reach a service's tasks: those that routes and published ports lead to. Pure. */
-import { hostsOf, isOwnRoute, targetFor, type Route, type Target } from '#libs/gateway';
+import {
+  declarationOf,
+  hasListener,
+  hostsOf,
+  isOwnRoute,
+  targetFor,
+  type Route,
+  type Target,
+} from '#libs/gateway';
 import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
-import { routesIn } from './gateway/cluster-routes.js';
+import { readingOf, routesIn } from './gateway/cluster-routes.js';
 import { changedListenersOf, previousListenersOf } from './gateway/gateway-endpoints.js';
 import { isLeftToTraefik } from './gateway/route-list.js';
 
@@ -84,6 +92,14 @@ export function movedTargetsOf(view: ClusterView, service: Readonly<Service>): (
       .filter(isMoved)
       .map(({ target }) => target),
   ];
+}
+
+/** True if no route led to the target's port, in its protocol, before the last change of the spec. */
+export function isAddedTarget(view: ClusterView, service: Readonly<Service>, target: Target): boolean {
+  const { spec, previousSpec = spec } = service;
+  const leadsThere = (each: ServiceSpec): boolean =>
+    hasListener(declarationOf(each, readingOf(view)), target);
+  return leadsThere(spec) && !leadsThere(previousSpec);
 }
 
 /** A running task, and the ports on which other machines can reach it. */

@@ -10,6 +10,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
+import { specHistory } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { awaitsPorts } from '../../../../libs/orchestrator/src/rollouts/status.js';
@@ -33,6 +34,8 @@ interface Options {
   alsoPublishes?: number;
   hasVolume?: true;
   canSleep?: true;
+  /** The port of a second route. */
+  alsoRoutes?: number;
 }
 
 interface Events {
@@ -59,6 +62,8 @@ class Cluster {
   awakeS = 0;
   /** The `PROTOCOL:PORT` that the gateways and published ports have connected to in the last release. */
   readonly routed = new Set<string>();
+  /** The `TAG:PORT` that published ports have ever connected to. */
+  readonly published = new Set<string>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -127,8 +132,8 @@ class Cluster {
     }
   }
 
-  #serves(task: Readonly<Task>): boolean {
-    return this.#tagOf(task) === 'mute' || reachablePorts(this.#listeners(task)).includes(80);
+  #serves(task: Readonly<Task>, port = 80): boolean {
+    return this.#tagOf(task) === 'mute' || reachablePorts(this.#listeners(task)).includes(port);
   }
 
   async #advanceStartingTasks(): Promise<void> {
@@ -146,7 +151,8 @@ class Cluster {
       }
       const { atMs, ports } = this.#started.get(task.id)!;
       const givesUp = ports.failsAfterMs === 0 && world.nowMs - atMs >= 120_000;
-      const isReady = this.#serves(task) && Object.values(this.#speaks(task, ports.greetings)).every(Boolean);
+      const isOpen = ports.entryPorts.some((port) => this.#serves(task, port));
+      const isReady = isOpen && Object.values(this.#speaks(task, ports.greetings)).every(Boolean);
       const runs = task.cause === 'create' || ports.entryPorts.length === 0 || isReady || givesUp;
       const message = runs ? 'started' : `${waitingForPorts} port 80`;
       if (message === task.status.message) continue;
@@ -192,6 +198,7 @@ class Cluster {
         },
       },
     };
+    if (more.alsoRoutes) spec.Labels!['enxame.http'] += `,b.test:${more.alsoRoutes}`;
     if (this.#options.canSleep) spec.Labels!['enxame.scale'] = '0..2';
     if (world.view.services.get(web)) world.updateService(web, spec);
     else world.createService(spec);
@@ -224,8 +231,13 @@ class Cluster {
 
   #noteRouting(): void {
     const { view } = this.#world;
-    for (const { TargetPort } of balanceItem(view, this.#world.service(web))?.endpoint.ports ?? [])
-      this.routed.add(`tcp:${TargetPort}`);
+    const item = balanceItem(view, this.#world.service(web));
+    for (const { PublishedPort, TargetPort } of item?.endpoint.ports ?? [])
+      for (const { taskId, targetPorts } of item!.endpoints) {
+        const port = targetPorts?.[`${PublishedPort}/tcp`] ?? TargetPort;
+        this.routed.add(`tcp:${port}`);
+        this.published.add(`${this.#tagOf(view.tasks.get(taskId)!)}:${port}`);
+      }
     for (const target of routedTargets(view, this.#world.service(web)))
       for (const endpoint of gatewayEndpoints(view, web)) {
         const { protocol, port } = targetFor(target, endpoint);
@@ -248,6 +260,10 @@ class Cluster {
     this.#world.settle();
     this.#world.runFor(5_000);
     expect(this.#alive()).to.deep.equal([]);
+  }
+
+  get history(): string[] {
+    return specHistory(this.#world.view, this.#world.service(web)).map(({ outcome }) => outcome);
   }
 
   get isStable(): boolean {
@@ -478,6 +494,53 @@ describe("the ports in a rollout's proof", () => {
       expect(await cluster.release('good', { port: 81, silentForS })).to.match(/^rolled-back/);
       expect([...cluster.routed]).to.deep.equal(['http:80']);
     });
+
+  it('wake a service to try a new route, and again to retry one that failed', async () => {
+    const cluster = await running('both', { canSleep: true });
+    for (const _ of ['first', 'retry']) {
+      cluster.sleep();
+      expect(await cluster.release('both', { alsoRoutes: 81 })).to.match(/^failed: a closed port/);
+      expect(cluster.history).to.deep.equal(['succeeded', 'failed']);
+    }
+    cluster.sleep();
+    expect(await cluster.release('both', { alsoRoutes: 8080 })).to.equal('succeeded');
+    cluster.sleep();
+    expect(await cluster.release('both', { alsoRoutes: 80 })).to.match(/^untried/);
+  });
+
+  it('wake a service to retry a first version that failed', async () => {
+    const cluster = new Cluster({ canSleep: true });
+    expect(await cluster.release('local')).to.match(/^failed/);
+    cluster.sleep();
+    expect(await cluster.release('local')).to.match(/^failed/);
+  });
+
+  for (const [tag, port, outcome] of [
+    ['good', 80, /^succeeded/],
+    ['good', 81, /^rolled-back/],
+    ['good', 82, /^rolled-back/],
+    ['good2', 81, /^rolled-back/],
+  ] as const)
+    it(`keep the proven port if ${tag} on port ${port} follows a port that is still untried`, async () => {
+      const cluster = await running('good', { order: 'start-first' });
+      expect(await cluster.release('good', { port: 81, silentForS: 20, untilS: 3 })).to.equal('running');
+      expect(cluster.history).to.deep.equal(['succeeded', 'in-progress']);
+      expect(await cluster.release(tag, { port })).to.match(outcome);
+      expect([...cluster.routed]).to.deep.equal(['http:80']);
+    });
+
+  it('keep the proven port if a wrong one is set while an added replica is monitored', async () => {
+    const cluster = await running('good');
+    expect(await cluster.release('good', { replicas: 2, untilS: 3 })).to.equal('running');
+    expect(await cluster.release('good', { replicas: 2, port: 81 })).to.match(/^rolled-back/);
+    expect([...cluster.routed]).to.deep.equal(['http:80']);
+  });
+
+  it("send a published port's connections to each task's own target", async () => {
+    const cluster = await running('good', { isPublished: true, replicas: 3 });
+    expect(await cluster.release('moved', { port: 8080 })).to.equal('succeeded');
+    expect([...cluster.published]).to.deep.equal(['good:80', 'moved:8080']);
+  });
 
   it('fail plain HTTP to a server that does not speak it', async () => {
     expect(await new Cluster({}).release('grpc')).to.match(/^failed: .* does not speak http on port 80/);

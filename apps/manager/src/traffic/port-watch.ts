@@ -19,6 +19,7 @@ import { keepsTasks, type Entrance, type PortFinding } from '#libs/orchestrator'
 import {
   formerPortOf,
   greetingsOf,
+  isAddedTarget,
   movedTargetsOf,
   movesOnlyPorts,
   portsLike,
@@ -124,7 +125,8 @@ export class PortWatch {
     const routes = targets.map((target) => {
       const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
       const key = String(target.port ?? 'exposed');
-      const facts = { key, isPublished: false, servedBy: servedBy(key, target, serves) };
+      const isAdded = keepsTasks(service) && isAddedTarget(view, service, target);
+      const facts = { key, isPublished: false, isAdded, servedBy: servedBy(key, target, serves) };
       return entrance(facts, (task) => routedPortOf(view, target, task), target.protocol);
     });
     const ports = published.map((port) => {

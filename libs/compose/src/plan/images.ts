@@ -18,6 +18,8 @@ export interface Images {
   rebuilds: boolean;
   /** Built images, as `NAME@DIGEST`, that no node has any more. */
   lost?: ReadonlySet<string>;
+  /** Images that an undo has pinned, as `NAME@DIGEST`, whose tag still means that digest. */
+  unmoved?: ReadonlySet<string>;
 }
 
 export interface ImageChoice {
@@ -36,6 +38,14 @@ export function runsSameImage({ spec, build }: StackService, { Spec: live }: Liv
   const name = imageNameOf(spec);
   if (build === undefined && !name.includes('@') && live.Labels?.[imageLabel]?.includes('@')) return false;
   return `${imageNameOf(live)}@`.startsWith(`${name}@`);
+}
+
+/** Returns the live image as `NAME@DIGEST`, if it is the file's tag with a digest that an undo has added. */
+export function pinnedImageOf(service: StackService, live: LiveService): string | undefined {
+  const image = imageNameOf(live.Spec);
+  return image.startsWith(`${imageNameOf(service.spec)}@`) && !runsSameImage(service, live)
+    ? image
+    : undefined;
 }
 
 export function chooseImage(

@@ -1,4 +1,4 @@
-import { plainVolumeLabel, shownServiceSpec } from '#libs/model';
+import { imageLabel, plainVolumeLabel, shownServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
@@ -243,6 +243,23 @@ describe('planning a stack', () => {
   const keys =
     'environment: [A=1]\nvolumes: [data:/data]\nconfigs: [settings]\nports: [80:80]\nmem_limit: 64m';
   const stack = stackOf(withWeb(keys, rest));
+
+  it("keeps an undo's digest only while the tag means it and nothing else replaces the tasks", () => {
+    const before = stackOf(withWeb('user: a'));
+    const cluster = deployed(before, { 'app:latest': 'sha256:1' });
+    const { Spec } = cluster.services[0]!;
+    const pinned = Spec.TaskTemplate.ContainerSpec!.Image!;
+    Spec.Labels![imageLabel] = pinned;
+    delete Spec.TaskTemplate.Placement?.Platforms;
+    const planOf = (keys: string, unmoved: string[]) => {
+      const next = stackOf(withWeb(keys));
+      return summary(next, cluster, { ...imagesOf(next), unmoved: new Set(unmoved) });
+    };
+    expect(planOf('user: a', [pinned])).to.deep.equal(['unchanged']);
+    expect(planOf('user: a\ndeploy: {replicas: 2}', [pinned])).to.deep.equal(['update, replicas']);
+    expect(planOf('user: b', [pinned])).to.deep.equal(['update, image, user']);
+    expect(planOf('user: a', [])).to.deep.equal(['update, image']);
+  });
 
   it('creates everything at first, and then finds nothing to do', () => {
     const first = planStack(stack, empty, imagesOf(stack));

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ComposeError, type Warning } from '../contract.js';
 import { compact } from '../convert/field.js';
 import { hookKeyPrefix } from '../convert/hooks.js';
-import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
+import { imageLabel, stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
 import type { StackPayload } from '../convert/stack.js';
 import { publishedPortsOf } from './changes.js';
 import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
@@ -20,7 +20,7 @@ import {
   type Takeover,
 } from './data.js';
 import { differences, type Names } from './differences.js';
-import { chooseImage, type ImageChoice, type Images } from './images.js';
+import { chooseImage, pinnedImageOf, type ImageChoice, type Images } from './images.js';
 import type { ServicePlan } from './service-plan.js';
 
 export interface Plan {
@@ -81,7 +81,9 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
   const planned = stack.services.map((service) => {
     const live = services.get(service.spec.Name);
     const image = chooseImage(service, live, cluster.services, images);
-    const spec = wantedSpec(service.spec, live?.Spec, image, idOf);
+    const wanted = wantedSpec(service.spec, live?.Spec, image, idOf);
+    const pinned = live && pinnedImageOf(service, live);
+    const spec = pinned && images.unmoved?.has(pinned) ? withPinKept(wanted, live.Spec, names) : wanted;
     return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
   });
   const leftovers = leftoversOf(stack, planned, cluster);
@@ -146,6 +148,18 @@ function wantedSpec(
       ForceUpdate: live?.TaskTemplate.ForceUpdate ?? 0,
     },
   };
+}
+
+/** Dropping an undo's digest replaces the tasks, so the digest stays until something else replaces them. */
+function withPinKept(spec: ServiceSpec, live: ServiceSpec, names: Names): ServiceSpec {
+  const { TaskTemplate: template } = spec;
+  const Image = live.TaskTemplate.ContainerSpec!.Image!;
+  const kept = {
+    ...spec,
+    Labels: { ...spec.Labels, [imageLabel]: Image },
+    TaskTemplate: { ...template, ContainerSpec: { ...template.ContainerSpec, Image } },
+  };
+  return differences({ ...kept, TaskTemplate: live.TaskTemplate }, kept, names).length === 0 ? kept : spec;
 }
 
 /**

@@ -36,6 +36,11 @@ export function changedListeners(current: Declaration, earlier: Declaration): Ga
   return changed.length > 0 ? Object.fromEntries(changed) : undefined;
 }
 
+/** True if one of the declared routes leads to this port, in this protocol. */
+export function hasListener(declaration: Declaration, listener: Listener): boolean {
+  return [...listenersOf(declaration).values()].some((each) => listenerKey(each) === listenerKey(listener));
+}
+
 function listenersOf({ routes, services }: Declaration): Map<string, Listener> {
   const listeners = new Map<string, Listener>();
   // Key the listeners by rule, because a route's name may contain its port and so change with it.

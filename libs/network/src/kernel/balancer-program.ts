@@ -69,6 +69,7 @@ function publishedPorts(item: BalanceItem, isHostMode: boolean): PublishedPort[]
   const to = backendsOf(item, ({ networks }) => networks[0]?.address);
   // A host-mode port exists only on nodes that run a task. On other nodes it stays free for the node's own use.
   if (isHostMode && to.backends.length === 0) return [];
+  const others = item.endpoints.filter(({ targetPorts }) => targetPorts !== undefined);
   return publishedPortsOf(item)
     .filter(
       ({ PublishMode, PublishedPort }) => (PublishMode === 'host') === isHostMode && PublishedPort !== 0,
@@ -78,7 +79,16 @@ function publishedPorts(item: BalanceItem, isHostMode: boolean): PublishedPort[]
       publishedPort,
       targetPort,
       ...to,
+      ...ownPortsOf(others, `${publishedPort}/${protocol}`),
     }));
+}
+
+function ownPortsOf(endpoints: readonly EndpointItem[], key: string): Pick<PublishedPort, 'ownPorts'> {
+  const entries = endpoints.flatMap(({ networks: [first], targetPorts }) => {
+    const port = targetPorts?.[key];
+    return first === undefined || port === undefined ? [] : [[first.address, port] as const];
+  });
+  return entries.length === 0 ? {} : { ownPorts: Object.fromEntries(entries) };
 }
 
 /**

@@ -3,7 +3,7 @@
  * would follow that decision for ever. So after a change of the balancer, the entries that disagree with it are deleted, and the
  * next datagram is translated again. The same goes for TCP connections whose SYN went to a node that has stopped answering.
  */
-import { portKey, type BalancerProgram, type PublishedPort } from '#libs/balancer';
+import { portKey, targetPortOf, type BalancerProgram, type PublishedPort } from '#libs/balancer';
 import { describeError } from '#libs/model';
 import { mustRun, runCommand } from './command.js';
 import type { ConnectionTable } from './connection-table.js';
@@ -54,7 +54,8 @@ export function noteChanges(
   }
   if (fresh) for (const { address } of next.virtualAddresses) changes.virtualAddresses.add(address);
   const [before, after] = [udpPorts(previous), udpPorts(next)];
-  const targetOf = (port?: PublishedPort): string => `${port?.backends.join()} ${port?.targetPort}`;
+  const targetOf = (port?: PublishedPort): string =>
+    port?.backends.map((backend) => `${backend} ${targetPortOf(port, backend)}`).join() ?? 'unpublished';
   for (const [key, port] of [...before, ...after]) {
     if (fresh || targetOf(before.get(key)) !== targetOf(after.get(key)))
       changes.ports.add(port.publishedPort);
@@ -87,7 +88,7 @@ export function staleSelectors(
       const isRight =
         port === undefined
           ? !translated
-          : port.backends.includes(server.address) && port.targetPort === server.port;
+          : port.backends.includes(server.address) && targetPortOf(port, server.address) === server.port;
       if (isRight) continue;
       const sentTo = `--orig-dst ${destination.address} --orig-port-dst ${destination.port}`;
       selectors.add(`-p udp ${sentTo} ${toServer} --reply-port-src ${server.port}`);

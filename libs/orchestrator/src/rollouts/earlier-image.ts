@@ -35,6 +35,13 @@ export function isTaskOf(
   return template !== undefined && isDeepStrictEqual(shownTaskSpec(template), shownTaskSpec(TaskTemplate));
 }
 
+/** True if the spec names the task's image, as the task's own template does or with the digest that it runs. */
+export function runsImageOf(view: ClusterView, { TaskTemplate }: ServiceSpec, task: Readonly<Task>): boolean {
+  const own = view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.Image;
+  const pinned = `${own}@${task.status.container?.image?.digest}`;
+  return [own, pinned].includes(TaskTemplate.ContainerSpec?.Image);
+}
+
 export function withImage(spec: ServiceSpec, { digest }: TaskImage): ServiceSpec {
   const TaskTemplate = withDigest(spec.TaskTemplate, digest);
   if (!spec.Labels?.[stackLabel]) return { ...spec, TaskTemplate };

@@ -6,6 +6,8 @@ export interface Entrance {
   /** Its key in `Rollout.servedPorts`. */
   key: string;
   isPublished: boolean;
+  /** The latest change of the spec has added it. */
+  isAdded?: boolean;
   /** Which tasks of the earlier version listened there. */
   servedBy: ServedBy | 'none' | 'unknown';
   /** Undefined until the task's node has answered, or failed to. */

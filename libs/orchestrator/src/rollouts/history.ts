@@ -12,12 +12,14 @@ import {
   type ObjectMeta,
   type Release,
   type RevisionId,
+  type Rollout,
   type Service,
   type ServiceId,
   type ServiceSpec,
   type TaskSpec,
 } from '#libs/model';
 import { canonical, TemplateComparison, withDigest } from '../template.js';
+import { hasUntriedPorts } from './moved-ports.js';
 import { isProven, latestOf } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
 import { rolloutsFeature } from './settings.js';
@@ -75,9 +77,11 @@ function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntr
     (each) => each.state !== 'untried' || each.to.revisionId !== revisionId,
   );
   const hasFailed = tried?.state === 'failed' && tried.to.revisionId === revisionId;
-  const { state, stage, reason } = hasFailed ? tried : latestOf(service);
+  const refuted = failedChangeOf(service);
+  const { state, stage, reason } = refuted ?? (hasFailed ? tried : latestOf(service));
   // Scaling a proven version, or checking it again, does not revoke its success.
-  const hasSucceeded = isProven(service) && (stage === 'watching' || stage === 'replaced');
+  const isInDoubt = refuted !== undefined || hasUntriedPorts(service);
+  const hasSucceeded = isProven(service) && !isInDoubt && (stage === 'watching' || stage === 'replaced');
   const outcome = hasSucceeded ? 'succeeded' : state === 'running' ? 'in-progress' : state;
   return {
     ...(release ?? { number: 1, atMs: view.revisions.get(revisionId)?.createdAtMs ?? createdAtMs }),
@@ -85,6 +89,17 @@ function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntr
     outcome,
     ...(outcome === 'failed' && { reason: stage === 'paused' ? (updateStatus?.message ?? reason) : reason }),
   };
+}
+
+/**
+ * A change that keeps proven tasks can still fail, as with a route to a closed port. Returns its rollout, until a
+ * later check of the same spec succeeds.
+ */
+function failedChangeOf({ rollouts, release }: Readonly<Service>): Readonly<Rollout> | undefined {
+  const own = rollouts!.filter(({ to }) => to.number === release?.number);
+  const change = own.find(({ kind, from, to }) => kind === 'check' && from?.number !== to.number);
+  const hasFailed = change?.state === 'failed' && change.failedTask === undefined;
+  return hasFailed && !own.some(({ state }) => state === 'succeeded') ? change : undefined;
 }
 
 interface SpecChange {

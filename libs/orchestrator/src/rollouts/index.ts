@@ -34,6 +34,7 @@ export {
   hasTagMoved,
   isTaskOf,
   keptDigestWarnings,
+  runsImageOf,
   tasksOf,
   unpinnedImageOf,
   withEarlierImage,

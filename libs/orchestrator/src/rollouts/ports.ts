@@ -58,9 +58,10 @@ const sampleSize = 16;
 const hasServed = (entrance: Entrance): entrance is Entrance & { servedBy: ServedBy } =>
   entrance.servedBy !== 'none' && entrance.servedBy !== 'unknown';
 
-/** True while a change that keeps the tasks has yet to show that it serves what the earlier spec did. */
+/** True while a change that keeps the tasks has yet to show that they serve its routes and ports. */
 export function hasPortsToTry({ input, service }: ServiceBoard): boolean {
-  return holdsEarlierPorts(service) && input.entrancesOf?.(input.view, service)?.some(hasServed) === true;
+  const entrances = holdsEarlierPorts(service) ? input.entrancesOf?.(input.view, service) : undefined;
+  return entrances?.some((entrance) => entrance.isAdded || hasServed(entrance)) === true;
 }
 
 /** Shares a transaction with the first replacement, after which the old tasks can no longer be asked. */

@@ -38,6 +38,14 @@ export function holdsEarlierPorts(service: Readonly<Service>): boolean {
   return keepsTasks(service) && latestOf(service).state === 'running' && !latestOf(service).arePortsChecked;
 }
 
+/** True while a rollout that replaces no task runs, if the last verdict on these tasks was a failure. */
+export function retriesFailure({ rollouts = [], revisionId }: Readonly<Service>): boolean {
+  const { state, kind } = rollouts.at(-1) ?? {};
+  if (state !== 'running' || (kind !== 'check' && kind !== 'retry')) return false;
+  const last = rollouts.findLast((each) => each.state === 'succeeded' || each.state === 'failed');
+  return last?.state === 'failed' && last.to.revisionId === revisionId;
+}
+
 export function serviceOfRollout(id: string): ServiceId {
   return id.slice(0, Math.max(0, id.lastIndexOf('.'))) as ServiceId;
 }

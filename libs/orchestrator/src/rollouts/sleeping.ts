@@ -1,10 +1,10 @@
 /** A service that is scaled to zero wakes to try an update. Otherwise its next visitor would be the first to run the new version. */
 import { canScaleToZero, isWanted, wantedReplicas, type ClusterView, type Service } from '#libs/model';
-import { withDecision } from '../scaling/replica-count.js';
+import { isScaledAutomatically, withDecision } from '../scaling/replica-count.js';
 import type { ServiceBoard } from '../service-board.js';
 import { TemplateComparison } from '../template.js';
 import { hasPortsToTry } from './ports.js';
-import { latestOf } from './record.js';
+import { latestOf, retriesFailure } from './record.js';
 
 /** True if the service may have had no task when its latest update came. */
 export function mayHaveSlept({ spec, previousSpec = spec }: Readonly<Service>): boolean {
@@ -34,7 +34,9 @@ export function wakeForUpdate(board: ServiceBoard): void {
   if (state !== 'running' || kind === 'rollback') return;
   const hasNewVersion =
     stage === 'replacing' || (kind === 'update' && isAsleepWithUpdate(input.view, service));
-  if (!hasNewVersion && !hasPortsToTry(board)) return;
+  // Sleep must not turn a failure into `untried`, which counts as up.
+  const retries = retriesFailure(service) && isScaledAutomatically(service);
+  if (!hasNewVersion && !retries && !hasPortsToTry(board)) return;
   const decision = { to: 1, reason: 'trying an update', atMs: input.nowMs };
   board.patchService({ scaleDecisions: withDecision(service, decision) });
 }

@@ -14,6 +14,7 @@ import {
 import { endedByItself } from '../task-predicates.js';
 import { keepsHistory, recordSpecChange } from './history.js';
 import { archiveOldest } from './lookup.js';
+import { hasUntriedPorts, movesPorts } from './moved-ports.js';
 import { amended, appended, isProven, latestOf, type Failure, type RecordFields } from './record.js';
 import { withNewFields, withNewGuards } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
@@ -109,7 +110,11 @@ function recordFields(service: Readonly<Service>, change: SpecChange, number: nu
   const start = { from, to: { number, revisionId }, author, startedAtMs: atMs };
   if (rollback === undefined) {
     if (revisionId !== service.revisionId) return appended(service, { ...start, kind: 'update' });
-    if (latest.state === 'running') return amended(service, {});
+    if (latest.state === 'running') {
+      // A check that is joined by other ports must try those too.
+      const isMoved = latest.kind === 'check' && movesPorts(service.spec, spec);
+      return amended(service, isMoved ? { to: start.to, arePortsChecked: undefined } : {});
+    }
     return appended(
       service,
       isProven(service) ? { ...start, kind: 'check' } : { ...start, kind: 'retry', from: latest.from },
@@ -149,7 +154,10 @@ function previousFields(
 ): Pick<Service, 'previousSpec' | 'previousRevisionId'> {
   const { previousSpec, previousRevisionId } = service;
   if (rollback?.isAutomatic) return { previousSpec: undefined, previousRevisionId: undefined };
-  const staysPrevious = revisionId !== previousRevisionId && isPreviousBetter(view, service, revisionId);
+  // Clients are sent to the previous spec's ports, so a spec whose own ports are still untried must not take its place.
+  const isUntried = rollback === undefined && hasUntriedPorts(service);
+  const staysPrevious =
+    isUntried || (revisionId !== previousRevisionId && isPreviousBetter(view, service, revisionId));
   if (previousSpec === undefined || !staysPrevious)
     return { previousSpec: service.spec, previousRevisionId: service.revisionId };
   const guarded = withNewGuards(service.spec, spec, previousSpec);

@@ -22,6 +22,7 @@ import {
   type TrafficReport,
 } from '#libs/model';
 import { usesEarlierPorts } from '../rollouts/lookup.js';
+import { retriesFailure } from '../rollouts/record.js';
 import { awaitsPorts, isRolloutActive } from '../rollouts/status.js';
 import { withDecision } from './replica-count.js';
 import { ServiceScaler, type Verdict } from './service-scaler.js';
@@ -105,7 +106,11 @@ export class Autoscaler {
         replicas,
         loads: running.map((task) => this.#loadOf(task, warmUpMs, nowMs)),
         scaledAtMs: last?.atMs ?? 0,
-        isRollingOut: isRolloutActive(service) || awaitsPorts(service) || usesEarlierPorts(view, service),
+        isRollingOut:
+          isRolloutActive(service) ||
+          awaitsPorts(service) ||
+          retriesFailure(service) ||
+          usesEarlierPorts(view, service),
         olderNode: isCallable ? olderNode : undefined,
         openRequests: open.get(id) ?? 0,
         // A cluster without routes runs no gateway, so missing reports are normal for a service that containers call.

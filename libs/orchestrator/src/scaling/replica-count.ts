@@ -15,6 +15,12 @@ import {
 import { isDeepStrictEqual } from 'node:util';
 
 const decisionsMax = 10;
+const byHand = 'set by hand';
+
+/** False if a user chose the current count, in the spec or by scaling. */
+export function isScaledAutomatically({ scaleDecisions }: Readonly<Service>): boolean {
+  return scaleDecisions?.at(-1)?.reason.startsWith(byHand) === false;
+}
 
 export function withDecision(
   service: Readonly<Service>,
@@ -66,8 +72,8 @@ export function splitUpdate(
   const to = withinRange(range, count);
   const reason =
     to === count
-      ? 'set by hand'
-      : `set by hand to ${count}, which is outside the replica range ${range.min}..${range.max}`;
+      ? byHand
+      : `${byHand} to ${count}, which is outside the replica range ${range.min}..${range.max}`;
   const change = patch(
     isRequest ? withDecision(service, { to, reason, atMs: nowMs }) : service.scaleDecisions,
   );

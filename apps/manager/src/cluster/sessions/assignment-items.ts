@@ -47,7 +47,7 @@ import { askedSubnets, subnetsOf } from '#libs/network';
 import { carriesAnonymousVolumes, guardedVolumesOf } from '#libs/orchestrator';
 import { hostnamesOf } from './hostnames.js';
 import { mustLeaveFirst } from './removal-gate.js';
-import { servedPorts } from './served-ports.js';
+import { ownTargetPorts, servedPorts } from './served-ports.js';
 
 export type ItemKey = `${AssignmentKind}:${string}`;
 
@@ -120,15 +120,18 @@ export function balanceItem(
   if (!service.endpoint) return undefined;
   const endpoints: EndpointItem[] = [];
   const tasks = view.tasksOfService(service.id);
-  const serving: Readonly<Task>[] = [];
+  const targetsByRevision = new Map<string, EndpointItem['targetPorts']>();
   for (const task of tasks) {
     if (task.nodeId === undefined || task.networks.length === 0) continue;
     if (!isEndpoint(task, view.nodes.get(task.nodeId)) && !kept?.has(task.id)) continue;
     const { id, nodeId, slot, networks } = task;
     const endpoint: EndpointItem = { taskId: id, nodeId, slot, hostnames: hostnamesOf(view, task), networks };
     if (task.revisionId === service.traffic?.revisionId) endpoint.isNew = true;
+    if (!targetsByRevision.has(task.revisionId))
+      targetsByRevision.set(task.revisionId, ownTargetPorts(view, service, task));
+    const targetPorts = targetsByRevision.get(task.revisionId);
+    if (targetPorts !== undefined) endpoint.targetPorts = targetPorts;
     endpoints.push(endpoint);
-    serving.push(task);
   }
   const { virtualIps, ports } = service.endpoint;
   const stack = service.spec.Labels?.[stackLabel];
@@ -148,7 +151,7 @@ export function balanceItem(
     id: service.id,
     name: service.spec.Name,
     ...(stack && { stack }),
-    ...servedPorts(view, service, service.endpoint, serving),
+    ...servedPorts(view, service, service.endpoint),
     aliases,
     endpoints,
     ...(inactive.length > 0 && { inactive }),

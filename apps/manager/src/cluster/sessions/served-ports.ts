@@ -1,37 +1,28 @@
 /**
- * Decides where a service's published ports lead. A port that gets a new target keeps the earlier one until a task is
- * known to serve the change, so that a mistake refuses no connection. Pure.
+ * Decides where a service's published ports lead. When a port gets a new target, each task keeps the target of its own
+ * version. If the tasks stay, the port keeps its earlier target until they are known to serve the new one. Pure.
  */
 import {
   serviceLabels,
   splitPorts,
   type ClusterView,
+  type EndpointItem,
   type Service,
   type ServiceEndpoint,
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { heldSpecOf, usesEarlierPorts } from '#libs/orchestrator';
+import { specOfRevision, TemplateComparison, usesEarlierPorts } from '#libs/orchestrator';
 
-/** `serving` are the tasks that take the connections. */
 export function servedPorts(
   view: ClusterView,
   service: Readonly<Service>,
   endpoint: ServiceEndpoint,
-  serving: readonly Readonly<Task>[],
 ): ReturnType<typeof splitPorts> {
-  const { spec, previousSpec = spec, revisionId, previousRevisionId } = service;
+  const { spec, previousSpec = spec } = service;
   // The endpoint lags behind the spec, so just after a rollback it still has the mistake.
   const ports = splitPorts(service, { ...endpoint, ports: retargeted(endpoint.ports, spec) });
-  const hasOnlyOldTasks =
-    heldSpecOf(service) !== undefined &&
-    previousRevisionId !== revisionId &&
-    serving.length > 0 &&
-    serving.every((task) => task.revisionId === previousRevisionId);
-  if (!hasOnlyOldTasks && !usesEarlierPorts(view, service)) return ports;
-  // The earlier target must not be opened to the clients of the new one.
-  const { allow, bindings } = serviceLabels.ports;
-  if ([allow, bindings].some(({ name }) => spec.Labels?.[name] !== previousSpec.Labels?.[name])) return ports;
+  if (!usesEarlierPorts(view, service) || !hasSameClients(spec, previousSpec)) return ports;
   return {
     ...ports,
     endpoint: { ...ports.endpoint, ports: retargeted(ports.endpoint.ports, previousSpec) },
@@ -39,13 +30,38 @@ export function servedPorts(
   };
 }
 
-function retargeted<T extends ServiceEndpoint['ports'][number]>(ports: readonly T[], spec: ServiceSpec): T[] {
-  const targets = new Map(
-    spec.EndpointSpec?.Ports?.map(({ PublishedPort, Protocol = 'tcp', TargetPort }) => [
-      `${PublishedPort}/${Protocol}`,
-      TargetPort,
-    ]),
+/** `EndpointItem.targetPorts` for a task. */
+export function ownTargetPorts(
+  view: ClusterView,
+  service: Readonly<Service>,
+  task: Readonly<Task>,
+): EndpointItem['targetPorts'] {
+  const { spec, revisionId } = service;
+  if (task.revisionId === revisionId || !spec.EndpointSpec?.Ports?.length) return undefined;
+  // A rollback keeps a task that runs its image, and that task then follows the service's spec.
+  if (new TemplateComparison(view).runs(task, revisionId)) return undefined;
+  const own = specOfRevision(view, service, task.revisionId);
+  const current = targetsOf(spec);
+  const moved = [...targetsOf(own)].filter(([key, target]) => (current.get(key) ?? target) !== target);
+  return moved.length > 0 && hasSameClients(spec, own) ? Object.fromEntries(moved) : undefined;
+}
+
+/** An earlier target must not be opened to the clients of the new one. */
+function hasSameClients(a: ServiceSpec, b: ServiceSpec): boolean {
+  const { allow, bindings } = serviceLabels.ports;
+  return [allow, bindings].every(({ name }) => a.Labels?.[name] === b.Labels?.[name]);
+}
+
+function targetsOf({ EndpointSpec }: ServiceSpec): Map<string, number> {
+  return new Map(
+    EndpointSpec?.Ports?.flatMap(({ PublishedPort, Protocol = 'tcp', TargetPort }) =>
+      PublishedPort && TargetPort ? [[`${PublishedPort}/${Protocol}`, TargetPort] as const] : [],
+    ),
   );
+}
+
+function retargeted<T extends ServiceEndpoint['ports'][number]>(ports: readonly T[], spec: ServiceSpec): T[] {
+  const targets = targetsOf(spec);
   return ports.map((port) => {
     const TargetPort = targets.get(`${port.PublishedPort}/${port.Protocol}`) ?? port.TargetPort;
     return TargetPort === port.TargetPort ? port : { ...port, TargetPort };

@@ -1,7 +1,7 @@
 /** The consequences that the plan of an undo shows, in the words of the plan of `enxame deploy`. Pure. */
 import { consequencesOfChange, takeoverConsequences } from '#libs/compose/changes';
 import { isWanted, type ClusterView } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import { isScheduled, runsImageOf } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
@@ -13,13 +13,15 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
     const live = view.serviceByName(name);
     const after = content.services.find(({ spec }) => spec.Name === name)?.spec;
     if (kind !== 'service' || (action !== 'update' && action !== 'recreate') || !live || !after) return [];
-    const slots = new Set(
-      view.tasksOfService(live.id).flatMap((task) => (isWanted(task) ? task.slot || task.nodeId : [])),
-    );
+    const tasks = view.tasksOfService(live.id).filter(isWanted);
+    const slots = new Set(tasks.map((task) => task.slot || task.nodeId));
+    // A task stays if the undo only names, by its digest, the image that it runs.
+    const keepsImage = tasks.every((task) => runsImageOf(view, after, task));
+    const differences = changes.find((each) => each.name === name)?.differences ?? [];
     const own = consequencesOfChange({
       before: live.spec,
       after,
-      differences: changes.find((each) => each.name === name)?.differences ?? [],
+      differences: differences.filter(({ field }) => field !== 'image' || !keepsImage),
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',
     });

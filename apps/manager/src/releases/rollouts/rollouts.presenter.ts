@@ -2,6 +2,7 @@
 import {
   isUndecided,
   isWanted,
+  waitingForPorts,
   type ClusterView,
   type Rollout,
   type Service,
@@ -85,13 +86,18 @@ export function presentRecord(view: ClusterView, rollout: Readonly<Rollout>): Ro
 /** Older clients wait forever on an unknown state, so every outcome maps to a state that they know. */
 function stateOf(
   { updateStatus, rollout }: Readonly<Service>,
-  { state: outcome, stage, reason }: Readonly<Rollout>,
+  { state: outcome, stage, reason, message: wait }: Readonly<Rollout>,
 ): Pick<RolloutDto, 'state' | 'message'> {
   if (outcome === 'failed' && stage !== 'paused')
     return { state: 'paused', message: `failed due to ${reason}` };
   if (updateStatus === undefined) {
     if (outcome === 'running')
-      return { state: 'in-progress', message: 'waiting for the tasks to run for the monitor time' };
+      return {
+        state: 'in-progress',
+        message: wait?.startsWith(waitingForPorts)
+          ? wait
+          : 'waiting for the tasks to run for the monitor time',
+      };
     return { state: 'completed', message: reason ?? 'up to date' };
   }
   const { state, message } = updateStatus;
