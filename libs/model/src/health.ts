@@ -54,10 +54,13 @@ export interface NodeHealth {
   isConnected?: boolean;
   /**
    * Whether that container speaks each `PROTOCOL:PORT` that was named in `&greet=`. A port that gave no clear answer is
-   * left out. For `http`, which 0.9.0 ignores, `:HOST` may follow in the question. Absent before 0.9.0.
+   * left out, and one that has so far stayed silent or hung up in every protocol is null. For `http`, which 0.9.0 ignores, `:HOST` may follow in the question. Absent before 0.9.0.
    */
-  speaks?: Record<string, boolean>;
+  speaks?: Record<string, boolean | null>;
 }
+
+/** A server of plain HTTP may ignore the test request, so after this time its silence holds nothing up. */
+export const httpSilenceMsMax = 120_000;
 
 export interface ListeningPort {
   port: number;

@@ -41,7 +41,7 @@ describe('a greeting', () => {
   const nginx = alsoTls(badRequest('The plain HTTP request was sent to HTTPS port'));
   const demandsHttps = (): Server =>
     httpServer().on('checkExpectation', (_, response) => response.writeHead(400).end('Use HTTPS'));
-  const cases: [string, () => Server, 'http' | 'h2c' | 'https', boolean | undefined][] = [
+  const cases: [string, () => Server, 'http' | 'h2c' | 'https', boolean | null | undefined][] = [
     ['HTTP/1.1', () => httpServer(() => expect.fail('the program got a request')), 'http', true],
     ['HTTP/1.1', () => httpServer(), 'h2c', false],
     ['HTTP/1.1', () => httpServer(), 'https', false],
@@ -57,9 +57,9 @@ describe('a greeting', () => {
     ['TLS, and says so in HTTP/1.1', nginx, 'http', false],
     ['both TLS and HTTP/1.1', alsoTls(badRequest('No such method')), 'http', true],
     ['HTTP/1.1, and asks for HTTPS', demandsHttps, 'http', undefined],
-    ['nothing', hangsUp, 'http', undefined],
-    ['nothing', hangsUp, 'h2c', false],
-    ['nothing', hangsUp, 'https', false],
+    ['nothing', hangsUp, 'http', null],
+    ['nothing', hangsUp, 'h2c', null],
+    ['nothing', hangsUp, 'https', null],
   ];
   const { signal } = new AbortController();
   for (const [name, create, protocol, expected] of cases)
@@ -96,13 +96,27 @@ describe('a greeting', () => {
       signal: new AbortController().signal,
       waitMs: 50,
     };
-    expect(await speaks('https', to)).to.equal(undefined);
-    isBusy = false;
-    let answer: boolean | undefined;
-    // A loaded machine may miss the time limit.
+    let answer: boolean | null | undefined;
+    // A loaded machine may miss the time limits.
     while (answer === undefined) answer = await speaks('https', to);
+    expect(answer).to.equal(null);
+    isBusy = false;
+    while (typeof answer !== 'boolean') answer = await speaks('https', to);
     server.close();
     expect(answer).to.equal(false);
+  });
+
+  it('waits on one connection for a program that listens before it has loaded', async () => {
+    const sockets: Socket[] = [];
+    const server = createServer((socket) => sockets.push(socket.on('error', () => undefined)));
+    const port = await listening(server);
+    const container = { config: { network: { mode: 'host' } } } as ContainerState;
+    const ask = () => greet(container, [{ port, isLoopback: false }], [`http:${port}`], '');
+    expect(await ask()).to.deep.equal({ [`http:${port}`]: null });
+    const again = ask();
+    sockets[0]!.end('HTTP/1.1 404 Not Found\r\n\r\n');
+    expect([await again, sockets.length]).to.deep.equal([{ [`http:${port}`]: true }, 1]);
+    server.close();
   });
 
   it("reaches a container once, with the route's host name", async () => {

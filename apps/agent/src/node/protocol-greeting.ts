@@ -1,12 +1,13 @@
 /** Finds out whether a port speaks a route's protocol. Opens a connection as the gateway does. */
-import { onlyIpv6, type ListeningPort } from '#libs/model';
+import { onlyIpv6, type ListeningPort, type NodeHealth } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 
 const greetingsMax = 16;
-/** The total is below the time that a manager waits for the answer. */
-const waitMsMax = { connection: 1_000, total: 2_500 };
+/** `question` is below the time that a manager waits for the answer. A greeting goes on after that. */
+const waitMsMax = { connection: 1_000, question: 2_500, request: 30_000, total: 60_000 };
 const answerBytesMax = 2_048;
 
 /** The client's preface and an empty SETTINGS frame. The server's first frame must be SETTINGS too (RFC 9113, 3.4). */
@@ -33,8 +34,11 @@ const requestHead = (host: string): string =>
   `OPTIONS /.well-known/enxame-protocol-check HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: enxame\r\n` +
   'X-Forwarded-Proto: https\r\nExpect: nothing\r\nConnection: close\r\n';
 
-/** The greetings that each container has answered, so that its program gets each of them once. */
-const answered = new WeakMap<ContainerState['config'], Set<string>>();
+/** Null if the port has stayed silent or hung up in every protocol, and undefined if its answers leave it open. */
+type Answer = boolean | null | undefined;
+
+/** Each container's greetings that are under way or were accepted, so that its program does not get them again. */
+const sent = new WeakMap<ContainerState['config'], Map<string, Promise<Answer>>>();
 
 /**
  * As `NodeHealth.speaks`. Connects only to ports that the container listens on. `source` is the address from which the
@@ -45,11 +49,11 @@ export async function greet(
   listeners: readonly ListeningPort[],
   greetings: readonly string[],
   source: string,
-): Promise<Record<string, boolean>> {
+): Promise<NonNullable<NodeHealth['speaks']>> {
   const { mode, interfaces } = config.network;
-  const known = answered.get(config) ?? new Set();
-  answered.set(config, known);
-  const answers: Record<string, boolean> = {};
+  const known = sent.get(config) ?? new Map<string, Promise<Answer>>();
+  sent.set(config, known);
+  const answers: NonNullable<NodeHealth['speaks']> = {};
   const ask = async (greeting: string): Promise<void> => {
     const [, protocol, port, site] = /^(http|h2c|https):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
@@ -57,73 +61,77 @@ export async function greet(
     if (listener === undefined || host === undefined || host === onlyIpv6) return;
     const key = `${protocol}:${port}`;
     const to = { host, port: listener.port, localAddress: mode === 'host' ? undefined : source };
-    const limits = { waitMs: waitMsMax.connection, signal: AbortSignal.timeout(waitMsMax.total) };
-    const answer = known.has(key) || (await speaks(protocol as Protocol, { ...to, ...limits }, site));
-    if (answer) known.add(key);
-    if (answer !== undefined) answers[key] = answer;
+    const limits = { waitMs: waitMsMax.connection, requestMs: waitMsMax.request };
+    const pending =
+      known.get(key) ??
+      speaks(protocol as Protocol, { ...to, ...limits, signal: AbortSignal.timeout(waitMsMax.total) }, site);
+    known.set(key, pending);
+    const answer = await Promise.race([pending, sleep(waitMsMax.question, 'late' as const, { ref: false })]);
+    if (!answer && known.get(key) === pending) known.delete(key);
+    if (answer !== undefined) answers[key] = answer === 'late' ? null : answer;
   };
   await Promise.all(greetings.slice(0, greetingsMax).map(ask));
   return answers;
 }
 
 type Protocol = 'http' | 'h2c' | 'https';
-/** `waitMs` limits each connection, and `signal` all of them. */
-type Address = TcpNetConnectOpts & { waitMs: number; signal: AbortSignal };
+/** `waitMs` limits each connection, `requestMs` the one with a whole HTTP request, and `signal` all of them. */
+type Address = TcpNetConnectOpts & { waitMs: number; requestMs?: number; signal: AbortSignal };
 
-/** Undefined if the port's answers leave it open. */
-export async function speaks(
-  protocol: Protocol,
-  to: Address,
-  site = 'localhost',
-): Promise<boolean | undefined> {
+export async function speaks(protocol: Protocol, to: Address, site = 'localhost'): Promise<Answer> {
   if (protocol === 'http') return speaksHttp(to, site);
-  // These greetings are the gateway's own, so a server that refuses one, or hangs up, does the same to the gateway.
-  const ask = async (): Promise<boolean | 'silent' | undefined> => {
-    const answer = await (protocol === 'h2c' ? greetH2c : greetTls)(to);
-    return answer === undefined || answer === 'silent' ? answer : answer === 'accepts';
-  };
-  const answer = await ask();
-  if (answer !== 'silent') return answer;
-  // The server may be busy, or be waiting for the end of a line of plain HTTP.
-  if (!(await speaksHttp(to, site))) return undefined;
-  const again = await ask();
-  return again === 'silent' ? false : again;
+  // These greetings are the gateway's own, so a server that refuses one does the same to the gateway.
+  const ask = protocol === 'h2c' ? greetH2c : greetTls;
+  const first = await ask(to);
+  if (first !== 'silent' && first !== 'hangs-up') return first && first === 'accepts';
+  // The program may still be loading. Its silence is a refusal only if it reacts to another protocol.
+  const http = await speaksHttp(to, site);
+  if (http === null) return null;
+  const again = await ask(to);
+  return again === 'silent' && !http ? null : again && again === 'accepts';
 }
 
 /** False only if the port refuses plain HTTP and is seen to speak something else. */
-async function speaksHttp(to: Address, site: string): Promise<boolean | undefined> {
+async function speaksHttp(to: Address, site: string): Promise<Answer> {
   const isDecided = (text: string): boolean =>
     wrongPortPage.test(text) || (text.length >= 'HTTP/1.1 400'.length && !/^HTTP\/1\.. 400/.test(text));
-  const answer = await exchange(to, `${requestHead(site)}\r\n`, isDecided);
-  if (typeof answer !== 'object') return undefined;
+  // A program that listens before it has loaded, as gunicorn does, answers once it is ready.
+  const patiently = { ...to, waitMs: to.requestMs ?? to.waitMs };
+  const answer = await exchange(patiently, `${requestHead(site)}\r\n`, isDecided);
+  if (typeof answer !== 'object') return answer && null;
   if (answer.text.startsWith('HTTP/') && !wrongPortPage.test(answer.text)) return true;
   // A server may drop the requests that it dislikes, but then it waits for the end of their head.
   if (answer.text === '' && typeof (await exchange(to, requestHead(site), isDecided)) !== 'object')
     return undefined;
   const tls = await greetTls(to);
-  return tls === 'accepts' || tls === 'alerts' || (await greetH2c(to)) === 'accepts' ? false : undefined;
+  if (tls === 'accepts' || tls === 'alerts' || (await greetH2c(to)) === 'accepts') return false;
+  return answer.text === '' && tls === 'hangs-up' ? null : undefined;
 }
 
-/** `alerts`: the server speaks TLS, but not with this client. */
-type Reaction = 'accepts' | 'alerts' | 'refuses' | 'silent' | undefined;
+/** `alerts`: the server speaks TLS, but not with this client. `hangs-up`: it closes without a byte. */
+type Reaction = 'accepts' | 'alerts' | 'refuses' | 'hangs-up' | 'silent' | undefined;
 
 async function greetH2c(to: Address): Promise<Reaction> {
   const { typeAt, type } = settingsFrame;
   const answer = await exchange(to, preface, ({ length }) => length > typeAt);
   if (typeof answer !== 'object') return answer;
+  if (answer.text === '') return 'hangs-up';
   return answer.text[typeAt] === type ? 'accepts' : 'refuses';
 }
 
 function greetTls(to: Address): Promise<Reaction> {
   return converse<Reaction>(to, (socket, tell) => {
-    let reaction: Reaction = 'refuses';
+    let reaction: Reaction = 'hangs-up';
     const tls = connectTls({ socket, ...tlsOptions }, () => {
       reaction = 'accepts';
       // In TLS 1.3, a server that wants a client's certificate says so only now. Most others send a session ticket.
       setTimeout(tell, tls.getProtocol() === 'TLSv1.3' ? to.waitMs / 5 : 0, reaction).unref();
       tls.once('session', () => tell(reaction)).resume();
     });
-    tls.on('error', ({ message }: Error) => tell(message.includes('alert') ? 'alerts' : reaction));
+    tls.on('error', ({ message, code }: NodeJS.ErrnoException) => {
+      const hasHungUp = code === 'ECONNRESET' || code === 'EPIPE';
+      tell(message.includes('alert') ? 'alerts' : hasHungUp || reaction === 'accepts' ? reaction : 'refuses');
+    });
     tls.on('close', () => tell(reaction));
   });
 }
@@ -152,7 +160,9 @@ function converse<T>(
     const giveUp = (): void => resolve(undefined);
     signal.addEventListener('abort', giveUp);
     socket.on('error', () => undefined).on('close', giveUp);
+    const connecting = setTimeout(giveUp, 2.5 * waitMs).unref();
     socket.once('connect', () => {
+      clearTimeout(connecting);
       setTimeout(resolve, waitMs, 'silent').unref();
       talk(socket.off('close', giveUp), resolve);
     });

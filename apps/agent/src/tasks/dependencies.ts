@@ -51,7 +51,7 @@ export interface TaskDependencies {
     container: ContainerState,
     listeners: readonly ListeningPort[],
     greetings: readonly string[],
-  ): Promise<Record<string, boolean>>;
+  ): Promise<Record<string, boolean | null>>;
   /** Undefined if no leader answers. */
   awaitedPorts(taskId: TaskId, exposedPort: number | undefined): Promise<AwaitedPorts | undefined>;
   /** Looks up a secret or config that the leader has sent for this node's tasks. */

@@ -107,6 +107,19 @@ describe("the wait for a new task's ports", () => {
     expect(await Promise.all(verdicts)).to.deep.equal(['waiting', 'failed', 'ready', 'ready']);
   });
 
+  it('keeps a task waiting that has answered nothing, but one of plain HTTP only for two minutes', async () => {
+    const ports = { entryPorts: [80], otherPorts: [], requiredPorts: [80], greetings: [], failsAfterMs: 9e5 };
+    const verdicts = [];
+    for (const key of ['http:80', 'https:80']) {
+      const wait = new PortWait(ports);
+      for (const ms of [50_000, 169_000, 170_000])
+        verdicts.push(
+          (await wait.look([{ port: 80, isLoopback: false }], false, ms, async () => ({ [key]: null }))).is,
+        );
+    }
+    expect(verdicts).to.deep.equal(['waiting', 'waiting', 'ready', 'waiting', 'waiting', 'waiting']);
+  });
+
   it('doubts a health check only if the program listens in the wrong place', () => {
     const ports = {
       entryPorts: [80],

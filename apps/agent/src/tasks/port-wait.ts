@@ -1,11 +1,13 @@
 /** Decides when a task may join the tasks that already serve. Pure. */
 import {
   formatDuration,
+  httpSilenceMsMax,
   reachablePorts,
   strayPorts,
   waitingForPorts,
   type AwaitedPorts,
   type ListeningPort,
+  type NodeHealth,
 } from '#libs/model';
 
 export const portWaitMsMax = {
@@ -29,6 +31,7 @@ export class PortWait {
   readonly #ports: AwaitedPorts;
   /** When the task was first seen with all entry ports open, and at least one port. */
   #listensSinceMs: number | undefined;
+  #greetedSinceMs: number | undefined;
 
   constructor(ports: AwaitedPorts) {
     this.#ports = ports;
@@ -43,13 +46,16 @@ export class PortWait {
     listeners: readonly ListeningPort[],
     isHealthy: boolean,
     waitedMs: number,
-    greet: (greetings: readonly string[]) => Promise<Record<string, boolean>>,
+    greet: (greetings: readonly string[]) => Promise<NonNullable<NodeHealth['speaks']>>,
   ): Promise<PortVerdict> {
     if (!isHealthy || this.isMisplaced(listeners)) {
       const verdict = this.judge(reachablePorts(listeners), waitedMs);
       if (verdict.is !== 'ready') return verdict;
     }
-    const refused = Object.entries(await greet(this.#ports.greetings)).find(([, isSpoken]) => !isSpoken);
+    const mayIgnore = waitedMs - (this.#greetedSinceMs ??= waitedMs) >= httpSilenceMsMax;
+    const refused = Object.entries(await greet(this.#ports.greetings)).find(([key, isSpoken]) =>
+      isSpoken === null ? !(mayIgnore && key.startsWith('http:')) : !isSpoken,
+    );
     if (refused === undefined) return { is: 'ready' };
     const [protocol, port] = refused[0].split(':');
     return waitedMs < this.#ports.failsAfterMs

@@ -92,9 +92,14 @@ class Cluster {
     return this.#world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image!.split(':')[1]!;
   }
 
-  #speaks(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean> {
+  #speaks(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean | null> {
+    // The tag `grpc-loads20` listens at once, and answers after 20 s.
+    const loadMs = Number(/loads(\d+)/.exec(this.#tagOf(task))?.[1] ?? 0) * 1_000;
+    const isMute = loadMs > 0 && this.#world.nowMs - this.#started.get(task.id)!.atMs < loadMs;
     const own = this.#tagOf(task).startsWith('grpc') ? 'h2c' : 'http';
-    return Object.fromEntries(greetings.map((each) => [each.split(':', 2).join(':'), each.startsWith(own)]));
+    return Object.fromEntries(
+      greetings.map((each) => [each.split(':', 2).join(':'), isMute ? null : each.startsWith(own)]),
+    );
   }
 
   #alive(): Readonly<Task>[] {
@@ -540,6 +545,26 @@ describe("the ports in a rollout's proof", () => {
     const cluster = await running('good', { isPublished: true, replicas: 3 });
     expect(await cluster.release('moved', { port: 8080 })).to.equal('succeeded');
     expect([...cluster.published]).to.deep.equal(['good:80', 'moved:8080']);
+  });
+
+  it('wait for a program that listens before it has loaded, and then judge its protocol', async () => {
+    expect(await new Cluster({}).release('grpc-loads20')).to.match(/^failed: a wrong protocol/);
+    expect(await new Cluster({ protocol: 'h2c' }).release('grpc-loads200')).to.equal('succeeded');
+    const cluster = await running('good', { order: 'start-first' });
+    expect(await cluster.release('grpc-loads20')).to.match(/^rolled-back: a wrong protocol/);
+    expect(await cluster.release('loads20')).to.equal('succeeded');
+  });
+
+  it('fail a port that never answers, but only note it for plain HTTP', async () => {
+    const fact = 'task web.1 listens on port 80, but did not answer a test connection';
+    expect(await new Cluster({ protocol: 'h2c' }).release('loads9999')).to.include(
+      `failed: a closed port: ${fact} within 5m`,
+    );
+    const cluster = new Cluster({});
+    for (const seconds of [125, 5]) {
+      expect(await cluster.release('loads9999')).to.equal(`succeeded: ${fact}`);
+      expect(cluster.tookS).to.be.below(seconds);
+    }
   });
 
   it('fail plain HTTP to a server that does not speak it', async () => {

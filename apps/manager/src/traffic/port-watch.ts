@@ -258,7 +258,8 @@ function findingIn(
   }
   const isSpoken = speaks?.[`${protocol}:${port}`];
   if (isSpoken === false) return { is: 'mismatch', port, others, protocol, sinceMs };
-  // A server of plain HTTP may ignore an odd request, so its silence is no reason for doubt.
+  if (isSpoken === null) return { is: 'mute', port, others, protocol, isConnected, sinceMs };
+  // A server of plain HTTP may drop an odd request, so an unclear answer is no reason for doubt.
   if (isSpoken || protocol === undefined || protocol === 'http') return { is: 'open', sinceMs };
   const why = speaks ? 'it did not answer a test connection' : 'its node needs Enxame 0.9.0 to test that';
   return { is: 'assumed', doubt: `may not speak ${protocol} on port ${port}: ${why}`, sinceMs };

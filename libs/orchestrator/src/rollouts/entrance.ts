@@ -26,8 +26,11 @@ export type PortFinding = { sinceMs: number } & (
 );
 
 export interface ClosedPort {
-  /** `elsewhere`: the task listens on `others`, which nothing explains. `mismatch`: it does not speak `protocol`. */
-  is: 'loopback' | 'elsewhere' | 'silent' | 'mismatch';
+  /**
+   * `elsewhere`: the task listens on `others`, which nothing explains. `mismatch`: it does not speak `protocol`.
+   * `mute`: it listens, but has answered nothing yet.
+   */
+  is: 'loopback' | 'elsewhere' | 'silent' | 'mismatch' | 'mute';
   port: number;
   /** For `loopback`: the address that the task listens on, if that is not localhost. */
   address?: string;

@@ -27,6 +27,7 @@ function factOf({ is, port, others, protocol, address = 'localhost' }: ClosedPor
     elsewhere: `listens on ${others.slice(0, 3).join(', ')}, but not on port ${port}`,
     silent: `did not listen on port ${port}`,
     mismatch: `does not speak ${protocol} on port ${port}`,
+    mute: `listens on port ${port}, but did not answer a test connection`,
   }[is];
 }
 
@@ -44,6 +45,10 @@ export function closedReason(
         ? '. Correct the port'
         : ` within ${formatDuration(closed.limitMs)}. If the program needs longer or waits for the old task to exit, give it a health check`,
     mismatch: `. Correct the route's protocol${protocolHints[closed.protocol!] ?? ''}`,
+    mute:
+      closed.limitMs === undefined
+        ? '. Correct the port'
+        : ` within ${formatDuration(closed.limitMs)}. If the program needs longer, give it a health check`,
   }[closed.is];
   const kind =
     closed.is === 'mismatch' ? 'wrong protocol' : `closed ${closed.isPublished ? 'published ' : ''}port`;
@@ -55,6 +60,7 @@ export function doubtOf(board: ServiceBoard, task: Readonly<Task>, finding: Port
   if (finding.is === 'open' || finding.is === 'portless') return [];
   if (finding.is === 'unanswered') return [noAnswer(board, task)];
   if (finding.is === 'assumed') return [`${nameOf(board, task)} ${finding.doubt}`];
+  if (finding.is === 'mute') return [`${nameOf(board, task)} ${factOf(finding)}`];
   const ending = finding.is === 'silent' ? '. It may still be starting' : '';
   return [`a published port was closed: ${nameOf(board, task)} ${factOf(finding)}${ending}`];
 }

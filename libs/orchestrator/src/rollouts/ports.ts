@@ -5,7 +5,7 @@
  * A task that listens in the wrong place is evidence against its version. A task that listens nowhere gets more time,
  * because it may be slow, wait for its predecessor's lock, or follow an elected replica.
  */
-import { isWanted, waitingForPorts, type ServedBy, type Task } from '#libs/model';
+import { httpSilenceMsMax, isWanted, waitingForPorts, type ServedBy, type Task } from '#libs/model';
 import { isGatewayAway } from '../handover.js';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
@@ -130,7 +130,9 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
   );
   const waiting: PortVerdict[] = moment === 'end' || servedBy === 'every' ? [{ is: 'waiting' }] : [];
   // Silent tasks get their chance one at a time, so that the other replicas' old tasks keep serving.
-  const [, ...queued] = found.filter(({ task, finding }) => isWaiting(task) && finding?.is === 'silent');
+  const [, ...queued] = found.filter(
+    ({ task, finding }) => isWaiting(task) && (finding?.is === 'silent' || finding?.is === 'mute'),
+  );
   const isQueued = new Set(queued.map(({ task }) => task));
   return found.flatMap(({ task, finding }): PortVerdict[] => {
     const blocks = isWaiting(task) ? [] : waiting;
@@ -145,8 +147,8 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
         : [{ is: 'failed', action, failure: { reason } }];
     };
     if (finding.is === 'portless') return fail(portless);
-    if (finding.is === 'mismatch' && moment === 'during' && latestOf(board.service).kind === 'rollback')
-      return [];
+    const isListening = finding.is === 'mismatch' || finding.is === 'mute';
+    if (isListening && moment === 'during' && latestOf(board.service).kind === 'rollback') return [];
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
       if (!isPast(board, finding.sinceMs + unansweredMsMax)) return blocks;
@@ -160,10 +162,15 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
       const isSettled = servedBy === 'some' || isProven(board.service);
       return isSettled || isPast(board, openSinceMs + followMs) ? [] : blocks;
     }
-    if (moment === 'end' && finding.is !== 'mismatch') announce(board, finding);
     // A task that served before the change has finished starting, so waiting longer would not help.
     const wasServing =
       hasServed(entrance) && keepsTasks(board.service) && task.rolloutId !== latestOf(board.service).id;
+    if (finding.is === 'mute' && finding.protocol === 'http' && !wasServing) {
+      const sinceMs = Math.min(finding.sinceMs, isWaiting(task) ? Infinity : startedAtMsOf(board, task));
+      if (isPast(board, sinceMs + httpSilenceMsMax))
+        return [{ is: 'open', unconfirmed: doubtOf(board, task, finding) }];
+    }
+    if (moment === 'end' && finding.is !== 'mismatch') announce(board, finding);
     const isDue = wasServing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);
     const limitMs = wasServing ? undefined : limitMsOf(board, task, finding);
     return isDue ? fail(closedReason(board, task, { ...finding, isPublished, limitMs })) : blocks;
@@ -182,7 +189,9 @@ function isSoleWriter(board: ServiceBoard, task: Readonly<Task>): boolean {
   return !startsFirst || board.isSingleWriter(task);
 }
 
-function limitMsOf(board: ServiceBoard, task: Readonly<Task>, { is }: ClosedPort): number {
+function limitMsOf(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort): number {
+  // Whether or not it has opened its port, a program that says nothing may be loading.
+  const is = closed.is === 'mute' ? 'silent' : closed.is;
   const kind = isSoleWriter(board, task) ? 'writer' : isWaiting(task) ? 'waiting' : 'running';
   const { deadlineMs } = rolloutSettings(board.service.spec);
   const mayBeSlow = (is === 'silent' || is === 'elsewhere') && !isWaiting(task);
@@ -191,7 +200,7 @@ function limitMsOf(board: ServiceBoard, task: Readonly<Task>, { is }: ClosedPort
 
 /** A task can wait for another's lock only through a file that both write, or through a server. */
 function mayAwaitLock(board: ServiceBoard, task: Readonly<Task>, { is, isConnected }: ClosedPort): boolean {
-  return is === 'silent' && (isConnected === true || isWriter(board.input.view, task));
+  return (is === 'silent' || is === 'mute') && (isConnected === true || isWriter(board.input.view, task));
 }
 
 /** Before it gives up on a task that may be waiting for its predecessor's lock, stops that predecessor. */
