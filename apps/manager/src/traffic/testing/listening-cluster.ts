@@ -1,0 +1,285 @@
+/** A simulated cluster for the tests of how rollouts judge ports. */
+import { targetFor } from '#libs/gateway';
+import {
+  isTerminal,
+  isWanted,
+  reachablePorts,
+  waitingForPorts,
+  type AwaitedPorts,
+  type ListeningPort,
+  type ServiceId,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
+import { specHistory } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { awaitsPorts } from '../../../../../libs/orchestrator/src/rollouts/status.js';
+import { World } from '../../cluster/leader/testing/world.js';
+import { balanceItem } from '../../cluster/sessions/assignment-items.js';
+import { PortAdviser } from '../awaited-ports.js';
+import { routedTargets } from '../entry-ports.js';
+import { gatewayEndpoints } from '../gateway/gateway-endpoints.js';
+import { PortWatch } from '../port-watch.js';
+
+const web = 'web' as ServiceId;
+
+interface Options {
+  replicas?: number;
+  order?: 'start-first';
+  failureAction?: 'continue';
+  parallelism?: number;
+  port?: number;
+  protocol?: 'h2c';
+  isPublished?: true;
+  alsoPublishes?: number;
+  hasVolume?: true;
+  canSleep?: true;
+  /** The port of a second route. */
+  alsoRoutes?: number;
+}
+
+interface Events {
+  newLeaderAtS?: number;
+  /** The earlier leader ran version 0.8.0. */
+  isUpgrade?: true;
+  silentForS?: number;
+  /** The release is left as it is at this time. */
+  untilS?: number;
+}
+
+/** The real leader loops, watch and adviser, with nodes whose programs listen as their image's tag says. */
+export class Cluster {
+  readonly #world = new World({ prepareMs: () => 0, startMs: () => 1e9, stopMs: () => 0, lifeMs: () => 0 });
+  readonly #started = new Map<string, { atMs: number; ports: AwaitedPorts }>();
+  readonly #options: Options;
+  #watch!: PortWatch;
+  #silentForS = 0;
+  /** In the last release: the seconds without a task that serves, and with one that takes connections but refuses them. */
+  downS = 0;
+  refusingS = 0;
+  tookS = 0;
+  /** The seconds in which the autoscaler may not scale down for the sake of a closed port. */
+  awakeS = 0;
+  /** The `PROTOCOL:PORT` that the gateways and published ports have connected to in the last release. */
+  readonly routed = new Set<string>();
+  /** The `TAG:PORT` that published ports have ever connected to. */
+  readonly published = new Set<string>();
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#world.addNode('n1');
+    this.#world.tasksPerPassMax = 1_000;
+    this.#beginWatch();
+  }
+
+  #beginWatch(): void {
+    const watch = new PortWatch({
+      portsOf: async (task, greetings) => {
+        if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
+        const tag = this.#tagOf(task);
+        const speaks = this.#speaks(task, greetings);
+        const isConnected = /^(lock|stuck)/.test(tag);
+        return { listeners: this.#listeners(task), isConnected, ...(tag !== 'onoldnode' && { speaks }) };
+      },
+      replan: () => undefined,
+      nowMs: () => this.#world.leaderMs,
+    });
+    this.#watch = watch;
+    this.#world.entrancesOf = (view, service) => watch.entrancesOf(view, service);
+  }
+
+  #tagOf({ revisionId }: Readonly<Task>): string {
+    return this.#world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image!.split(':')[1]!;
+  }
+
+  #speaks(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean | null> {
+    // The tag `grpc-loads20` listens at once, and answers after 20 s.
+    const loadMs = Number(/loads(\d+)/.exec(this.#tagOf(task))?.[1] ?? 0) * 1_000;
+    const isMute = loadMs > 0 && this.#world.nowMs - this.#started.get(task.id)!.atMs < loadMs;
+    const own = this.#tagOf(task).startsWith('grpc') ? 'h2c' : 'http';
+    return Object.fromEntries(
+      greetings.map((each) => [each.split(':', 2).join(':'), isMute ? null : each.startsWith(own)]),
+    );
+  }
+
+  #alive(): Readonly<Task>[] {
+    const { view } = this.#world;
+    return view
+      .tasksOfService(web)
+      .filter(({ id, status }) => this.#started.has(id) && !isTerminal(status.state));
+  }
+
+  #listeners(task: Readonly<Task>): ListeningPort[] {
+    const ageMs = this.#world.nowMs - (this.#started.get(task.id)?.atMs ?? Infinity);
+    const at80 = (isOpen: boolean): ListeningPort[] => (isOpen ? [{ port: 80, isLoopback: false }] : []);
+    switch (this.#tagOf(task).replace(/\d+$/, '')) {
+      case 'local':
+        return [{ port: 80, isLoopback: true }];
+      case 'moved':
+        return [{ port: 8080, isLoopback: false }];
+      case 'both':
+        return [...at80(true), { port: 8080, isLoopback: false }];
+      case 'hung':
+      case 'stuck':
+        return [];
+      case 'mute':
+        throw new Error('the node does not answer');
+      case 'late':
+        return at80(ageMs > 20_000 * task.slot);
+      case 'patchy':
+        return at80(task.slot !== 2);
+      case 'elected':
+        return at80(this.#alive()[0]?.id === task.id);
+      case 'lock':
+        return at80(this.#alive().find(({ slot }) => slot === task.slot)?.id === task.id);
+      default:
+        return at80(true);
+    }
+  }
+
+  #serves(task: Readonly<Task>, port = 80): boolean {
+    return this.#tagOf(task) === 'mute' || reachablePorts(this.#listeners(task)).includes(port);
+  }
+
+  async #advanceStartingTasks(): Promise<void> {
+    const world = this.#world;
+    const adviser = new PortAdviser({
+      view: () => world.view,
+      listenersOf: async (task) => this.#listeners(task),
+      oldVersionOf: (service) => this.#watch.oldVersionOf(service),
+    });
+    for (const task of world.view.tasksOfService(web)) {
+      if (task.status.state !== 'starting' || !isWanted(task)) continue;
+      if (!this.#started.has(task.id)) {
+        const ports = await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 });
+        this.#started.set(task.id, { atMs: world.nowMs, ports });
+      }
+      const { atMs, ports } = this.#started.get(task.id)!;
+      const givesUp = ports.failsAfterMs === 0 && world.nowMs - atMs >= 120_000;
+      const isOpen = ports.entryPorts.some((port) => this.#serves(task, port));
+      const isReady = isOpen && Object.values(this.#speaks(task, ports.greetings)).every(Boolean);
+      const runs = task.cause === 'create' || ports.entryPorts.length === 0 || isReady || givesUp;
+      const message = runs ? 'started' : `${waitingForPorts} port 80`;
+      if (message === task.status.message) continue;
+      const status = { state: runs ? 'running' : 'starting', atMs: world.nowMs, message } as const;
+      world.commit([{ op: 'patch', table: 'tasks', id: task.id, fields: { status } }]);
+    }
+  }
+
+  /** Returns how the release's rollout ended, once the service is at rest. */
+  async release(tag: string, more: Options & Events = {}): Promise<string> {
+    const world = this.#world;
+    const {
+      replicas = 1,
+      order,
+      failureAction,
+      parallelism = 1,
+      port = 80,
+      protocol,
+      isPublished,
+      hasVolume,
+    } = { ...this.#options, ...more };
+    const spec: ServiceSpec = {
+      Name: web,
+      Labels: isPublished
+        ? {}
+        : {
+            'enxame.http': port ? `a.test:${port}` : 'a.test',
+            ...(protocol && { 'enxame.http.protocol': protocol }),
+          },
+      Mode: { Replicated: { Replicas: replicas } },
+      UpdateConfig: { Order: order, Parallelism: parallelism, FailureAction: failureAction },
+      EndpointSpec: {
+        Ports: isPublished
+          ? [port, this.#options.alsoPublishes ?? []]
+              .flat()
+              .map((TargetPort, at) => ({ TargetPort, PublishedPort: 8100 + at }))
+          : [],
+      },
+      TaskTemplate: {
+        ContainerSpec: {
+          Image: `demo:${tag}`,
+          Mounts: hasVolume ? [{ Type: 'bind', Source: '/d', Target: '/d' }] : [],
+        },
+      },
+    };
+    if (more.alsoRoutes) spec.Labels!['enxame.http'] += `,b.test:${more.alsoRoutes}`;
+    if (this.#options.canSleep) spec.Labels!['enxame.scale'] = '0..2';
+    if (world.view.services.get(web)) world.updateService(web, spec);
+    else world.createService(spec);
+    const { id } = world.service(web).rollouts!.at(-1)!;
+    this.downS = this.refusingS = 0;
+    this.#silentForS = more.silentForS ?? 0;
+    this.routed.clear();
+    for (this.tookS = 0; world.service(web).rollouts!.at(-1)!.state === 'running'; this.tookS++) {
+      expect(this.tookS, 'the rollout ends').to.be.below(4_000);
+      if (this.tookS === more.untilS) break;
+      if (this.tookS === more.newLeaderAtS) {
+        if (more.isUpgrade) this.#storeAsVersion8();
+        this.#beginWatch();
+        world.changeLeader(0, 3_600_000);
+      }
+      this.#noteRouting();
+      await this.#advanceStartingTasks();
+      await nextTurn();
+      world.replan(web);
+      const running = this.#alive().filter((task) => isWanted(task) && task.status.state === 'running');
+      if (!running.some((task) => this.#serves(task))) this.downS++;
+      if (!running.every((task) => this.#serves(task))) this.refusingS++;
+      if (awaitsPorts(world.service(web))) this.awakeS++;
+      world.runFor(1_000);
+    }
+    this.#noteRouting();
+    const { state, reason, unconfirmed = [] } = world.service(web).rollouts!.find((each) => each.id === id)!;
+    return [state, reason ?? [], unconfirmed].flat().join(': ');
+  }
+
+  #noteRouting(): void {
+    const { view } = this.#world;
+    const item = balanceItem(view, this.#world.service(web));
+    for (const { PublishedPort, TargetPort } of item?.endpoint.ports ?? [])
+      for (const { taskId, targetPorts } of item!.endpoints) {
+        const port = targetPorts?.[`${PublishedPort}/tcp`] ?? TargetPort;
+        this.routed.add(`tcp:${port}`);
+        this.published.add(`${this.#tagOf(view.tasks.get(taskId)!)}:${port}`);
+      }
+    for (const target of routedTargets(view, this.#world.service(web)))
+      for (const endpoint of gatewayEndpoints(view, web)) {
+        const { protocol, port } = targetFor(target, endpoint);
+        this.routed.add(`${protocol}:${port}`);
+      }
+  }
+
+  #storeAsVersion8(): void {
+    const rollouts = this.#world
+      .service(web)
+      .rollouts!.map(({ servedPorts, ...rest }) =>
+        servedPorts ? { ...rest, message: 'the old tasks served port 80' } : rest,
+      );
+    this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { rollouts } }]);
+  }
+
+  sleep(): void {
+    const scaleDecisions = [{ from: 1, to: 0, reason: 'idle', atMs: this.#world.nowMs }];
+    this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { scaleDecisions } }]);
+    this.#world.settle();
+    this.#world.runFor(5_000);
+    expect(this.#alive()).to.deep.equal([]);
+  }
+
+  get history(): string[] {
+    return specHistory(this.#world.view, this.#world.service(web)).map(({ outcome }) => outcome);
+  }
+
+  get isStable(): boolean {
+    const { revisionId, stableRevisionId } = this.#world.service(web);
+    return revisionId === stableRevisionId;
+  }
+}
+
+export async function running(tag: string, options: Options = {}): Promise<Cluster> {
+  const cluster = new Cluster(options);
+  expect(await cluster.release(tag)).to.equal('succeeded');
+  return cluster;
+}
