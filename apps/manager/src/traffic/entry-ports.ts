@@ -9,6 +9,7 @@ import {
   type Target,
 } from '#libs/gateway';
 import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
+import { keepsTasks } from '#libs/orchestrator';
 import { readingOf, routesIn } from './gateway/cluster-routes.js';
 import { changedListenersOf, previousListenersOf } from './gateway/gateway-endpoints.js';
 import { isLeftToTraefik } from './gateway/route-list.js';
@@ -118,7 +119,7 @@ export function formerPortOf(
   target: Target,
   { task, open, isEarlier }: Model,
 ): number | undefined {
-  const isPrevious = isEarlier && task.revisionId === service.previousRevisionId;
+  const isPrevious = isEarlier && (task.revisionId === service.previousRevisionId || keepsTasks(service));
   const port = routedPortOf(view, target, task, isPrevious ? previousListenersOf(view, service) : undefined);
   return port !== undefined && (open?.includes(port) ?? true) ? port : undefined;
 }

@@ -285,6 +285,18 @@ describe("the ports in a rollout's proof", () => {
     }
   });
 
+  it('keep the proven port if a change returns to the code that the tasks still run', async () => {
+    const cluster = await running('both', { order: 'start-first' });
+    for (const [port, outcome] of [
+      [81, /^rolled-back: a closed port/],
+      [8080, /^succeeded/],
+    ] as const) {
+      expect(await cluster.release('hung', { untilS: 3 })).to.equal('running');
+      expect(await cluster.release('both', { port })).to.match(outcome);
+      expect([...cluster.routed]).to.deep.equal(port === 81 ? ['http:80'] : ['http:80', 'http:8080']);
+    }
+  });
+
   it('fail plain HTTP to a server that does not speak it', async () => {
     expect(await new Cluster({}).release('grpc')).to.match(/^failed: .* does not speak http on port 80/);
     const cluster = await running('grpc', { protocol: 'h2c' });

@@ -99,6 +99,8 @@ export function keptDigestWarnings(
   const [name, digest] = imageOf(spec)?.split('@') ?? [];
   if (digest === undefined || imageOf(spec) !== imageOf(service.spec) || isTaskOf(view, spec, service))
     return [];
+  // A deployment rewrites this label, and has found the digest by looking up the tag.
+  if (spec.Labels?.[imageLabel] !== service.spec.Labels?.[imageLabel]) return [];
   const history = specHistory(view, service);
   const wasAdded = history.some(
     ({ restores, spec: pinned }) =>

@@ -19,8 +19,7 @@ import {
   type TaskSpec,
 } from '#libs/model';
 import { canonical, TemplateComparison, withDigest } from '../template.js';
-import { hasUntriedPorts } from './moved-ports.js';
-import { isProven, latestOf } from './record.js';
+import { hasUntriedPorts, isProven, latestOf } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
 import { rolloutsFeature } from './settings.js';
 import { withRollouts } from './unrecorded.js';

@@ -2,6 +2,7 @@
 import {
   FeatureTable,
   isCommandRun,
+  isWanted,
   managersWithout,
   stackLabel,
   type Change,
@@ -13,6 +14,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
+import { TemplateComparison } from '../template.js';
 import { holdsEarlierPorts, amended, latestOf, recordsFeature, serviceOfRollout } from './record.js';
 import { withRollouts } from './unrecorded.js';
 
@@ -44,7 +46,13 @@ export function latestRollout(view: ClusterView, service: Readonly<Service>): Re
 
 /** As `holdsEarlierPorts`, for a stored service. Beside a manager that keeps no records, its record may never end. */
 export function usesEarlierPorts(view: ClusterView, service: Readonly<Service>): boolean {
-  return holdsEarlierPorts(service) && latestRollout(view, service).state === 'running';
+  if (!holdsEarlierPorts(service) || latestRollout(view, service).state !== 'running') return false;
+  if (latestOf(service).kind !== 'update') return true;
+  // An update that will replace tasks looks the same until the leader has planned it. Its tasks keep their own ports.
+  const templates = new TemplateComparison(view);
+  return view
+    .tasksOfService(service.id)
+    .every((task) => !isWanted(task) || templates.runsButForConstraints(task, service.revisionId));
 }
 
 /** Returns all rollouts of the service that rollout `id` belongs to. The service may have been removed. */

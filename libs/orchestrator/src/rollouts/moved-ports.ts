@@ -1,7 +1,6 @@
 /** Recognizes changes of a spec that send clients to other ports of its tasks. */
-import type { Service, ServiceSpec } from '#libs/model';
+import type { ServiceSpec } from '#libs/model';
 import { canonical } from '../template.js';
-import { holdsEarlierPorts } from './record.js';
 
 /** The labels that name the port or the protocol of a route. */
 const listenerLabel = /^enxame\.http(\.port|\.protocol)?$|^traefik\..*\.server\.(port|scheme)$/i;
@@ -13,10 +12,4 @@ export function movesPorts(from: Readonly<ServiceSpec>, to: Readonly<ServiceSpec
       targets: EndpointSpec?.Ports?.map(({ TargetPort }) => TargetPort),
     });
   return portsOf(from) !== portsOf(to);
-}
-
-/** True until the tasks are seen to serve the ports that a change has given them. */
-export function hasUntriedPorts(service: Readonly<Service>): boolean {
-  const { spec, previousSpec = spec } = service;
-  return holdsEarlierPorts(service) && movesPorts(previousSpec, spec);
 }

@@ -2,8 +2,16 @@
  * Operations on a service's rollout records. The latest records are stored in the service, so a spec and its rollout
  * are always written in one change. The functions here expect a service that has passed through `withRollouts`.
  */
-import { canScaleToZero, type Rollout, type Service, type ServiceId, type UpdateConfig } from '#libs/model';
+import {
+  canScaleToZero,
+  isJob,
+  type Rollout,
+  type Service,
+  type ServiceId,
+  type UpdateConfig,
+} from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
+import { movesPorts } from './moved-ports.js';
 import { rolloutSettings } from './settings.js';
 import { dockerStatusOf } from './status.js';
 
@@ -28,14 +36,23 @@ export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): b
 }
 
 /** True if the latest rollout is for a change that replaces no task, such as that of a label. */
-export function keepsTasks({ rollouts, previousRevisionId, revisionId }: Readonly<Service>): boolean {
-  const { kind, from, to } = rollouts?.at(-1) ?? {};
+export function keepsTasks(service: Readonly<Service>): boolean {
+  const { rollouts, previousRevisionId, revisionId, spec, previousSpec = spec } = service;
+  const { kind, stage, from, to } = rollouts?.at(-1) ?? {};
+  // A new template replaces no task if the tasks already run it, or if only its constraints are new.
+  if (kind === 'update') return stage === 'watching' && !isJob(spec) && movesPorts(previousSpec, spec);
   return kind === 'check' && from?.number !== to?.number && previousRevisionId === revisionId;
 }
 
 /** True until such a change's ports are checked. Meanwhile clients are sent to the ports of the previous spec. */
 export function holdsEarlierPorts(service: Readonly<Service>): boolean {
   return keepsTasks(service) && latestOf(service).state === 'running' && !latestOf(service).arePortsChecked;
+}
+
+/** True until the tasks are seen to serve the ports that a change has given them. */
+export function hasUntriedPorts(service: Readonly<Service>): boolean {
+  const { spec, previousSpec = spec } = service;
+  return holdsEarlierPorts(service) && movesPorts(previousSpec, spec);
 }
 
 /** True while a rollout that replaces no task runs, if the last verdict on these tasks was a failure. */

@@ -14,8 +14,16 @@ import {
 import { endedByItself } from '../task-predicates.js';
 import { keepsHistory, recordSpecChange } from './history.js';
 import { archiveOldest } from './lookup.js';
-import { hasUntriedPorts, movesPorts } from './moved-ports.js';
-import { amended, appended, isProven, latestOf, type Failure, type RecordFields } from './record.js';
+import { movesPorts } from './moved-ports.js';
+import {
+  amended,
+  appended,
+  hasUntriedPorts,
+  isProven,
+  latestOf,
+  type Failure,
+  type RecordFields,
+} from './record.js';
 import { withNewFields, withNewGuards } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
 import { withRollouts } from './unrecorded.js';
