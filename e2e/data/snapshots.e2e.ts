@@ -79,7 +79,8 @@ describe('snapshots and drills that go wrong', function () {
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), 'enxame-snapshots-'));
     for (const name of ['host', 'target']) mkdirSync(join(folder, name));
-    await cluster.up();
+    // A busy machine needs more than a few seconds to restart an agent, and a node that is down gets new tasks.
+    await cluster.up(['--heartbeat-ms', '20000']);
     disk = join(await docker('info -f {{.DockerRootDir}}'), 'volumes');
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=256m', 'none', disk]);
     await Promise.all([loadBusybox(cluster, 2), succeeds(enxame(`backup target set ${folder}/target`))]);
