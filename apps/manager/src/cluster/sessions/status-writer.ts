@@ -65,7 +65,7 @@ export function acceptReports(
   return accepted;
 }
 
-/** A node that returns after a failover kills the tasks that the cluster has given up. That is no crash of their program. */
+/** A node that returns after a failover kills its replaced tasks. Such a kill must not count as a crash. */
 function withoutBlame(status: TaskStatus): TaskStatus {
   const { failure } = status;
   const wasKilled = failure?.kind === 'exit' && failure.exitCode === 137;
