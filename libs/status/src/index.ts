@@ -6,6 +6,7 @@ export type * from './facts.js';
 export * from './findings.js';
 export * from './findings/finding.js';
 export { statusOnManager } from './findings/local-node.js';
+export { takingOver } from './findings/nodes.js';
 export { blockedPorts } from './findings/network.js';
 export { evidenceLines, replicasOnOneNode, serviceStates, taskState } from './findings/services.js';
 export * from './read-cluster.js';

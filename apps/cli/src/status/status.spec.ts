@@ -1,5 +1,7 @@
 import type { GatheredHealth, LinkFault, NodeId } from '#libs/model';
 import {
+  about,
+  takingOver,
   aboutService,
   problem,
   problemsOf,
@@ -89,6 +91,17 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
         'ssh root@10.0.1.13 systemctl restart enxame',
         'docker node demote m3 && docker node rm --force m3   # if the machine is permanently lost',
       ],
+    ],
+  ],
+  [
+    'a manager that a failover still needs',
+    {
+      ...withNodes(manager(1), manager(2), silent(manager(3, { state: 'down' }))),
+      observed: [about('standby', { type: 'volume', name: 'db' }, problem(`The standby ${takingOver}.`))],
+    },
+    [
+      ['! Node m3 is down.', 'ssh root@10.0.1.13 systemctl restart enxame'],
+      ['! The standby is taking over.'],
     ],
   ],
   [

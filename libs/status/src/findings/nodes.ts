@@ -48,18 +48,27 @@ export function revive(node: NodeFacts): string | RemoteCommand {
     : onNode(node, 'systemctl restart enxame');
 }
 
-export function nodeStates({ nodes, leaderFault }: ClusterFacts): Identified[] {
+/** In the finding of an automatic failover that is under way. */
+export const takingOver = 'is taking over';
+
+export function nodeStates({ nodes, leaderFault, observed = [] }: ClusterFacts): Identified[] {
+  const isFailingOver = observed.some(({ check, what }) => check === 'standby' && what.includes(takingOver));
+  // A failover needs three managers, and may begin when a disconnected node counts as down.
+  const isNeeded = ({ role, state }: NodeFacts): boolean =>
+    role !== 'worker' &&
+    nodes.filter((each) => each.role !== 'worker').length === 3 &&
+    (isFailingOver || state === 'disconnected');
   // Report nothing without a leader: the nodes' states are unknown, and the quorum check names the silent managers.
   return leaderFault === undefined
     ? nodes.flatMap((node) =>
-        stateOf(node).map((found) =>
+        stateOf(node, isNeeded(node)).map((found) =>
           aboutNode(found.kind === 'wrong' ? 'node' : 'availability', node, found),
         ),
       )
     : [];
 }
 
-function stateOf(node: NodeFacts): Found[] {
+function stateOf(node: NodeFacts, mustStay: boolean): Found[] {
   const { name, id = name, state, message, availability } = node;
   // The clock check already reports this node.
   if (node.silence === 'clock') return [];
@@ -70,7 +79,9 @@ function stateOf(node: NodeFacts): Found[] {
         problem(
           `Node ${name} is ${state}${because(node.silence === undefined ? message : silences[node.silence])}`,
           revive(node),
-          `${demote}docker node rm --force ${id}   # if the machine is permanently lost`,
+          ...(mustStay
+            ? []
+            : [`${demote}docker node rm --force ${id}   # if the machine is permanently lost`]),
         ),
       ),
     ];

@@ -1,7 +1,7 @@
 /** How well each group of volumes is protected, for `enxame volume ls`, the status and the alerts. Pure. */
 import { formatSpan, serviceLabels, type ClusterView } from '#libs/model';
 import { isSameNode, leases, promotions, resolveNode, standbys, type Standby } from '#libs/orchestrator';
-import { about, advice, onNode, problem, type Found, type Identified } from '#libs/status';
+import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
 import { chooseSuccessor, confirmedLeaseOf, failoverMs, judgeFailover } from './failover-rules.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { takesTasks, whyTooOld } from './standby-nodes.js';
@@ -149,7 +149,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
       if (failover?.isReady && attemptError) details.push(`The last attempt failed: ${attemptError}.`);
       if (failover?.isReady)
         return {
-          ...problem(`The standby of ${subject} is taking over, because ${reason}.`, list),
+          ...problem(`The standby of ${subject} ${takingOver}, because ${reason}.`, list),
           details,
           causeNode: downNode,
         };
