@@ -1,7 +1,6 @@
-import type { ContainerExit } from '#libs/runtime';
 import { expect } from 'chai';
 import { checkedRequest } from '../engine/containers/create-route.js';
-import { failureOfExit, failureOfStart } from './failures.js';
+import { failureOfStart } from './failures.js';
 
 describe('the failure of a start', () => {
   it('has a kind of its own for a refused mount', () => {
@@ -10,13 +9,5 @@ describe('the failure of a start', () => {
     expect(() => checkedRequest(places, body))
       .to.throw(/absolute/)
       .that.satisfies((error: unknown) => failureOfStart(error)?.kind === 'volume');
-  });
-});
-
-describe('the failure of a killed program', () => {
-  it("is not the program's own if a lease has ended", () => {
-    const exit = { exitCode: 137 } as ContainerExit;
-    const kinds = [false, true].map((hasLostLease) => failureOfExit(exit, { hasLostLease })?.kind);
-    expect(kinds).to.deep.equal(['exit', 'container-lost']);
   });
 });

@@ -23,16 +23,11 @@ export function failureOfStart(error: unknown, exit?: ContainerExit): TaskFailur
   return isBadCommand(exit?.exitCode) ? { kind: 'command' } : undefined;
 }
 
-export function failureOfExit(
-  exit: ContainerExit | undefined,
-  { hasLostLease = false } = {},
-): TaskFailure | undefined {
+export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | undefined {
   if (exit === undefined) return undefined;
   const { exitCode, lostBy, error, oomKilled } = exit;
   if (lostBy)
     return { kind: lostBy === 'machine restarted' ? 'machine-restart' : 'container-lost', exitCode };
-  // The program is not at fault, so this must not count as a crash or fail a rollout.
-  if (hasLostLease && !oomKilled) return { kind: 'container-lost', exitCode };
   // An earlier version recorded the cause of an exit only in the error text, so such an exit is not classified.
   return error ? undefined : { kind: oomKilled ? 'out-of-memory' : 'exit', exitCode };
 }

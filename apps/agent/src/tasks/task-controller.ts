@@ -457,7 +457,7 @@ export class TaskController {
       (exit?.oomKilled ? 'killed by the kernel: out of memory' : volume && `${leaseEnded} ${volume}`);
     return this.#report('failed', 'started', {
       error: why ? `${code}: ${why}` : code,
-      failure: failureOfExit(exit, { hasLostLease: volume !== undefined }),
+      failure: failureOfExit(exit),
     });
   }
 

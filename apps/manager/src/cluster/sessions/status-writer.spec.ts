@@ -28,26 +28,11 @@ describe('task statuses', () => {
       const sent = { taskId: 't1', status: { state: 'failed', failure: { kind, exitCode: 3 } } };
       const decoded = { ...decodeReport(Buffer.from(JSON.stringify(sent))), nodeId: 'a' as NodeId };
       const managers = () => [{ description: { features } } as Node];
-      return JSON.stringify(acceptReports({ tasks: view.tasks, managers }, [decoded]).changes);
+      return JSON.stringify(acceptReports({ tasks: view.tasks, managers } as never, [decoded]).changes);
     };
     expect(written('exit', ['failure-kinds'])).to.include('"failure":{"kind":"exit","exitCode":3}');
     for (const changes of [written('exit', []), written('newer', ['failure-kinds'])])
       expect(changes).to.include('"failed"').and.not.include('failure');
-  });
-
-  it('do not blame the program for a kill after the cluster has given its task up', () => {
-    const kindOf = (desired: 'running' | 'shutdown', exitCode: number): string | undefined => {
-      const { tasks } = viewOf(exampleObjects([plainTask('t1', 'a', 'running', desired)]));
-      const { status, ...ids } = report('t1', 'a', 'failed');
-      const reported = { ...ids, status: { ...status, failure: { kind: 'exit', exitCode } as const } };
-      const { changes } = acceptReports({ tasks, managers: () => [] }, [reported]);
-      return /"kind":"(.*?)"/.exec(JSON.stringify(changes))?.[1];
-    };
-    expect([kindOf('shutdown', 137), kindOf('shutdown', 1), kindOf('running', 137)]).to.deep.equal([
-      'container-lost',
-      'exit',
-      'exit',
-    ]);
   });
 
   for (const [what, reported, expected] of table) {

@@ -15,10 +15,12 @@ import {
   type ClusterStore,
   type ClusterView,
   type NodeId,
+  type Task,
   type TaskId,
   type TaskStatus,
   type TaskStatusReport,
 } from '#libs/model';
+import { dataMountsOf, hasLostLease, promotions, type Promotion } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 
 export interface ReportedStatus extends TaskStatusReport {
@@ -38,10 +40,7 @@ const retryMs = { first: 50, max: 2_000 };
  * Accepts a report only if the task is known, the report comes from the task's own node, and it either moves the status
  * forward or adds uptime, awaited ports or news about volumes to the current state.
  */
-export function acceptReports(
-  view: Pick<ClusterView, 'tasks' | 'managers'>,
-  reports: Iterable<ReportedStatus>,
-): AcceptedReports {
+export function acceptReports(view: ClusterView, reports: Iterable<ReportedStatus>): AcceptedReports {
   const accepted: AcceptedReports = { changes: [], unknown: [] };
   for (const { nodeId, taskId, status } of reports) {
     const task = view.tasks.get(taskId);
@@ -59,17 +58,24 @@ export function acceptReports(
       op: 'patch',
       table: 'tasks',
       id: taskId,
-      fields: { status: storable(view, isWanted(task) ? status : withoutBlame(status)) },
+      fields: { status: storable(view, withoutBlame(view, task, status)) },
     });
   }
   return accepted;
 }
 
-/** A node that returns after a failover kills its replaced tasks. Such a kill must not count as a crash. */
-function withoutBlame(status: TaskStatus): TaskStatus {
+/** A node kills a task when its lease ends, or when it hears that the standby has taken over. That is no crash. */
+function withoutBlame(view: ClusterView, task: Readonly<Task>, status: TaskStatus): TaskStatus {
   const { failure } = status;
-  const wasKilled = failure?.kind === 'exit' && failure.exitCode === 137;
-  return wasKilled ? { ...status, failure: { ...failure, kind: 'container-lost' } } : status;
+  if (failure?.kind !== 'exit' || failure.exitCode !== 137) return status;
+  const isReplaced = ({ from, loss, volumes }: Readonly<Promotion>): boolean =>
+    from.id === task.nodeId &&
+    loss !== undefined &&
+    dataMountsOf(view, task).some(({ localVolume = '' }) => volumes.includes(localVolume));
+  const wasFenced =
+    hasLostLease({ ...task, status }) ||
+    (!isWanted(task) && [...promotions.rows(view).all()].some(isReplaced));
+  return wasFenced ? { ...status, failure: { ...failure, kind: 'container-lost' } } : status;
 }
 
 function storable(view: Pick<ClusterView, 'managers'>, status: TaskStatus): TaskStatus {
