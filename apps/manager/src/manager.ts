@@ -224,7 +224,7 @@ export class Manager {
       clock,
       onReport: (nodeId, report) => leaderLoops.noteUsage(nodeId, report),
     });
-    this.#grantor = new LeaseGrantor({ store: leaderStore, raft: this.#raft, steadyClock });
+    this.#grantor = new LeaseGrantor({ store: leaderStore, raft: this.#raft, clock, steadyClock });
     const ports = new PortAdviser({
       view: () => store.view(),
       listenersOf: async (task) => (await this.#portsOf(task)).listeners,

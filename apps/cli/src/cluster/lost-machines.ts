@@ -16,6 +16,7 @@ import {
   fixedVolumesOf,
   hostPaths,
   isLostVolume,
+  leases,
   locationsOfVolume,
   lostVolumes,
   referenceTo,
@@ -175,6 +176,7 @@ function planData(
   }
   for (const row of standbys.rows(view).all())
     if (row.node === undefined || !survives(row.node)) loss.changes.push(standbys.delete(row.id));
+  for (const { id } of leases.rows(view).all()) loss.changes.push(leases.delete(id));
   for (const row of hostPaths.rows(view).all()) {
     if (survives(row.node)) continue;
     // Assign the path to a placeholder node. The new machine may have the old one's ID or name, but not its files.

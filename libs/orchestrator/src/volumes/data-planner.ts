@@ -15,12 +15,14 @@ import {
 } from '#libs/model';
 import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasEnded, isAssigned } from '../task-predicates.js';
+import { abandonedLeaseOf } from './abandoned-leases.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
 import { holdOn } from './stack-snapshots.js';
+import { standbys } from './standbys.js';
 import {
   hasHomes,
   homeOf,
@@ -119,6 +121,8 @@ export class DataPlanner {
         wayOut: howToRecover(view, lost),
       };
     }
+    const formerWriter = waitForFormerHome(view, volumes);
+    if (formerWriter !== undefined) return formerWriter;
     const halfMoved = waitForOtherVolumes(view, volumes);
     if (halfMoved !== undefined) return halfMoved;
     const ties = this.#tiesOf(task, volumes);
@@ -312,6 +316,27 @@ function howToMove({ kind, name }: Tie, target: string): string {
   return kind === 'volume'
     ? `move the data: enxame volume move ${name} --to ${target}`
     : `copy ${name} yourself and add the constraint node.hostname==${target}`;
+}
+
+function waitForFormerHome(view: ClusterView, volumes: readonly TaskVolume[]): DataPlacement | undefined {
+  for (const { key } of volumes) {
+    const lease = abandonedLeaseOf(view, key.volume);
+    if (lease === undefined) continue;
+    const holder = view.nodes.get(lease.holderId)?.description.hostname ?? 'a removed node';
+    const wait = { nodeIds: [], waitsFor: `${holder} may still be writing to volume ${key.volume}` };
+    const witness = standbys.rows(view).get(lease.standbyId)?.node;
+    if (witness === undefined || !isGone(view, witness))
+      return {
+        ...wait,
+        wayOut: 'The task starts when that node has stopped, or its lease has ended',
+        endsByItself: true,
+      };
+    return {
+      ...wait,
+      wayOut: `Node ${witness.hostname} is down too, and may be renewing its lease. Bring one of them back, or switch both off and run: docker node rm --force ${witness.hostname}`,
+    };
+  }
+  return undefined;
 }
 
 /** A task with several volumes of which only some have been moved waits for the others, instead of starting with empty ones. */

@@ -19,3 +19,4 @@ export * from './dump-volume.js';
 export * from './volume-data.js';
 export * from './stack-snapshots.js';
 export * from './standbys.js';
+export * from './abandoned-leases.js';

@@ -95,7 +95,7 @@ export interface Lease extends ObjectMeta {
   holderId: NodeId;
   standbyId: string;
   /** The holder has said that it kills the volumes' writers when this lease ends. */
-  isConfirmed?: true;
+  isConfirmed?: true | undefined;
   /** A leader may have granted a long lease, for an agent's restart. */
   isExtended?: true | undefined;
 }

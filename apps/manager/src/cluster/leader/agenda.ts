@@ -28,6 +28,7 @@ import {
   volumeLocations,
   stopsTasks,
   heldServices,
+  leases,
   lostVolumes,
   volumeLocks,
   volumeMoves,
@@ -234,6 +235,9 @@ export class Agenda {
       if (before?.takesOver !== after?.takesOver || before?.volumes.join() !== after?.volumes.join())
         for (const name of [before, after].flatMap((row) => row?.volumes ?? []))
           for (const id of servicesAffectedBy(view, name)) this.#changed.add(id);
+    for (const { before, after } of leases.changesIn({ changes }))
+      for (const name of after === undefined ? before!.volumes : [])
+        for (const id of servicesAffectedBy(view, name)) this.#changed.add(id);
     if (lostVolumes.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { before, after } of volumeLocks.changesIn({ changes }))
       if (before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join()) this.#noteAll(view);

@@ -5,7 +5,9 @@ import {
   formatDuration,
   formatSpan,
   managersWithout,
+  memoized,
   serviceLabels,
+  settingsOf,
   type Change,
   type ClusterView,
   type IdSource,
@@ -13,6 +15,7 @@ import {
 } from '#libs/model';
 import {
   completeStandbysOf,
+  isAbandoned,
   isNode,
   leases,
   promotions,
@@ -24,8 +27,17 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
+import { planAbandoned } from './lease-endings.js';
 import { whyUnsuitable } from './standby-nodes.js';
-import { isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+import {
+  groupsOf,
+  isRebooting,
+  isUp,
+  overlap,
+  sourceOf,
+  usersOf,
+  type VolumeGroup,
+} from './volume-groups.js';
 
 export const managersMin = 3;
 /** A copy ages by about this much between the loss of its home and the failover. */
@@ -36,7 +48,6 @@ export const whyNoLeases = ({ description }: Readonly<Node>): string | undefined
     ? undefined
     : `node ${description.hostname} needs Enxame ${features[failoverFeature]} or newer`;
 
-/** A restored cluster has one manager, so this also ends the leases in its backup, which may be out of date. */
 function whyClusterCannot(view: ClusterView): string | undefined {
   if (view.managers().length < managersMin) return 'the cluster has fewer than three managers';
   const [old] = managersWithout(view, failoverFeature);
@@ -121,34 +132,64 @@ export function witnessOf(view: ClusterView, { standbyId }: Readonly<Lease>): Re
   return reference && resolveNode(view, reference);
 }
 
-/** A lease exists only while a failover is possible. Otherwise its end would stop a database for nothing. */
+const groupsIn = memoized(groupsOf);
+
+/** A lease is needed only while a failover is possible. Otherwise its end would stop a database for nothing. */
+export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: number): boolean {
+  const group = groupsIn(view).find((each) => each.maxLossMs !== undefined && overlap(each, lease));
+  if (group === undefined || whyClusterCannot(view) !== undefined) return false;
+  const source = sourceOf(view, group.volumes);
+  if (source.home?.id !== lease.holderId) return false;
+  // Nobody renews a lease without a witness, so keeping it would stop the tasks that can still run.
+  if (source.state !== 'usable') return witnessOf(view, lease) !== undefined;
+  return chooseSuccessor(view, group, source.node, nowMs).standbyId === lease.standbyId;
+}
+
+/** True if the user has asked for a manual failover. A service that is merely gone may be about to be created again. */
+function isSwitchedOff(view: ClusterView, lease: Readonly<Lease>, groups: readonly VolumeGroup[]): boolean {
+  const specs = usersOf(view, lease.volumes).map(({ spec }) => spec);
+  return (
+    specs.some((spec) => serviceLabels.standby.failover.isSetOn(spec)) &&
+    specs.every((spec) => settingsOf(spec).standby.failover !== 'auto') &&
+    !groups.some((group) => group.maxLossMs !== undefined && overlap(group, lease))
+  );
+}
+
+/** Offers and replaces leases. One that is no longer needed stays until its holder next renews it. */
 export function planLeases(
   { view, nowMs, newId }: { view: ClusterView; nowMs: number; newId: IdSource },
   groups: readonly VolumeGroup[],
 ): Change[] {
-  const left = new Set(leases.rows(view).all());
-  const revoked = [...left].filter((lease) => isRevoked(view, lease) && left.delete(lease));
-  const changes: Change[] = [];
+  const all = [...leases.rows(view).all()];
+  const ending = all.filter((lease) => isRevoked(view, lease) || isAbandoned(view, lease));
+  const ended = new Set(all.filter((lease) => !isRevoked(view, lease) && isSwitchedOff(view, lease, groups)));
+  const offers: Change[] = [];
   for (const group of groups) {
-    if (group.maxLossMs === undefined || whyClusterCannot(view) !== undefined) continue;
-    if (revoked.some((lease) => overlap(lease, group))) continue;
+    if (group.maxLossMs === undefined || ending.some((lease) => overlap(lease, group))) continue;
     const { volumes } = group;
     const source = sourceOf(view, volumes);
-    const own = [...left].filter((lease) => lease.holderId === source.home?.id && overlap(lease, group));
-    if (source.state !== 'usable') {
-      // Nobody renews a lease without a witness, so keeping it would stop the tasks that can still run.
-      for (const lease of own) if (witnessOf(view, lease) !== undefined) left.delete(lease);
-      continue;
-    }
+    if (source.state !== 'usable') continue;
     const { standbyId } = chooseSuccessor(view, group, source.node, nowMs);
+    if (standbyId === undefined) continue;
+    const [holderId, own] = [source.home.id, all.filter((lease) => overlap(lease, group))];
     const same = own.find(
-      (lease) => lease.standbyId === standbyId && lease.volumes.join() === volumes.join(),
+      (lease) =>
+        lease.holderId === holderId &&
+        lease.standbyId === standbyId &&
+        lease.volumes.join() === volumes.join(),
     );
-    if (same !== undefined) left.delete(same);
-    else if (standbyId !== undefined)
-      changes.push(leases.put({ id: newId(), volumes, holderId: source.home.id, standbyId }));
+    for (const lease of own) if (lease !== same) ended.add(lease);
+    if (same === undefined) offers.push(leases.put({ id: newId(), volumes, holderId, standbyId }));
   }
-  return [...Array.from(left, ({ id }) => leases.delete(id)), ...changes];
+  const updates = all.flatMap((lease) => {
+    if (ended.has(lease)) return leases.delete(lease.id);
+    if (isRevoked(view, lease)) return [];
+    // A cluster that was forced or restored from an older state has one manager, and its leases may be out of date.
+    if (lease.isConfirmed && view.managers().length < managersMin)
+      return leases.patch(lease, { isConfirmed: undefined });
+    return ending.includes(lease) ? planAbandoned(view, lease) : [];
+  });
+  return [...updates, ...offers];
 }
 
 type Verdict = { standbyId: string; to: NodeReference; reason?: undefined } | { reason: string };

@@ -1,5 +1,6 @@
 import { failoverFeature, type RenewalAnswer } from '#libs/leases';
 import {
+  EnxameError,
   isWanted,
   leaseEnded,
   supportedFeatures,
@@ -9,15 +10,17 @@ import {
 } from '#libs/model';
 import { leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
+import { acceptReports } from '../../cluster/sessions/status-writer.js';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
-import { planNewHome } from '../volumes/home-changes.js';
+import { planForgetting, planNewHome } from '../volumes/home-changes.js';
+import { relocate } from '../volumes/move-rules.js';
 import { isRevoked } from './failover-rules.js';
 import { LeaseGrantor } from './lease-grantor.js';
 import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel } from './promotion-rules.js';
 import { failoverRule } from './standby-rule.js';
 import { standbyFindings } from './standby-states.js';
-import { StandbyWorld } from './testing/standby-world.js';
+import { names, StandbyWorld } from './testing/standby-world.js';
 
 describe('the automatic failover of a database on n1', () => {
   let cluster: StandbyWorld;
@@ -144,6 +147,99 @@ describe('the automatic failover of a database on n1', () => {
     expect(() => planNewHome(view(), 'rows', other)).to.throw('is being promoted');
   });
 
+  describe('when a user takes the volumes from n1', () => {
+    const [from, to] = ['n1', 'n3'].map((id) => ({ id: id as NodeId, hostname: id }));
+    const each = (plan: (name: string) => Change[]) =>
+      names.forEach((name) => cluster.world.commit(plan(name)));
+    const remove = (table: 'nodes' | 'services', ...ids: string[]) =>
+      cluster.world.commit(ids.map((id) => ({ op: 'delete', table, id }) as Change));
+    const restore = () =>
+      each((id) => relocate(view(), { id, moveId: 'm', from: from!, to: to!, replace: true }));
+    const plan = () =>
+      cluster.world.commit(
+        planStandbys({ view: view(), nowMs: cluster.world.nowMs, newId: cluster.world.newId }).changes,
+      );
+    const runsElsewhere = () => cluster.places.some((place) => /^n[234]$/.test(place));
+    const ways: Record<string, () => void> = {
+      'by choosing another copy': () => each((name) => planNewHome(view(), name, to!)),
+      'by a restore': restore,
+      'after removing the node': () => (remove('nodes', 'n1'), restore()),
+      'after demoting the node': () => (cluster.setManagers(['n3', 'n4']), plan(), restore()),
+      'by removing the services, forgetting the volumes and deploying again': () => {
+        remove('services', 'db', 'web');
+        plan();
+        cluster.world.runFor(1_000);
+        each((name) => planForgetting(view(), name));
+        cluster.deploy(labels);
+      },
+    };
+    for (const [title, change] of Object.entries(ways))
+      it(`${title}, the tasks wait for the lease, and the standby's data is kept`, async () => {
+        cluster.kill('n1');
+        change();
+        await cluster.runFor(30_000);
+        expect(cluster.places.join()).to.contain('may still be writing to volume rows');
+        expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.contain('rows-standby-');
+        await cluster.runFor(20_000);
+        expect(runsElsewhere()).to.equal(true);
+      });
+
+    for (const [title, change] of Object.entries(ways).slice(0, 2))
+      it(`${title}, the tasks wait only until a node that is up has stopped its own`, async () => {
+        change();
+        cluster.world.settle();
+        await cluster.runFor(10_000);
+        expect(cluster.places).to.deep.equal(['n3', 'n3']);
+      });
+
+    const waysOut: Record<string, () => void> = {
+      'it is removed': () => remove('nodes', 'n2'),
+      'it is back': () => cluster.revive('n2'),
+      'the failover is manual': () => cluster.deploy({ ...labels, 'enxame.failover': 'manual' }),
+    };
+    for (const [title, wayOut] of Object.entries(waysOut))
+      it(`and the standby's node is down too, the tasks wait until ${title}`, async () => {
+        cluster.kill('n2');
+        plan();
+        cluster.kill('n1');
+        restore();
+        await cluster.runFor(60_000);
+        expect(cluster.places.join()).to.contain('docker node rm --force n2');
+        wayOut();
+        await cluster.runFor(60_000);
+        expect(cluster.places).to.deep.equal(['n3', 'n3']);
+      });
+  });
+
+  it('blames the program for a kill, unless a lease or a promotion has caused it', async () => {
+    const { id: taskId } = view().tasksOfService(view().serviceByName('db')!.id).find(isWanted)!;
+    const kindOf = (error = ''): string | undefined => {
+      const failure = { kind: 'exit', exitCode: 137 } as const;
+      const status = { state: 'failed', atMs: 0, message: '', error, failure } as const;
+      const { changes } = acceptReports(view(), [{ nodeId: 'n1' as NodeId, taskId, status }]);
+      return /"kind":"(.*?)"/.exec(JSON.stringify(changes))?.[1];
+    };
+    expect([kindOf(), kindOf(leaseEnded)]).to.deep.equal(['exit', 'container-lost']);
+    cluster.kill('n1');
+    cluster.world.runFor(5_000);
+    expect([isWanted(view().tasks.get(taskId)!), kindOf()]).to.deep.equal([false, 'exit']);
+    await cluster.runFor(60_000);
+    expect(kindOf()).to.equal('container-lost');
+  });
+
+  it("names the home if a round fails there, and keeps the standby's node", async () => {
+    cluster.disturb = (step) => {
+      if (step === 'before fetch')
+        throw new EnxameError(
+          'unavailable',
+          'node n2: cannot read from the source node: No space left on device',
+        );
+    };
+    await cluster.runFor(30_000);
+    expect(cluster.findings.join()).to.contain('ready: cannot read from the source node n1: No space');
+    expect(cluster.standby).to.equal('n2');
+  });
+
   it('says why an attempt has failed', async () => {
     const failure = { atMs: cluster.world.nowMs, error: 'a round was cut' };
     cluster.commit(Array.from(standbys.rows(view()).all(), (row) => standbys.patch(row, { failure })));
@@ -254,6 +350,7 @@ describe('the automatic failover of a database on n1', () => {
     const grantor = new LeaseGrantor({
       store: { view, watch: () => () => undefined, propose: () => Promise.reject(new Error('not stored')) },
       raft: { status: () => status, readIndex: () => readIndex() },
+      clock: { nowMs: () => cluster.world.nowMs },
       steadyClock: { nowMs: () => 0 },
     });
     const renew = (isLong = false): Promise<number | string> =>

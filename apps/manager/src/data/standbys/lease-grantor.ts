@@ -5,12 +5,14 @@ import { leases, type Lease } from '#libs/orchestrator';
 import type { RaftNode } from '#libs/raft';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 import type { Clock } from '../../timing/clock.js';
-import { answerRenewal, remainingMsOf } from './lease-renewals.js';
+import { remainingMsOf } from './lease-endings.js';
+import { answerRenewal } from './lease-renewals.js';
 
 interface GrantorOptions {
   /** The leader's store. */
   store: ClusterStore;
   raft: Pick<RaftNode, 'readIndex'> & { status(): { role: string; term: number } };
+  clock: Clock;
   steadyClock: Clock;
 }
 
@@ -50,7 +52,7 @@ export class LeaseGrantor {
 
   /** Takes a `Renewal` and returns a `RenewalAnswer`, both as JSON. */
   async answer(nodeId: NodeId, body: Buffer): Promise<Buffer> {
-    const { store, raft, steadyClock } = this.#options;
+    const { store, raft, clock, steadyClock } = this.#options;
     const { held, volumes, isLong } = JSON.parse(body.toString()) as Renewal;
     const renewal = { held: held.map(String), volumes: volumes.map(String), isLong: isLong === true };
     await raft.readIndex();
@@ -64,6 +66,7 @@ export class LeaseGrantor {
       renewal,
       grants,
       nowMs: steadyClock.nowMs(),
+      wallMs: clock.nowMs(),
     });
     if (changes.length > 0) {
       const stored = store.propose(changes);

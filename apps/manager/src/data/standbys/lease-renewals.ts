@@ -1,37 +1,46 @@
 /** The leader's answer to a node that renews its leases. Pure. */
 import { leaseMs, longLeaseMs, type Grants, type Renewal, type RenewalAnswer } from '#libs/leases';
 import type { Change, ClusterView, NodeId } from '#libs/model';
-import { dataNodesOf, isNode, leases, promotions, type Lease } from '#libs/orchestrator';
-import { isRevoked, witnessOf } from './failover-rules.js';
+import { dataNodesOf, isAbandoned, isNode, leases, promotions } from '#libs/orchestrator';
+import { isNeeded, isRevoked, witnessOf } from './failover-rules.js';
+import { hasTasksToStop } from './lease-endings.js';
 
-/** How long the holder may still write, by what this leader and the earlier ones have granted. */
-export const remainingMsOf = (grants: Grants, { id, isExtended }: Readonly<Lease>, nowMs: number): number =>
-  grants.remainingMs(id, nowMs, isExtended ? longLeaseMs : leaseMs);
+interface Request {
+  nodeId: NodeId;
+  renewal: Renewal;
+  grants: Grants;
+  /** On the monotonic clock. */
+  nowMs: number;
+  wallMs: number;
+}
 
 /**
  * A quorum must have confirmed this leader since the renewal arrived. The answer to a long renewal may be sent only once
- * the changes are stored. `nowMs` is on the monotonic clock.
+ * the changes are stored.
  */
 export function answerRenewal(
   view: ClusterView,
-  { nodeId, renewal, grants, nowMs }: { nodeId: NodeId; renewal: Renewal; grants: Grants; nowMs: number },
+  { nodeId, renewal, grants, nowMs, wallMs }: Request,
 ): { answer: RenewalAnswer; changes: Change[] } {
   const own = [...leases.rows(view).all()].filter(({ holderId }) => holderId === nodeId);
   const released = renewal.volumes.filter(
-    (name) => !own.some(({ volumes }) => volumes.includes(name)) && !hasDiverged(view, nodeId, name),
+    (name) => !own.some(({ volumes }) => volumes.includes(name)) && !keepsDeadline(view, nodeId, name),
   );
   const [answer, changes]: [RenewalAnswer, Change[]] = [{ granted: [], released }, []];
   for (const lease of own) {
     const { id, volumes, standbyId } = lease;
-    const node = witnessOf(view, lease);
-    if (node === undefined || isRevoked(view, lease)) continue;
+    if (isRevoked(view, lease) || isAbandoned(view, lease)) continue;
+    const [node, isSpare] = [witnessOf(view, lease), !isNeeded(view, lease, wallMs)];
+    // Only a renewal ends a spare lease, because a holder that is cut off goes on writing under it.
+    if (isSpare) changes.push(leases.delete(id, lease.version));
+    if (node === undefined) continue;
     const fields = {
       ...(!lease.isConfirmed && renewal.held.includes(id) && { isConfirmed: true as const }),
       ...(lease.isExtended && grants.isOrdinary(id, nowMs, longLeaseMs) && { isExtended: undefined }),
       // Written even if it is set, so that it conflicts with a change that clears it and is still on its way.
       ...(renewal.isLong && { isExtended: true as const }),
     };
-    if (Object.keys(fields).length > 0) changes.push(leases.patch(lease, fields));
+    if (!isSpare && Object.keys(fields).length > 0) changes.push(leases.patch(lease, fields));
     grants.record(id, nowMs, renewal.isLong ? longLeaseMs : leaseMs);
     const { address: host, enginePort: port = 0 } = node.status;
     answer.granted.push({ id, volumes, standbyId, witness: { nodeId: node.id, host, port } });
@@ -39,10 +48,14 @@ export function answerRenewal(
   return { answer, changes };
 }
 
-/** A node that returns after a failover keeps its deadline until it has renamed the volume, and so knows of the failover. */
-function hasDiverged(view: ClusterView, nodeId: NodeId, volume: string): boolean {
+/**
+ * A former home that returns may be about to start a task. It keeps its deadline until it has ended its tasks and,
+ * after a failover, has renamed the volume.
+ */
+function keepsDeadline(view: ClusterView, nodeId: NodeId, volume: string): boolean {
+  if (dataNodesOf(view, volume).some(({ id }) => id === nodeId)) return false;
   return (
-    dataNodesOf(view, volume).every(({ id }) => id !== nodeId) &&
+    hasTasksToStop(view, nodeId, [volume]) ||
     [...promotions.rows(view).all()].some(
       ({ from, diverged, isSetAside }) =>
         !isSetAside && isNode(view, from, nodeId) && diverged?.volumes.some(({ name }) => name === volume),

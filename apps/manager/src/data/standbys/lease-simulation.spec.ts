@@ -1,10 +1,12 @@
-import type { Change, ClusterView, ServiceId } from '#libs/model';
-import { leases } from '#libs/orchestrator';
+import type { Change, ServiceId } from '#libs/model';
+import { leases, promotions, referenceTo, standbys } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
+import { planNewHome } from '../volumes/home-changes.js';
+import { relocate } from '../volumes/move-rules.js';
 import type { Machine } from './testing/lease-machines.js';
-import { LeaseWorld, maxLossMs, type Flaw } from './testing/lease-world.js';
-import { StandbyWorld } from './testing/standby-world.js';
+import { LeaseWorld, maxLossMs, type Flaw, type Start } from './testing/lease-world.js';
+import { names, StandbyWorld } from './testing/standby-world.js';
 
 const firstSeed = Number(process.env['SEED'] ?? 1);
 const seeds = Number(process.env['SEEDS'] ?? 60);
@@ -14,7 +16,8 @@ const labels = {
   'enxame.failover.max-loss': `${maxLossMs / 1_000}s`,
 };
 
-let start: { view: ClusterView; nowMs: number };
+let start: Start;
+let homeChanges = 0;
 
 function setFailover(world: LeaseWorld, failover: string): void {
   const { id, spec } = world.view.serviceByName('web')!;
@@ -42,8 +45,53 @@ function restartAgent(world: LeaseWorld, machine: Machine, isAnnounced: boolean,
   world.network.after(awayMs, () => machine.startAgent());
 }
 
+/** A user gives the volumes another home, perhaps after steps that end the automatic failover. */
+function changeHome(world: LeaseWorld, random: SeededRandom): void {
+  const [{ home }, service] = [world, world.view.serviceByName('web')!];
+  const lease = [...leases.rows(world.view).all()].find((each) => each.isConfirmed);
+  if (lease?.holderId !== home.id) return;
+  world.leaseEnds = 0;
+  const { manager } = world.view.nodes.get(home.id)!;
+  const setManager = (value: typeof manager): Change =>
+    ({ op: 'patch', table: 'nodes', id: home.id, fields: { manager: value } }) as Change;
+  const setLabels = (Labels: Record<string, string>): Change => ({
+    op: 'patch',
+    table: 'services',
+    id: service.id,
+    fields: { spec: { ...service.spec, Labels } },
+  });
+  const detours: [there: Change, back: Change][] = [
+    [setManager(undefined), setManager(manager)],
+    [setLabels({ 'enxame.volumes': 'pinned' }), setLabels(labels)],
+  ];
+  const detour = detours[random.below(2 * detours.length)];
+  if (detour) world.commit([detour[0]]);
+  world.runFor(random.below(3) * random.below(10) * 1_000);
+  const others = [...world.view.nodes.all()].filter(
+    ({ id, status }) => id !== home.id && status.state === 'ready',
+  );
+  const node = others[random.below(others.length || 1)];
+  // A holder that has been told of its lease's end is no longer protected. A promotion's lock would refuse a restore.
+  const isLeased = world.home === home && (home.deadlines.size > 0 || !home.isOn) && world.leaseEnds === 0;
+  const isPromoting = [...promotions.rows(world.view).all()].some(({ state }) => state === 'running');
+  if (node && isLeased) {
+    const [from, to] = [referenceTo(world.view.nodes.get(home.id)!), referenceTo(node)];
+    // A restore, an import, an undo and a move all end with `relocate`.
+    const isUse = isPromoting || random.below(2) === 0;
+    const isDone = world.command((view) =>
+      names.flatMap((id, index) =>
+        isUse
+          ? planNewHome(view, id, to).filter(({ table }) => index === 0 || table !== standbys.name)
+          : relocate(view, { id, moveId: 'restore', from, to, replace: true }),
+      ),
+    );
+    homeChanges += Number(isDone);
+  }
+  if (detour) world.commit([detour[1]]);
+}
+
 /** Returns the number of failovers. */
-function simulateFaults(seed: number, flaw?: Flaw): number {
+function simulateFaults(seed: number, flaw?: Flaw, changesHomes = false): number {
   const random = new SeededRandom(seed);
   const world = new LeaseWorld(start, random, flaw);
   const { network, machines } = world;
@@ -84,7 +132,12 @@ function simulateFaults(seed: number, flaw?: Flaw): number {
   network.slowOneIn = pick([Infinity, 50, 5]);
   world.runFor(random.below(40) * 1_000);
   for (let step = 0; step < 8; step++) {
-    pick(faults)(any());
+    // The last fault switches the automatic failover off, which gives up the promise.
+    pick(changesHomes ? faults.slice(0, -1) : faults)(any());
+    if (changesHomes && random.below(2) === 0) {
+      world.runFor(random.below(20) * 1_000);
+      changeHome(world, random);
+    }
     world.runFor(pick([0, 2, 10, 30, 45, 45]) * 1_000);
   }
   network.slowOneIn = Infinity;
@@ -145,11 +198,12 @@ describe('leases in a simulated cluster', function () {
       { op: 'delete', table: 'services', id: 'db' as ServiceId },
       { op: 'patch', table: 'services', id, fields: { spec: { ...spec, Labels: labels } } },
     ]);
+    const { nodeId: _nodeId, ...task } = world.view.tasksOfService(id)[0]!;
     // The simulated machines start the database themselves.
     world.commit(
       Array.from(world.view.tasks.all(), ({ id }): Change => ({ op: 'delete', table: 'tasks', id })),
     );
-    start = { view: world.view, nowMs: world.nowMs };
+    start = { view: world.view, nowMs: world.nowMs, task };
   });
 
   it('never allow two writers or an incomplete copy, lose no more than is reported, and recover', () => {
@@ -158,14 +212,20 @@ describe('leases in a simulated cluster', function () {
     if (process.env['SEEDS']) console.log(`      ${seeds} seeds, ${failovers} failovers`);
   });
 
+  it('never allow two writers when a user gives the volumes another home', () => {
+    eachSeed((seed) => simulateFaults(seed, undefined, true));
+    expect(homeChanges, 'changes of the home').to.be.at.least(Math.floor(seeds / 2));
+    if (process.env['SEEDS']) console.log(`      ${seeds} seeds, ${homeChanges} changes of the home`);
+  });
+
   it('stop no database for a new leader, a lost quorum, a restart or a lost standby', () => {
     eachSeed(simulateRoutine, Math.min(seeds, 1_000));
   });
 
-  for (const flaw of ['leader', 'witness'] as const)
-    it(`allow two writers if the ${flaw} does not wait for its grants`, () => {
+  for (const flaw of ['leader', 'witness', 'scheduler'] as const)
+    it(`allow two writers if the ${flaw} does not wait for the lease's end`, () => {
       expect(() => {
-        for (let seed = 1; seed <= 1_000; seed++) simulateFaults(seed, flaw);
+        for (let seed = 1; seed <= 1_000; seed++) simulateFaults(seed, flaw, flaw === 'scheduler');
       }).to.throw('two writers');
     });
 });

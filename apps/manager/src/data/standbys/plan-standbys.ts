@@ -14,8 +14,10 @@ import {
 } from '#libs/model';
 import {
   homeOf,
+  isAbandoned,
   isNode,
   isSameNode,
+  leases,
   promotions,
   recordedLossOf,
   referenceTo,
@@ -30,12 +32,13 @@ import { storePromotion } from './promotion-rules.js';
 import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
-/** Work on the nodes, for one standby. */
+/** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
 export type Job = { standbyId: string; dueAtMs: number } & (
   | { kind: 'place'; group: VolumeGroup; from: NodeReference }
   | { kind: 'round' | 'handover'; group: VolumeGroup; from: NodeReference; to: NodeReference }
   | { kind: 'failover'; from: NodeReference; to: NodeReference }
   | { kind: 'take-over' | 'discard' | 'check-diverged' | 'check-home'; from?: undefined; to: NodeReference }
+  | { kind: 'end-lease'; from?: undefined }
 );
 
 export interface StandbyPlan {
@@ -127,7 +130,11 @@ export function planStandbys(input: Input): StandbyPlan {
     if (isUp(node) && !plan.jobs.some(({ standbyId }) => standbyId === id))
       plan.jobs.push({ kind: 'check-diverged', standbyId: id, to: referenceTo(node), dueAtMs: 0 });
   }
-  plan.changes.push(...planLeases(input, groups), ...expiredPromotions(input));
+  for (const lease of leases.rows(view).all())
+    if (isAbandoned(view, lease)) plan.jobs.push({ kind: 'end-lease', standbyId: lease.id, dueAtMs: 0 });
+  // Both may change a standby, and a transaction changes a row only once.
+  if (plan.changes.length === 0) plan.changes.push(...planLeases(input, groups));
+  plan.changes.push(...expiredPromotions(input));
   return plan;
 }
 

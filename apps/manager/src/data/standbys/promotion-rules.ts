@@ -276,7 +276,11 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       .filter((each) => !each.isDiscarded && overlap(each, next))
       .filter(({ copy }) => copy === undefined || volumes.some((name) => Object.hasOwn(copy.volumes, name)))
       .map((each) => standbys.patch(each, { isDiscarded: true, takesOver: undefined, failure: undefined })),
-    ...[...leases.rows(view).all()].filter((each) => overlap(each, next)).map(({ id }) => leases.delete(id)),
+    // A lease that may still have a writer stays, and the new tasks wait for its end.
+    ...[...leases.rows(view).all()]
+      .filter((each) => each.holderId === from.id && overlap(each, next))
+      .filter(({ id }) => lastRound !== undefined || id === promoted.endedLeaseId)
+      .map(({ id }) => leases.delete(id)),
     standbys.put(lastRound === undefined ? next : { ...next, node: from, handedOver: lastRound }),
   ];
   for (const id of volumes) {

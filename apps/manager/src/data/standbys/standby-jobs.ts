@@ -4,6 +4,7 @@ import {
   EnxameError,
   errorCodeOf,
   formatBytes,
+  isWanted,
   promotedAlready,
   type Change,
   type ClusterStore,
@@ -13,6 +14,8 @@ import {
   type TaskId,
 } from '#libs/model';
 import {
+  abandonedVolumesOf,
+  leases,
   promotions,
   referenceTo,
   standbys,
@@ -29,6 +32,7 @@ import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { CopyAges } from './copy-ages.js';
 import { leaseToOutlast } from './failover-rules.js';
+import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, timeInName, type Promoted } from './promotion-rules.js';
@@ -52,12 +56,13 @@ export interface JobDependencies {
 
 type JobOf<Kind> = Extract<Job, { kind: Kind }>;
 type Round = Extract<Job, { group: unknown; to: unknown }>;
-type NodeJob = Extract<Job, { from?: undefined }>;
+type NodeJob = Extract<Job, { from?: undefined; to: unknown }>;
 
 const candidatesAskedMax = 8;
 const refusalsShownMax = 3;
 const pollMs = 50;
 const leaseCheckMs = 5_000;
+const endCheckMs = 500;
 const divergedCheckMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
@@ -76,6 +81,7 @@ export class StandbyJobs {
   readonly #deps: JobDependencies;
   /** By standby: the revisions whose images were last pulled, and when to look again. */
   readonly #pulls = new Map<string, { revisions: string; untilMs: number }>();
+  readonly #endings = new LeaseEndings();
 
   constructor(deps: JobDependencies) {
     this.#deps = deps;
@@ -119,6 +125,8 @@ export class StandbyJobs {
         return this.#takeOver(job, signal);
       case 'check-diverged':
         return this.#checkDiverged(job, signal).catch(() => this.#deps.sleep(divergedCheckMs, signal));
+      case 'end-lease':
+        return this.#endLease(job, signal).catch(() => this.#deps.sleep(endCheckMs, signal));
       case 'check-home':
         return this.#checkHome(job, signal);
       case 'discard':
@@ -241,7 +249,17 @@ export class StandbyJobs {
     if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
       await refuseLoss();
     const fetch = { ...offer, sourceId: from.id, ...nodes.addressOf(from) };
-    const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch);
+    const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch).catch(
+      (error: unknown) => {
+        // The standby's node passes on the home's errors, such as a full disk.
+        const reason = describeError(error).split('cannot read from the source node: ')[1];
+        if (reason === undefined) throw error;
+        throw new EnxameError(
+          errorCodeOf(error),
+          `cannot read from the source node ${from.hostname}: ${reason}`,
+        );
+      },
+    );
     // A round from a former home, or from the middle of a restore, must not replace the copy.
     const source = sourceOf(store.view(), group.volumes);
     if (source.state !== 'usable' || source.home.id !== from.id)
@@ -324,6 +342,30 @@ export class StandbyJobs {
       if (waitMs <= 0) return;
       await sleep(Math.ceil(Math.min(waitMs, leaseCheckMs)), signal);
     }
+  }
+
+  /** Deletes an abandoned lease if it has run out, or if its holder says that the tasks have stopped. */
+  async #endLease({ standbyId: id }: JobOf<'end-lease'>, signal: AbortSignal): Promise<void> {
+    const { store, steadyClock, sleep } = this.#deps;
+    const lease = leases.rows(store.view()).get(id)!;
+    const hasEnded =
+      this.#endings.hasRunOut(store.view(), lease, steadyClock.nowMs()) ||
+      (await this.#hasStopped(lease, signal));
+    signal.throwIfAborted();
+    await (hasEnded ? store.propose([leases.delete(id, lease.version)]) : sleep(endCheckMs, signal));
+  }
+
+  async #hasStopped(lease: Readonly<Lease>, cancelled: AbortSignal): Promise<boolean> {
+    const { store, nodes } = this.#deps;
+    if (!seemsStopped(store.view(), lease)) return false;
+    const holder = referenceTo(store.view().nodes.get(lease.holderId)!);
+    const signal = AbortSignal.any([cancelled, AbortSignal.timeout(leaseCheckMs)]);
+    for (const name of abandonedVolumesOf(store.view(), lease))
+      for (const { isRunning, taskId } of (await nodes.facts(holder, name, signal)).volume?.users ?? []) {
+        const task = store.view().tasks.get(taskId ?? '');
+        if (isRunning && taskId !== undefined && !(task && isWanted(task))) return false;
+      }
+    return true;
   }
 
   #hold(

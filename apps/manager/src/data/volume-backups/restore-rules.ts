@@ -16,6 +16,7 @@ import {
   describeBackup,
   hasLostOriginal,
   isLostVolume,
+  leases,
   lostVolumes,
   isWrittenAfter,
   referenceTo,
@@ -137,7 +138,10 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
     ),
     ...volumes.flatMap((name) => {
       const { standby } = volumeDataOf(view, name);
-      if (standby !== undefined && hasLostOriginal(view, name))
+      const endsLease =
+        holdersOf(view, [name]).length === 0 &&
+        [...leases.rows(view).all()].some((lease) => lease.volumes.includes(name));
+      if (standby !== undefined && (endsLease || hasLostOriginal(view, name)))
         return `the standby of ${name} on ${standby.node.hostname} may have newer data, and will be kept as ${name}-standby-TIME. To use that instead: ${standby.command}`;
       return standby === undefined || (holdersOf(view, [name]).length > 0 && !isLostVolume(view, name))
         ? []

@@ -4,19 +4,42 @@
  * checks in the product's pure code alone.
  */
 import { Grants, renewEveryMs } from '#libs/leases';
-import { isEnxameError, type Change, type ClusterView, type MachineStop, type NodeState } from '#libs/model';
-import { homeOf, leases, promotions, referenceTo, standbys, type StandbyCopy } from '#libs/orchestrator';
+import {
+  isEnxameError,
+  type Change,
+  type ClusterView,
+  type MachineStop,
+  type NodeState,
+  type Task,
+} from '#libs/model';
+import {
+  dataPlacementOf,
+  homeOf,
+  leases,
+  promotions,
+  referenceTo,
+  standbys,
+  type StandbyCopy,
+} from '#libs/orchestrator';
 import type { SeededRandom } from '#libs/sim';
 import { applyChanges } from '#libs/store';
 import { leaseToOutlast } from '../failover-rules.js';
-import { answerRenewal, remainingMsOf } from '../lease-renewals.js';
+import { LeaseEndings, remainingMsOf, seemsStopped } from '../lease-endings.js';
+import { answerRenewal } from '../lease-renewals.js';
 import { planStandbys, type Job } from '../plan-standbys.js';
 import { planPromoted, type Promoted } from '../promotion-rules.js';
 import { candidatesOf } from '../standby-nodes.js';
 import { Machine, Network, tickMs } from './lease-machines.js';
 
-/** Leaves out the wait of one grantor, to show that the simulation notices. */
-export type Flaw = 'leader' | 'witness';
+/** Leaves out one wait, to show that the simulation notices. */
+export type Flaw = 'leader' | 'witness' | 'scheduler';
+
+export interface Start {
+  view: ClusterView;
+  nowMs: number;
+  /** A task of the database, which is not in the store. */
+  task: Readonly<Task>;
+}
 
 class ForgetfulGrants extends Grants {
   override remainingMs(): number {
@@ -27,6 +50,7 @@ class ForgetfulGrants extends Grants {
 interface Leader {
   machine: Machine;
   grants: Grants;
+  endings: LeaseEndings;
   sinceMs: number;
   heardAtMs: Map<Machine, number>;
 }
@@ -44,17 +68,21 @@ export class LeaseWorld {
   electionAtMs = 0;
   downAfterMs = 15_000;
   failovers = 0;
+  /** How many leases were ended because their holder asked. */
+  leaseEnds = 0;
   /** The machines that have announced their shutdown. */
   readonly stopping = new Map<Machine, MachineStop>();
   readonly #random: SeededRandom;
   readonly #flaw: Flaw | undefined;
+  readonly #task: Readonly<Task>;
   #jobs: Job[] = [];
   #plannedIndex = 0;
   #lastWriteAtMs = 0;
   #ids = 0;
 
-  constructor(start: { view: ClusterView; nowMs: number }, random: SeededRandom, flaw?: Flaw) {
+  constructor(start: Start, random: SeededRandom, flaw?: Flaw) {
     this.view = start.view;
+    this.#task = start.task;
     this.#random = random;
     this.#flaw = flaw;
     this.network = new Network(start.nowMs, random);
@@ -119,15 +147,20 @@ export class LeaseWorld {
     const renewal = (agent.query = holder.renewal(() => true, isLong));
     network.send(machine, leader.machine, () => {
       if (!this.#leads(leader)) return;
-      const request = { nodeId: machine.id, renewal, grants: leader.grants, nowMs: leader.machine.nowMs };
+      if (this.view.nodes.get(machine.id) === undefined) return;
+      const times = { nowMs: leader.machine.nowMs, wallMs: network.nowMs };
+      const request = { nodeId: machine.id, renewal, grants: leader.grants, ...times };
       const { answer, changes } = answerRenewal(this.view, request);
+      const isEnd = changes.some(({ op }) => op === 'delete');
+      this.leaseEnds += Number(isEnd);
       const send = (): void =>
         network.sendToAgent(leader.machine, machine, () => {
           if (machine.agent?.query === renewal) holder.leaderAnswered(answer, renewal, sentAtMs);
         });
       if (changes.length > 0)
         network.after(
-          network.delayMs(),
+          // The log keeps its order, so no command of a user overtakes the end of a lease.
+          isEnd ? 0 : network.delayMs(),
           () => this.#attempt(leader, () => this.commit(changes)) && isLong && send(),
         );
       if (!isLong || changes.length === 0) send();
@@ -163,6 +196,7 @@ export class LeaseWorld {
     this.leader = {
       machine,
       grants: this.#grants('leader', machine.nowMs),
+      endings: new LeaseEndings(),
       sinceMs: nowMs,
       heardAtMs: new Map(),
     };
@@ -173,9 +207,19 @@ export class LeaseWorld {
     if (writers.length > 1) throw new Error(`two writers: ${writers.map(({ id }) => id).join(' and ')}`);
     if (writers.length === 0) return;
     // The new home could start at any time. With a flaw, the run goes on until it does.
-    if (writers[0] !== this.home && this.#flaw === undefined)
+    if (writers[0] !== this.home && this.#flaw === undefined && this.#mayPlace())
       throw new Error('a former home is still writing');
     this.#lastWriteAtMs = this.network.nowMs;
+  }
+
+  #mayPlace(): boolean {
+    return this.#flaw === 'scheduler' || dataPlacementOf(this.view, this.#task)?.nodeIds.length === 1;
+  }
+
+  /** Stores a user's command. Returns false if there is no leader, or the product refuses. */
+  command(plan: (view: ClusterView) => Change[]): boolean {
+    this.#jobs = [];
+    return this.leader !== undefined && this.#attempt(this.leader, () => this.commit(plan(this.view)));
   }
 
   /** Returns false if the leader is gone, or the product refuses. */
@@ -191,7 +235,7 @@ export class LeaseWorld {
 
   #lead(leader: Leader): void {
     const { nowMs } = this.network;
-    for (const machine of this.machines) this.#observe(leader, machine);
+    for (const { id } of this.view.nodes.all()) this.#observe(leader, this.#machine(id));
     if (this.view.index !== this.#plannedIndex || nowMs % 10_000 < tickMs) {
       const newId = () => `id-${++this.#ids}` as never;
       const { changes, jobs } = planStandbys({ view: this.view, nowMs, newId });
@@ -218,10 +262,10 @@ export class LeaseWorld {
       const fields = { status: { state, message: '', address: '', ...(stopping && { stopping }) } };
       this.commit([{ op: 'patch', table: 'nodes', id: machine.id, fields }]);
     }
+    const isHome = this.#placeTask(machine, isHeard, stopping === undefined);
     if (!isHeard) return;
-    const isHome = this.home === machine && stopping === undefined;
     const isOffered = [...leases.rows(view).all()].some(({ holderId }) => holderId === machine.id);
-    const told = { index: view.index, isHome, isOffered };
+    const told = { index: this.view.index, isHome, isOffered };
     if (
       isHome === machine.told.isHome &&
       isOffered === machine.told.isOffered &&
@@ -235,8 +279,37 @@ export class LeaseWorld {
     });
   }
 
+  /** What the orchestrator and the scheduler do, with one task per node. Returns true if the machine should run it. */
+  #placeTask(machine: Machine, isHeard: boolean, isStaying: boolean): boolean {
+    const id = machine.id as string as Task['id'];
+    const task = this.view.tasks.get(id);
+    const isHome = this.home === machine && isStaying;
+    if (task === undefined) {
+      if (!isHome || !isHeard || !this.#mayPlace()) return false;
+      const { version: _version, createdAtMs: _created, updatedAtMs: _updated, ...fields } = this.#task;
+      this.commit([{ op: 'put', table: 'tasks', object: { ...fields, id, nodeId: machine.id } }]);
+      return true;
+    }
+    if (task.desiredState === 'running') {
+      if (!isHome) this.commit([{ op: 'patch', table: 'tasks', id, fields: { desiredState: 'shutdown' } }]);
+      return isHome;
+    }
+    if (isHeard && !machine.database && !machine.told.isHome) {
+      // An agent never starts a task whose end it has reported.
+      machine.told = { ...machine.told, index: this.view.index };
+      this.commit([{ op: 'delete', table: 'tasks', id }]);
+    }
+    return false;
+  }
+
   #run(leader: Leader, job: Job): void {
     const { network, view } = this;
+    if (job.kind === 'end-lease') {
+      const lease = leases.rows(view).get(job.standbyId);
+      if (lease && (leader.endings.hasRunOut(view, lease, leader.machine.nowMs) || seemsStopped(view, lease)))
+        this.commit([leases.delete(lease.id)]);
+      return;
+    }
     const row = standbys.rows(view).get(job.standbyId)!;
     if (job.kind === 'place') {
       const context = { group: job.group, home: view.nodes.get(job.from.id)!, others: [] };

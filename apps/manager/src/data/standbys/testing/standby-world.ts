@@ -28,7 +28,8 @@ import type { NodeVolumes } from '../../volumes/node-volumes.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
 import { CopyAges } from '../copy-ages.js';
 import { divergedVolumes } from '../diverged-items.js';
-import { answerRenewal, remainingMsOf } from '../lease-renewals.js';
+import { remainingMsOf } from '../lease-endings.js';
+import { answerRenewal } from '../lease-renewals.js';
 import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
 import { planRequest, type Consent } from '../promotion-rules.js';
 import { StandbyJobs } from '../standby-jobs.js';
@@ -243,7 +244,9 @@ export class StandbyWorld {
   async runFor(ms: number): Promise<void> {
     const { world } = this;
     for (const untilMs = world.nowMs + ms; world.nowMs < untilMs; ) {
-      const job = this.#plan().find((each) => this.#jobs.isDue(each));
+      const due = this.#plan().filter((each) => this.#jobs.isDue(each));
+      // This world runs one job at a time, and the end of a lease waits for the others.
+      const job = due.find(({ kind }) => kind !== 'end-lease') ?? due[0];
       if (job === undefined) this.#pass(5_000);
       else {
         this.#running = { job, controller: new AbortController() };
@@ -298,7 +301,11 @@ export class StandbyWorld {
     const { world } = this;
     for (const { id, holderId: nodeId, volumes, standbyId } of leases.rows(world.view).all()) {
       if (world.agents.isDead(nodeId)) continue;
-      const request = { nodeId, renewal: { held: [id], volumes, isLong: false } };
+      const request = {
+        nodeId,
+        renewal: { held: [id], volumes, isLong: false },
+        wallMs: this.#clock.nowMs(),
+      };
       world.commit(
         answerRenewal(world.view, { ...request, grants: this.#grants, nowMs: world.nowMs }).changes,
       );
