@@ -13,6 +13,7 @@ describe('advice during a deployment', () => {
         'change ports in the Compose file',
       ],
       ['docker service update --with-registry-auth a_web', 'enxame deploy --with-registry-auth'],
+      ['Check the tag, and correct them with --image', 'Check the tag, and correct them in the Compose file'],
       ['Set --reserve-memory', 'Set deploy.resources.reservations.memory'],
       ['docker node update --label-add KEY=VALUE NODE'],
       ['enxame logs a_web --tail 50'],

@@ -30,6 +30,7 @@ const keyOf = (flag = ''): string | undefined => keysByFlag.get(flag.replace(/-(
 export function inComposeTerms(advice: string): string {
   return advice
     .replace('create the service with --mode replicated-job', 'set restart: "no"')
+    .replace('correct them with --image', 'correct them in the Compose file')
     .replace(/docker service update --with-registry-auth \S+/, 'enxame deploy --with-registry-auth')
     .replace(
       /docker service update((?: --[a-z-]+ (?:'[^']*'|[^\s"]+))+) [\w-]+/g,

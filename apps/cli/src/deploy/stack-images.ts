@@ -110,16 +110,21 @@ export class StackImages implements Images {
       const isResolved = this.resolved.has(imageNameOf(service.spec));
       return (running && !isResolved && pinnedImageOf(service, running)) || [];
     });
-    await forEachLimited([...new Set(pinned)], requestsAtOnce, (image) => this.#compareWithTag(api, image));
+    await forEachLimited([...new Set(pinned)], requestsAtOnce, async (image) => {
+      const [name = '', digest] = image.split('@');
+      // A tag that was to be resolved has just failed its lookup. Otherwise ask, but only to compare.
+      const meant = places.has(name) ? undefined : await this.#digestOf(api, name);
+      if (meant === undefined && !this.unchecked.includes(name)) this.unchecked.push(name);
+      if (meant === undefined || meant === digest) this.unmoved.add(image);
+    });
   }
 
-  /** Asks only the manager's own images, because no registry was to be asked, or none has answered. */
-  async #compareWithTag(api: ApiClient, pinned: string): Promise<void> {
-    const idOf = async (name: string) => (await api.json<{ Id: string }>('GET', `/images/${name}/json`)).Id;
+  async #digestOf(api: ApiClient, image: string): Promise<string | undefined> {
     try {
-      if ((await idOf(pinned.split('@')[0]!)) === (await idOf(pinned))) this.unmoved.add(pinned);
+      return (await this.#describe(api, image)).Descriptor.digest;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
+      return undefined;
     }
   }
 
@@ -173,10 +178,14 @@ export class StackImages implements Images {
     }
   }
 
-  async #resolve(api: ApiClient, image: string): Promise<void> {
-    const found = await api.json<Distribution>('GET', `/distribution/${image}/json`, {
+  #describe(api: ApiClient, image: string): Promise<Distribution> {
+    return api.json<Distribution>('GET', `/distribution/${image}/json`, {
       headers: this.#logins.forImage(image),
     });
+  }
+
+  async #resolve(api: ApiClient, image: string): Promise<void> {
+    const found = await this.#describe(api, image);
     // Like the docker CLI, leave out "arm": nodes report it under other names, such as armv7l.
     const platforms = found.Platforms.map(({ architecture, os }) => ({
       ...(architecture !== 'arm' && { Architecture: architecture }),

@@ -57,6 +57,7 @@ export async function printFailure(
   terminal: Terminal,
 ): Promise<void> {
   const { stack, notes, snapshot } = deployment;
+  const isUndo = deployment.kind === 'undo';
   const steps = deployment.steps.filter(({ kind }) => kind !== 'volume');
   const failedData = deployment.steps.find(({ kind, state }) => kind === 'volume' && state === 'failed');
   if (failedData !== undefined) terminal.print('', failedData.text);
@@ -65,9 +66,14 @@ export async function printFailure(
   for (const { name, state, text } of steps) {
     if (state === 'refused') terminal.print('', inComposeTerms(text));
     if (!['failing', 'failed', 'rolled-back', 'running'].includes(state)) continue;
-    // Suggest no commands if an automatic undo has started, because they would race with it.
+    // Suggest no commands if an automatic undo has started, because they would race with it. An undo reads no Compose
+    // file, so advice on that file would not help it.
     const shown = (cause: Cause): Cause =>
-      deployment.undoneBy === undefined ? withComposeAdvice(cause) : { ...cause, suggestions: [] };
+      deployment.undoneBy !== undefined
+        ? { ...cause, suggestions: [] }
+        : isUndo
+          ? cause
+          : withComposeAdvice(cause);
     const lines = await api.call('explainService', { params: { id: name } }).then(
       (answer) => (answer.asDeclared ? [] : whyLines({ ...answer, causes: answer.causes.map(shown) })),
       (error: unknown) => [
@@ -98,7 +104,9 @@ export async function printFailure(
   terminal.print(
     '',
     ...group('Failed', ['failing', 'failed', 'refused']),
-    ...group('Rolled back to the previous version', ['rolled-back']),
+    ...group(isUndo ? 'Back at the version from before the undo' : 'Rolled back to the previous version', [
+      'rolled-back',
+    ]),
     ...group('Cancelled', ['cancelled']),
     ...group('Still in progress when --timeout expired', ['running', 'ready']),
     ...group('Still waiting for promotion', ['waiting']),

@@ -15,6 +15,7 @@ import {
   type Deployment,
   type Step,
 } from './deployments.js';
+import { checkImages } from './missing-images.js';
 import { historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
 import { reportDetached, watchToEnd } from './watch.js';
 
@@ -109,6 +110,7 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
       `${stack} already has the specs of deployment ${plan.target.number}. To go further back, use --to.`,
       ...plan.notes,
     );
+  for (const warning of await checkImages(api, stack, plan.images)) terminal.warn(warning);
   if (options.dryRun) return;
   if (plan.hasChanges)
     await askWhetherToGoOn(

@@ -814,6 +814,13 @@ export interface NamedRates {
   name: string;
 }
 
+export interface NeededImage {
+  service: string;
+  image: string;
+  /** The undo stops or removes what serves now before it tries this image */
+  stopsFirst: boolean;
+}
+
 export interface NewBackupTarget {
   address: string;
   /** The fingerprint of an SFTP server's host key */
@@ -1465,6 +1472,8 @@ export interface StackUndoPlan {
   snapshot?: StackSnapshot;
   /** The services that stop while the data is replaced */
   stops: Array<string>;
+  /** The images that a node or a public registry must have */
+  images?: Array<NeededImage>;
   notes: Array<string>;
   steps: Array<DeploymentStep>;
 }

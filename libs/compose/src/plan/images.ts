@@ -18,7 +18,7 @@ export interface Images {
   rebuilds: boolean;
   /** Built images, as `NAME@DIGEST`, that no node has any more. */
   lost?: ReadonlySet<string>;
-  /** Images that an undo has pinned, as `NAME@DIGEST`, whose tag still means that digest. */
+  /** Images that an undo has pinned, as `NAME@DIGEST`, whose tag is not known to have moved. */
   unmoved?: ReadonlySet<string>;
 }
 
@@ -64,7 +64,12 @@ export function chooseImage(
     ...(fingerprint && { label: `${fingerprint}@${digest}` }),
   });
   const resolved = images.resolved.get(name);
-  if (resolved !== undefined) return pinned(resolved);
+  if (resolved !== undefined) {
+    const choice = pinned(resolved);
+    // An undo adds a digest without platforms. Adding them now would replace the tasks with the very same image.
+    const isRunning = live !== undefined && imageNameOf(live.Spec) === choice.image;
+    return isRunning && !platformsOf(live)?.length ? { ...choice, platforms: undefined } : choice;
+  }
   if (fingerprint === undefined) {
     // Without a lookup result, keep the running digest: a registry outage must not unpin and replace the tasks.
     if (live === undefined || !runsSameImage(service, live)) return { image: name, platforms: undefined };

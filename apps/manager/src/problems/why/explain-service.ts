@@ -11,7 +11,7 @@ import {
   stackLabel,
 } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { isHalted, readCron } from '#libs/orchestrator';
+import { isHalted, readCron, stableVersion } from '#libs/orchestrator';
 import { composeAdvice } from '#libs/status';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
@@ -142,6 +142,13 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
           ]
         : [];
     case 'rollback_paused':
+      if ((stableVersion(view, service) ?? service).revisionId !== service.revisionId)
+        return [
+          cause('rollout', 'The rollback is paused, because the earlier version fails.', {
+            details,
+            suggestions: [suggest('Return to the version that worked last', `enxame rollout undo ${name}`)],
+          }),
+        ];
       return [
         cause('rollout', 'The rollback is paused, because the previous version fails too.', {
           details,

@@ -1,8 +1,10 @@
 /** The consequences that the plan of an undo shows, in the words of the plan of `enxame deploy`. Pure. */
-import { consequencesOfChange, takeoverConsequences } from '#libs/compose/changes';
+import { consequencesOfChange, takeoverConsequences, takesOver } from '#libs/compose/changes';
 import { isWanted, type ClusterView } from '#libs/model';
 import { isScheduled, runsImageOf } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
+import type { NeededImageDto } from './deployments.dto.js';
+import { isUp } from './judge-service.js';
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
   const all = content.services.map(({ spec }) => ({
@@ -28,5 +30,29 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
     return [...own, ...takeoverConsequences({ before: live.spec, after }, all)].map(
       (text) => `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`,
     );
+  });
+}
+
+/**
+ * Lists the images that the undo starts tasks from. Only the leader knows which nodes have them, so the client checks.
+ * An image with a registry login is left out, because the client cannot tell whether that login gets it.
+ */
+export function neededImages(view: ClusterView, { steps, content, data }: NewDeployment): NeededImageDto[] {
+  const services = steps.filter(({ kind }) => kind === 'service');
+  const changeOf = (name: string) => ({
+    before: view.serviceByName(name)?.spec,
+    after: content.services.find(({ spec }) => spec.Name === name)?.spec,
+  });
+  return services.flatMap(({ name, action }) => {
+    const { spec, auth } = content.services.find((each) => each.spec.Name === name) ?? {};
+    const image = spec?.TaskTemplate.ContainerSpec?.Image;
+    const isStopped = data?.stops.includes(name) ?? false;
+    if (image === undefined || auth !== undefined || action === 'remove') return [];
+    if (action === 'keep' && !isStopped && isUp(view, view.serviceByName(name)!)) return [];
+    const stopsFirst =
+      data !== undefined ||
+      action === 'recreate' ||
+      services.some((other) => takesOver(changeOf(name), changeOf(other.name)));
+    return { service: name, image, stopsFirst };
   });
 }

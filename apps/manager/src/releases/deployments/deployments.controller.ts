@@ -16,7 +16,7 @@ import type { Clock } from '../../timing/clock.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { describeCancel } from './cancel-plan.js';
 import { mustFinish } from './data-undo.js';
-import { consequenceNotes } from './consequences.js';
+import { consequenceNotes, neededImages } from './consequences.js';
 import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
 import {
   CancelRequestDto,
@@ -168,6 +168,7 @@ export class DeploymentsController {
         snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), target.number),
       ),
       stops: record.data?.stops ?? [],
+      images: neededImages(view, record),
       notes: [...consequenceNotes(view, record), ...record.notes],
       steps: presentSteps(access, record),
     };

@@ -236,6 +236,13 @@ export class DeploymentListDto {
   @Field([DeploymentDto], { description: 'Oldest first' }) items!: DeploymentDto[];
 }
 
+export class NeededImageDto {
+  @Field('string') service!: string;
+  @Field('string') image!: string;
+  @Field('boolean', { description: 'The undo stops or removes what serves now before it tries this image' })
+  stopsFirst!: boolean;
+}
+
 export class StackUndoPlanDto {
   @Field(DeploymentSummaryDto, { description: 'The deployment that the stack would return to' })
   target!: DeploymentSummaryDto;
@@ -248,6 +255,8 @@ export class StackUndoPlanDto {
   })
   snapshot?: StackSnapshotDto;
   @Field(['string'], { description: 'The services that stop while the data is replaced' }) stops!: string[];
+  @Field([NeededImageDto], { optional, description: 'The images that a node or a public registry must have' })
+  images?: NeededImageDto[];
   @Field(['string']) notes!: string[];
   @Field([DeploymentStepDto]) steps!: DeploymentStepDto[];
 }

@@ -14,7 +14,7 @@ import {
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { halt } from './step-writes.js';
+import { halt, mayGiveUpUndo } from './step-writes.js';
 import type { Transaction } from './transaction.js';
 
 /** Rolls back the paused update of a failed step, or else stops the service. Returns undefined if there is nothing to do. */
@@ -26,11 +26,12 @@ export function endPausedUpdate(
 ): Step | undefined {
   const { view, context } = transaction;
   const service = view.services.get(step.objectId ?? '');
-  if (deployment.kind !== 'deploy' || step.state !== 'failed' || !step.hasWritten || step.isOverridden)
-    return undefined;
+  if (step.state !== 'failed' || !step.hasWritten || step.isOverridden) return undefined;
   if (service === undefined || isHalted(service) || willBeUndone(view, deployment, steps)) return undefined;
   const { id, stage, reason = step.text, failedTask } = latestRollout(view, service);
   if (id !== step.rolloutId || stage !== 'paused') return undefined;
+  const isUndo = deployment.kind === 'undo';
+  if (isUndo && !mayGiveUpUndo(view, deployment, service)) return undefined;
   const stable = stableVersion(view, service);
   // After a rollback that paused, the version that failed here is the last one that worked.
   if (stable?.revisionId === service.revisionId) return undefined;
@@ -48,6 +49,8 @@ export function endPausedUpdate(
     transaction.add(rollback.changes);
     return { ...rest, state: 'running', text: `rolling back: ${step.text}` };
   }
+  // The user has asked for an undo's version, so it may keep trying.
+  if (isUndo) return undefined;
   if (running.some(({ cause }) => cause !== 'restart') || oldServes) {
     const text =
       '; it cannot be rolled back safely and still serves, so its failed tasks keep being restarted';

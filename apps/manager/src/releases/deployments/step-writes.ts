@@ -4,6 +4,7 @@ import {
   isEnxameError,
   isWanted,
   type Change,
+  type ClusterView,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -19,13 +20,14 @@ import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
 import {
+  planAutomaticRollback,
   planCheck,
   planRemoval,
   planRestore,
   rollbackTarget,
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
-import type { DeployedService, Deployment, Step } from './deployment-table.js';
+import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import {
   hasCrashedSince,
   hasNeverStarted,
@@ -334,13 +336,31 @@ export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
   );
 }
 
+/**
+ * Whether a service may return to the version that a failed undo was taking back. That version must be proven, and the
+ * data must not have been set back under it.
+ */
+export function mayGiveUpUndo(
+  view: ClusterView,
+  { stack }: Readonly<Deployment>,
+  service: Readonly<Service>,
+): boolean {
+  const history = historyOf(view, stack);
+  const isDataRestored = history
+    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .some(({ data }) => data?.volumes.some(({ swapId }) => swapId !== undefined));
+  const { revisionId = service.revisionId } = stableVersion(view, service) ?? {};
+  return revisionId !== service.revisionId && !isDataRestored;
+}
+
 /** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
 export function withdraw(
   transaction: Transaction,
-  { kind, cancel }: Readonly<Deployment>,
+  deployment: Readonly<Deployment>,
   step: Step,
   state: 'failed' | 'cancelled',
 ): Step {
+  const { kind, cancel } = deployment;
   const { view } = transaction;
   const service = view.services.get(step.objectId ?? '');
   const rollout = findRollout(view, step.rolloutId ?? '');
@@ -349,8 +369,9 @@ export function withdraw(
     state,
     text: step.text + (result ? `; ${result}` : ''),
   });
-  // Never withdraw a step of an undo, because its version is the one that the user wants to keep, nor somebody else's update.
-  if (service === undefined || kind === 'undo' || step.isOverridden) return ended();
+  if (service === undefined || step.isOverridden) return ended();
+  if (kind === 'undo')
+    return state === 'failed' ? withdrawUndo(transaction, deployment, service, ended()) : ended();
   // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
   const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
   if (rollout === undefined) return ended();
@@ -377,4 +398,31 @@ export function withdraw(
     },
     (error) => ended(`cannot roll back: ${plainly(error)}`),
   );
+}
+
+/**
+ * The user wants an undo's version, so it stays even if the undo is cancelled. It is given up only if it cannot start
+ * and the version before it still runs, or has stopped only because no node meets the restored constraints.
+ */
+function withdrawUndo(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  service: Readonly<Service>,
+  step: Step,
+): Step {
+  const { view, context } = transaction;
+  const { id, state, code } = latestRollout(view, service);
+  const oldServes = view
+    .tasksOfService(service.id)
+    .some(
+      (task) =>
+        task.revisionId === service.previousRevisionId && isWanted(task) && task.status.state === 'running',
+    );
+  const isStuck = code === 'no-node' || (state === 'running' && oldServes);
+  if (!step.hasWritten || id !== step.rolloutId || !isStuck || !mayGiveUpUndo(view, deployment, service))
+    return step;
+  const { changes, refusals } = planAutomaticRollback(context, service, { reason: step.text });
+  if (refusals.length > 0) return step;
+  transaction.add(changes);
+  return { ...step, state: 'rolled-back', text: `rolled back: ${step.text}` };
 }

@@ -72,9 +72,9 @@ function goingBack(
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
   const name = service.spec.Name;
   const stable = stableVersion(view, service);
-  // An undo that follows an undo goes further back, even before the first has succeeded.
-  const isUnproven =
-    stable?.revisionId !== service.revisionId && latestRollout(view, service).kind !== 'rollback';
+  // An undo that follows an undo goes further back, even before the first has succeeded, but not if it has failed.
+  const { kind, state } = latestRollout(view, service);
+  const isUnproven = stable?.revisionId !== service.revisionId && (kind !== 'rollback' || state === 'failed');
   if (to === undefined && stable !== undefined && isUnproven)
     return goingBack(view, service, stable.spec, 'undone');
   const history = specHistory(view, service);

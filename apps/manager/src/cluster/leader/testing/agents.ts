@@ -43,6 +43,8 @@ export interface Report {
 export class Agents {
   /** A digit that stands for the image that tags mean now. Until it is set, tasks report no image, as before 0.8.0. */
   taggedImage: string | undefined;
+  /** Tags that worked once, and how they behave from now on: an image is deleted, or no longer fits the data. */
+  readonly spoiled = new Map<string, Behaviour>();
   readonly #times: AgentTimes;
   readonly #steps = new Map<TaskId, Step>();
   readonly #dead = new Set<NodeId>();
@@ -127,7 +129,7 @@ export class Agents {
     nowMs: number,
   ): { afterMs: number; to: TaskState } | undefined {
     const { state } = task.status;
-    const behaviour = behaviourOf(view, task);
+    const behaviour = this.spoiled.get(imageOf(view, task).split(/[:@]/)[1]!) ?? behaviourOf(view, task);
     const stops = task.desiredState === 'shutdown' || task.desiredState === 'remove';
     const lost = this.#lost.has(task.id);
     if (stops) {

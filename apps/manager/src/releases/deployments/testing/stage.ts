@@ -18,7 +18,7 @@ import { expect } from 'chai';
 import { serviceStates } from '../../../../../../libs/status/src/findings/services.js';
 import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story-file.js';
 import { rootAccess } from '../../../api/routing/index.js';
-import { imageVolume } from '../../../cluster/leader/testing/agents.js';
+import { imageVolume, type Behaviour } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
 import { explainService } from '../../../problems/why/explain-service.js';
 import { describePromotion } from '../../rollouts/promotion-plan.js';
@@ -34,6 +34,7 @@ import { serviceStatus } from '../../../objects/services/service.presenter.js';
 import { serviceHealth } from '../../../problems/health/service-health.js';
 import { describeCancel } from '../cancel-plan.js';
 import { changesSince } from '../changes-since.js';
+import { neededImages } from '../consequences.js';
 import { planHolds } from '../data-undo.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
@@ -193,6 +194,12 @@ export class Stage {
           if (overwrites.length > 0) this.#lines.push(`overwrites ${overwrites.join()} of ${name}`);
         return this.#commit(changes);
       }
+      case 'undo-images': {
+        const { record } = planUndo(context, stack, { withData: options.has('data') });
+        for (const { service: user, image, stopsFirst } of neededImages(view, record))
+          this.#lines.push(`${user} needs ${image}${stopsFirst ? ', after something is stopped' : ''}`);
+        return;
+      }
       case 'cancel': {
         const cancel = { by: 'root', stopsJobs: first === 'jobs' };
         return this.#commit([
@@ -216,6 +223,11 @@ export class Stage {
       case 'tag':
         world.agents.taggedImage = first;
         return;
+      case 'spoil':
+        world.agents.spoiled.set(first, words[1] as Behaviour);
+        return;
+      case 'spec':
+        return void this.#lines.push(`spec: ${service().spec.TaskTemplate.ContainerSpec!.Image}`);
       case 'outsider':
         world.createService(serviceOf(`outsider:${first}`).spec as ServiceSpec);
         return this.#commit([]);
