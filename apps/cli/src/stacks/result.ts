@@ -46,7 +46,9 @@ export async function printSuccess(
 
 /** True if no step explains the failure, as when the gateway does not serve a route. */
 export function hasOwnReason({ reason, steps }: Deployment): boolean {
-  return reason !== undefined && steps.every(({ state }) => state === 'done');
+  const isFine = ({ state, action }: Step): boolean =>
+    state === 'done' || (state === 'skipped' && action === 'remove');
+  return reason !== undefined && steps.every(isFine);
 }
 
 /** Prints the causes of the failure with their log lines, then the outcome for each service. */

@@ -14,7 +14,7 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
-import { routeFailure } from './route-outcome.js';
+import { failureBeforePruning, routeFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
 import {
@@ -90,11 +90,16 @@ export function planDeployment(
             step,
         );
   let outcome = transaction.changes.length === 0 ? outcomeOf(deployment, steps, input.view) : {};
-  const unreached = outcome.state === 'succeeded' ? routeFailure(input.view, steps) : undefined;
+  const unreached =
+    outcome.state === 'succeeded'
+      ? routeFailure(input.view, steps)
+      : outcome.state === 'waiting'
+        ? failureBeforePruning(input.view, steps)
+        : undefined;
   if (unreached !== undefined) {
     watches.set(routesKey, earlier.get(routesKey) ?? input.nowMs);
     const isOverdue = input.nowMs - watches.get(routesKey)! >= unreached.waitMs;
-    outcome = isOverdue ? { state: 'failed', reason: unreached.reason } : {};
+    outcome = isOverdue ? { state: 'failed', reason: unreached.reason, steps: steps.map(closed) } : {};
   }
   const fields: Fields = { steps, state: 'running', ...outcome };
 
@@ -232,6 +237,9 @@ function awaitedBy(
   // Remove objects in order: networks, secrets and configs can be removed only after the services that use them.
   const before = steps.slice(0, steps.indexOf(step));
   if (step.action === 'remove' && before.some(({ state }) => state === 'queued')) return ['its turn'];
+  // What an undo removes may be the cause of the trouble, so that does not wait.
+  if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
+    return ['the gateway'];
   if (step.kind === 'service' && step.action !== 'keep' && isRunningJob(view, view.serviceByName(step.name)))
     return [jobWait];
   const giver = portGiver(deployment, step, before, view);

@@ -2,7 +2,7 @@
  * The last part of a deployment's proof: whether the gateway serves the routes of its services. Their rollouts have
  * already shown that the tasks listen. Pure.
  */
-import type { ClusterView } from '#libs/model';
+import { hostNetwork, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { RouteDto } from '../../traffic/gateway/gateway.dto.js';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import type { Step } from './deployment-table.js';
@@ -10,15 +10,50 @@ import type { Step } from './deployment-table.js';
 /** A gateway starts with the cluster's first route, and takes a port a few seconds after it has become free. */
 const gatewayWaitMs = { starting: 60_000, down: 10_000, disabled: 0, traefik: 0 };
 
-/** Undefined if all routes work. Otherwise the deployment fails with `reason`, once that has been so for `waitMs`. */
+/** The deployment fails with `reason`, once that has been so for `waitMs`. */
+interface RouteFailure {
+  reason: string;
+  waitMs: number;
+}
+
+/**
+ * A service that is about to be pruned may be all that still serves, so it stays while a route has no gateway. That
+ * does not apply if it may hold the gateway's port itself, as the proxy that the routes replace does.
+ */
+export function failureBeforePruning(view: ClusterView, steps: readonly Step[]): RouteFailure | undefined {
+  if (steps.some(({ stage, state }) => stage !== 'prune' && state !== 'done')) return undefined;
+  const pruned = steps.flatMap(({ kind, state, objectId = '' }) =>
+    kind === 'service' && state === 'queued' ? (view.services.get(objectId)?.spec ?? []) : [],
+  );
+  if (pruned.length === 0) return undefined;
+  const isInTheWay = ({ EndpointSpec, TaskTemplate }: ServiceSpec, { urls }: RouteDto): boolean => {
+    const ports = [80, 443, ...urls.map((url) => Number(/:(\d+)(\/|$)/.exec(url)?.[1]))];
+    return (
+      (EndpointSpec?.Ports ?? []).some(({ PublishedPort = 0 }) => ports.includes(PublishedPort)) ||
+      (TaskTemplate.Networks ?? []).some(({ Target }) => Target === hostNetwork)
+    );
+  };
+  return routeFailure(
+    view,
+    steps,
+    (route) =>
+      route.noGateway === 'disabled' ||
+      (route.noGateway !== undefined && !pruned.some((spec) => isInTheWay(spec, route))),
+  );
+}
+
+/** Undefined if all routes that count work. */
 export function routeFailure(
   view: ClusterView,
   steps: readonly Step[],
-): { reason: string; waitMs: number } | undefined {
+  counts: (route: RouteDto) => boolean = () => true,
+): RouteFailure | undefined {
   const services = steps.flatMap(({ stage, objectId = '' }) =>
     stage === 'services' ? (view.services.get(objectId) ?? []) : [],
   );
-  const failed = presentRoutes(view, services).filter((route) => failureOf(route) !== undefined);
+  const failed = presentRoutes(view, services).filter(
+    (route) => counts(route) && failureOf(route) !== undefined,
+  );
   const [first] = failed;
   if (first === undefined) return undefined;
   const address = first.urls[0] ?? (first.rule || first.name);
