@@ -27,7 +27,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/leases': { isPure: true },
   'libs/model': { isPure: true },
   'libs/network': { libraries: ['balancer', 'concurrency', 'files'] },
-  'libs/orchestrator': { libraries: ['template'], isPure: true },
+  'libs/orchestrator': { libraries: ['gateway', 'template'], isPure: true },
   'libs/pki': { libraries: ['files', 'http'] },
   'libs/raft/src/core': { isPure: true },
   'libs/raft/src/transport': { libraries: ['rpc'] },

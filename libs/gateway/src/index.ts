@@ -31,3 +31,4 @@ export {
   ruleClaims,
   type Reading,
 } from './table/service-facts.js';
+export { movesListeners } from './table/moved-listeners.js';

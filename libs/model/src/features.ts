@@ -45,6 +45,8 @@ export const features = {
   'stack-snapshots': '0.7.0',
   // Stores nothing. It tells the leader which nodes accept the DNS names that each stack declares.
   'stack-names': '0.8.0',
+  // Stores nothing. It tells the leader which nodes read `EndpointItem.targetPorts`. Early builds of 0.9.0 do not.
+  'task-ports': '0.9.0',
   stats: '0.3.0',
   cron: '0.4.0',
   'cron-control': '0.5.0',

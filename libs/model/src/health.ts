@@ -59,15 +59,14 @@ export interface NodeHealth {
   speaks?: Record<string, boolean | null>;
 }
 
-/** A server of plain HTTP may ignore the test request, so after this time its silence holds nothing up. */
-export const httpSilenceMsMax = 120_000;
-
 export interface ListeningPort {
   port: number;
   /** Clients cannot reach it. */
   isLoopback: boolean;
   /** Set if it is bound to one IPv4 address other than localhost, or else `onlyIpv6` if the port refuses IPv4. */
   address?: string;
+  /** It is bound to all IPv6 addresses, and the node could not find out whether it accepts IPv4. */
+  mayRefuseIpv4?: true;
 }
 
 export const onlyIpv6 = 'IPv6';

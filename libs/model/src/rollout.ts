@@ -39,6 +39,9 @@ export interface RolloutEnd {
 /** Which tasks of a version listened on a port. `every` needs at least two. */
 export type ServedBy = 'every' | 'one' | 'some';
 
+/** The key in `Rollout.servedPorts` which says that an old task also answered a test connection there. */
+export const answeredKey = (key: string | number): string => `${key} answered`;
+
 /**
  * One attempt to bring a service to its spec. Its timestamps are for display and pacing, and never decide the outcome.
  */
@@ -78,10 +81,11 @@ export interface Rollout {
   repeatsCause?: true;
   /**
    * The ports that the old tasks served, by the program's TCP port, or by `exposed` for a route that names none. Those
-   * tasks may be gone when a new leader takes over, or when a failed update is tried again.
+   * tasks may be gone when a new leader takes over, or when a failed update is tried again. Once the rollout has
+   * succeeded, these are the ports that its own tasks served.
    */
   servedPorts?: Record<string, ServedBy>;
-  /** For a change that keeps the tasks: they serve the ports of the new spec, so the gateways may use those. */
+  /** For a change that keeps the tasks, or joins a rollout: they serve the ports of the new spec, so the gateways may use those. */
   arePortsChecked?: true;
   /** What was not seen to work when the rollout succeeded, such as a published port that no task had opened. */
   unconfirmed?: string[];

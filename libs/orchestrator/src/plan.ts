@@ -15,7 +15,7 @@ import { planOrphans, planReaping, planUnusedRevisions } from './reaper.js';
 import { planReplicas } from './replicated.js';
 import { planRestarts } from './restart.js';
 import { leaveUntried, planRollout } from './rollouts/lifecycle.js';
-import { wakeForUpdate } from './rollouts/sleeping.js';
+import { wakeForUpdate } from './rollouts/wake.js';
 import { planPromoted, planTrial } from './rollouts/trial.js';
 import { withRollouts } from './rollouts/unrecorded.js';
 import { ServiceBoard } from './service-board.js';

@@ -106,6 +106,21 @@ describe('a greeting', () => {
     expect(answer).to.equal(false);
   });
 
+  it('accepts a server that ignores only OPTIONS', async () => {
+    const server = createServer((socket) =>
+      socket
+        .on('error', () => undefined)
+        .on(
+          'data',
+          (text) => /^GET (?!.*Expect)/s.test(String(text)) && socket.end('HTTP/1.1 404 Not Found\r\n\r\n'),
+        ),
+    );
+    const to = { host: '127.0.0.1', port: await listening(server), signal, waitMs: 200, requestMs: 60_000 };
+    const answer = await speaks('http', to);
+    server.close();
+    expect(answer).to.equal(true);
+  });
+
   it('waits on one connection for a program that listens before it has loaded', async () => {
     const sockets: Socket[] = [];
     const server = createServer((socket) => sockets.push(socket.on('error', () => undefined)));
@@ -114,8 +129,8 @@ describe('a greeting', () => {
     const ask = () => greet(container, [{ port, isLoopback: false }], [`http:${port}`], '');
     expect(await ask()).to.deep.equal({ [`http:${port}`]: null });
     const again = ask();
-    sockets[0]!.end('HTTP/1.1 404 Not Found\r\n\r\n');
-    expect([await again, sockets.length]).to.deep.equal([{ [`http:${port}`]: true }, 1]);
+    sockets.at(-1)!.end('HTTP/1.1 404 Not Found\r\n\r\n');
+    expect([await again, sockets.length]).to.deep.equal([{ [`http:${port}`]: true }, 2]);
     server.close();
   });
 

@@ -30,9 +30,9 @@ const wrongPortPage = /^HTTP\/1\.. 400.*(HTTPS|TLS|SSL|HTTP\/2)/s;
  * A request that asks for nothing: the method is safe, no program has the path, and many servers refuse the expectation
  * before their program sees it. It is well-formed and names the route's host, so that nothing crashes or raises an alarm.
  */
-const requestHead = (host: string): string =>
-  `OPTIONS /.well-known/enxame-protocol-check HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: enxame\r\n` +
-  'X-Forwarded-Proto: https\r\nExpect: nothing\r\nConnection: close\r\n';
+const requestHead = (host: string, method: 'OPTIONS' | 'GET' = 'OPTIONS'): string =>
+  `${method} /.well-known/enxame-protocol-check HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: enxame\r\n` +
+  `X-Forwarded-Proto: https\r\n${method === 'GET' ? '' : 'Expect: nothing\r\n'}Connection: close\r\n`;
 
 /** Null if the port has stayed silent or hung up in every protocol, and undefined if its answers leave it open. */
 type Answer = boolean | null | undefined;
@@ -75,7 +75,7 @@ export async function greet(
 }
 
 type Protocol = 'http' | 'h2c' | 'https';
-/** `waitMs` limits each connection, `requestMs` the one with a whole HTTP request, and `signal` all of them. */
+/** `waitMs` limits each connection, `requestMs` the one with a `GET` request, and `signal` all of them. */
 type Address = TcpNetConnectOpts & { waitMs: number; requestMs?: number; signal: AbortSignal };
 
 export async function speaks(protocol: Protocol, to: Address, site = 'localhost'): Promise<Answer> {
@@ -95,9 +95,11 @@ export async function speaks(protocol: Protocol, to: Address, site = 'localhost'
 async function speaksHttp(to: Address, site: string): Promise<Answer> {
   const isDecided = (text: string): boolean =>
     wrongPortPage.test(text) || (text.length >= 'HTTP/1.1 400'.length && !/^HTTP\/1\.. 400/.test(text));
-  // A program that listens before it has loaded, as gunicorn does, answers once it is ready.
+  const first = await exchange(to, `${requestHead(site)}\r\n`, isDecided);
+  // A program may ignore OPTIONS. One that listens before it has loaded, as gunicorn does, answers once it is ready.
   const patiently = { ...to, waitMs: to.requestMs ?? to.waitMs };
-  const answer = await exchange(patiently, `${requestHead(site)}\r\n`, isDecided);
+  const answer =
+    first === 'silent' ? await exchange(patiently, `${requestHead(site, 'GET')}\r\n`, isDecided) : first;
   if (typeof answer !== 'object') return answer && null;
   if (answer.text.startsWith('HTTP/') && !wrongPortPage.test(answer.text)) return true;
   // A server may drop the requests that it dislikes, but then it waits for the end of their head.

@@ -107,17 +107,36 @@ describe("the wait for a new task's ports", () => {
     expect(await Promise.all(verdicts)).to.deep.equal(['waiting', 'failed', 'ready', 'ready']);
   });
 
-  it('keeps a task waiting that has answered nothing, but one of plain HTTP only for two minutes', async () => {
+  it('keeps a task waiting that has answered nothing', async () => {
     const ports = { entryPorts: [80], otherPorts: [], requiredPorts: [80], greetings: [], failsAfterMs: 9e5 };
-    const verdicts = [];
-    for (const key of ['http:80', 'https:80']) {
-      const wait = new PortWait(ports);
-      for (const ms of [50_000, 169_000, 170_000])
-        verdicts.push(
-          (await wait.look([{ port: 80, isLoopback: false }], false, ms, async () => ({ [key]: null }))).is,
-        );
+    const wait = new PortWait(ports);
+    for (const ms of [0, 800_000]) {
+      const { is } = await wait.look([{ port: 80, isLoopback: false }], false, ms, async () => ({
+        'http:80': null,
+      }));
+      expect(is).to.equal('waiting');
     }
-    expect(verdicts).to.deep.equal(['waiting', 'waiting', 'ready', 'waiting', 'waiting', 'waiting']);
+  });
+
+  it('follows a port that is corrected meanwhile', async () => {
+    const portsOf = (port: number, failsAfterMs = 9e5) => ({
+      entryPorts: [port],
+      otherPorts: [],
+      requiredPorts: [port],
+      greetings: [],
+      failsAfterMs,
+    });
+    const wait = new PortWait(portsOf(81));
+    const verdicts = [];
+    for (const [ms, ports] of [
+      [1_000, portsOf(80)],
+      [5_000, portsOf(80, 0)],
+      [10_000, portsOf(80)],
+    ] as const) {
+      await wait.refresh(ms, async () => ports);
+      verdicts.push(wait.judge([80], ms).is);
+    }
+    expect(verdicts).to.deep.equal(['waiting', 'waiting', 'ready']);
   });
 
   it('doubts a health check only if the program listens in the wrong place', () => {

@@ -1,7 +1,6 @@
 /** Decides when a task may join the tasks that already serve. Pure. */
 import {
   formatDuration,
-  httpSilenceMsMax,
   reachablePorts,
   strayPorts,
   waitingForPorts,
@@ -21,6 +20,7 @@ export const portWaitMsMax = {
 
 /** A program may log each greeting in the wrong protocol. */
 const greetingPauseMs = 1_000;
+const askAgainMs = 5_000;
 
 export type PortVerdict =
   | { is: 'ready' }
@@ -28,10 +28,10 @@ export type PortVerdict =
   | { is: 'failed'; error: string };
 
 export class PortWait {
-  readonly #ports: AwaitedPorts;
+  #ports: AwaitedPorts;
   /** When the task was first seen with all entry ports open, and at least one port. */
   #listensSinceMs: number | undefined;
-  #greetedSinceMs: number | undefined;
+  #askedAtMs = 0;
 
   constructor(ports: AwaitedPorts) {
     this.#ports = ports;
@@ -39,6 +39,15 @@ export class PortWait {
 
   get isEmpty(): boolean {
     return this.#ports.entryPorts.length + this.#ports.otherPorts.length === 0;
+  }
+
+  /** A user may correct a port while an update's task waits for it, so the leader is asked again now and then. */
+  async refresh(waitedMs: number, ask: () => Promise<AwaitedPorts | undefined>): Promise<void> {
+    if (this.#ports.failsAfterMs === 0 || waitedMs - this.#askedAtMs < askAgainMs) return;
+    this.#askedAtMs = waitedMs;
+    const ports = await ask();
+    // Once the old tasks are gone, the leader can no longer say what they served.
+    if (ports !== undefined && ports.failsAfterMs > 0) this.#ports = ports;
   }
 
   /** Judges the ports, and then their protocols. `greet` answers as `NodeHealth.speaks`. */
@@ -52,10 +61,7 @@ export class PortWait {
       const verdict = this.judge(reachablePorts(listeners), waitedMs);
       if (verdict.is !== 'ready') return verdict;
     }
-    const mayIgnore = waitedMs - (this.#greetedSinceMs ??= waitedMs) >= httpSilenceMsMax;
-    const refused = Object.entries(await greet(this.#ports.greetings)).find(([key, isSpoken]) =>
-      isSpoken === null ? !(mayIgnore && key.startsWith('http:')) : !isSpoken,
-    );
+    const refused = Object.entries(await greet(this.#ports.greetings)).find(([, isSpoken]) => !isSpoken);
     if (refused === undefined) return { is: 'ready' };
     const [protocol, port] = refused[0].split(':');
     return waitedMs < this.#ports.failsAfterMs

@@ -357,17 +357,16 @@ export class TaskController {
   /** Reports `running` once the program listens where the service's other tasks do. */
   async #awaitPorts(container: ContainerState): Promise<StepOutcome> {
     const waitedMs = performance.now() - (this.#portsAwaitedAtMs ??= performance.now());
+    const [exposedPort, another] = exposedPortsOf(container);
+    const ask = () => this.#deps.awaitedPorts(this.#task.id, another === undefined ? exposedPort : undefined);
     if (this.#portWait === undefined) {
-      const [exposedPort, another] = exposedPortsOf(container);
-      const ports = await this.#deps.awaitedPorts(
-        this.#task.id,
-        another === undefined ? exposedPort : undefined,
-      );
+      const ports = await ask();
       // Without a leader, nobody would hear that the task runs, so asking again delays nothing.
       if (ports === undefined) return sleep(portsPollMsMax, 'again');
       this.#portWait = new PortWait(ports);
       return 'again';
     }
+    await this.#portWait.refresh(waitedMs, ask);
     // The process may have exited, which the next step sees.
     const listeners = seenByClients(await this.#deps.listenersOf(container).catch(() => []), this.#task);
     const greet = (greetings: readonly string[]) => this.#deps.greet(container, listeners, greetings);

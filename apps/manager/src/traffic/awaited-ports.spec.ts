@@ -1,4 +1,4 @@
-import type { AwaitedPorts, NodeId, RevisionId, Task } from '#libs/model';
+import { answeredKey, type AwaitedPorts, type NodeId, type RevisionId, type Task } from '#libs/model';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
 import { exampleObjects, plainTask } from '../cluster/sessions/testing/example-cluster.js';
@@ -35,6 +35,17 @@ describe('the ports that a starting task waits for', () => {
           revisionId: (versions.service as RevisionId) ?? fields.revisionId ?? web.revisionId,
           spec: specWith(5432),
           previousSpec: specWith(5000),
+          rollouts: [
+            {
+              id: 'web.2',
+              kind: 'update',
+              state: 'running',
+              stage: 'replacing',
+              startedAtMs: 0,
+              to: { number: 2, revisionId: web.revisionId },
+              servedPorts: { [answeredKey(80)]: 'one' },
+            },
+          ],
         },
       ],
     });

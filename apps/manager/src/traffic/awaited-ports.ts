@@ -3,6 +3,7 @@
  * take connections and displace its predecessor before its program listens.
  */
 import {
+  answeredKey,
   isWanted,
   reachablePorts,
   type AwaitedPorts,
@@ -12,7 +13,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isWriter } from '#libs/orchestrator';
+import { isWriter, portSpecOf } from '#libs/orchestrator';
 import { greetingsOf, portsLike, type Model } from './entry-ports.js';
 
 /** The tasks that start together share one answer from the running task's node. */
@@ -50,7 +51,10 @@ export class PortAdviser {
     const service = task?.nodeId === nodeId ? view.services.get(task.serviceId) : undefined;
     if (task === undefined || service === undefined) return none;
     // A task of an earlier version, as beside a canary, must not wait for the ports of the new one.
-    const isEarlier = task.cause !== 'update' && task.revisionId !== service.revisionId;
+    const isEarlier =
+      task.cause !== 'update' &&
+      task.revisionId !== service.revisionId &&
+      portSpecOf(view, service, task) !== service.spec;
     const peer = peerOf(view, task, isEarlier);
     // A sole task runs at once, because the gateways hold its requests until it listens.
     const isSole = !view.tasksOfService(service.id).some((other) => other.id !== task.id && isWanted(other));
@@ -73,9 +77,13 @@ export class PortAdviser {
       (port) => !isUpdate || !isElected(port),
     );
     // A rollback must arrive, also if one of the earlier routes never worked.
-    const greetings = greetingsOf(view, service, ({ port = query.exposedPort }) =>
-      mayFail && kind !== 'rollback' && entryPorts.includes(port) ? port : undefined,
-    );
+    const mayGreet = mayFail && kind !== 'rollback';
+    const greetings = greetingsOf(view, service, ({ port: named, protocol }) => {
+      const port = named ?? query.exposedPort;
+      // A server of plain HTTP may ignore the test requests, so it must answer only if its predecessors did.
+      const mustAnswer = protocol !== 'http' || answeredKey(named ?? 'exposed') in served;
+      return mayGreet && mustAnswer && entryPorts.includes(port) ? port : undefined;
+    });
     return {
       entryPorts,
       otherPorts: others,

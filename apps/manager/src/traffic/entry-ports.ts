@@ -5,11 +5,12 @@ import {
   hostsOf,
   isOwnRoute,
   targetFor,
+  type GatewayEndpoint,
   type Route,
   type Target,
 } from '#libs/gateway';
 import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
-import { keepsTasks } from '#libs/orchestrator';
+import { keepsTasks, rolloutsAround, TemplateComparison } from '#libs/orchestrator';
 import { readingOf, routesIn } from './gateway/cluster-routes.js';
 import { changedListenersOf, previousListenersOf } from './gateway/gateway-endpoints.js';
 import { isLeftToTraefik } from './gateway/route-list.js';
@@ -30,11 +31,12 @@ export function greetingsOf(
   view: ClusterView,
   service: Readonly<Service>,
   portOf: (target: Target) => number | undefined,
+  listeners?: GatewayEndpoint['listeners'],
 ): string[] {
   const { routes = [] } = routesIn(view).get(service.id) ?? {};
   const greetings = new Map<string, string>();
   for (const target of routedTargets(view, service)) {
-    const { protocol, port } = target;
+    const [{ port }, { protocol }] = [target, targetFor(target, { listeners })];
     if (portOf(target) === undefined) continue;
     const rules = routes.flatMap((route) => (route.target?.port === port ? route.rules : []));
     const host = target.host ?? rules.flatMap(({ match }) => hostsOf(match))[0]?.replace('*', 'www');
@@ -95,6 +97,25 @@ export function movedTargetsOf(view: ClusterView, service: Readonly<Service>): (
   ];
 }
 
+/** For an update that replaces the stable version: what that served when it succeeded, as in `Rollout.servedPorts`. */
+export function provenPortsOf(view: ClusterView, service: Readonly<Service>): Record<string, unknown> {
+  const { rollouts, revisionId, previousRevisionId, stableRevisionId } = service;
+  if (previousRevisionId === revisionId || previousRevisionId !== stableRevisionId || keepsTasks(service))
+    return {};
+  const all = rolloutsAround(view, rollouts!.at(-1)!.id)?.rollouts ?? [];
+  const last = all.findLast(({ state, to }) => state === 'succeeded' && to.revisionId === stableRevisionId);
+  return last?.servedPorts ?? {};
+}
+
+/** The key in `Rollout.servedPorts` that a route's or a published port's target had in the previous spec. */
+export function formerKeyOf(view: ClusterView, service: Readonly<Service>, target: Target | number): string {
+  if (typeof target !== 'number')
+    return String(targetFor(target, { listeners: previousListenersOf(view, service) }).port ?? 'exposed');
+  const { spec, previousSpec = spec } = service;
+  const published = tcpPortsOf(spec).find((port) => port.target === target)?.published || undefined;
+  return String(tcpPortsOf(previousSpec).find((port) => port.published === published)?.target ?? target);
+}
+
 /** True if no route led to the target's port, in its protocol, before the last change of the spec. */
 export function isAddedTarget(view: ClusterView, service: Readonly<Service>, target: Target): boolean {
   const { spec, previousSpec = spec } = service;
@@ -108,8 +129,27 @@ export interface Model {
   task: Readonly<Task>;
   /** If they are unknown, the task is assumed to serve all routes and published ports. */
   open: readonly number[] | undefined;
+  /** Those on which it has answered a test connection. */
+  answering?: readonly number[];
   /** It stands for the service as it was before the last change. */
   isEarlier: boolean;
+}
+
+function formerListenersOf(view: ClusterView, service: Readonly<Service>, task: Readonly<Task>) {
+  const { previousRevisionId = service.revisionId } = service;
+  const isPrevious =
+    keepsTasks(service) || new TemplateComparison(view).runsButForConstraints(task, previousRevisionId);
+  return (isPrevious ? previousListenersOf(view, service) : undefined) ?? changedListenersOf(view, task);
+}
+
+/** The question for `NodeHealth.speaks` about each route, as an earlier task has served it. */
+export function formerGreetingsOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  task: Readonly<Task>,
+): string[] {
+  const listeners = formerListenersOf(view, service, task);
+  return greetingsOf(view, service, (target) => routedPortOf(view, target, task, listeners), listeners);
 }
 
 /** The port on which `model` served a route, if it did. */
@@ -119,8 +159,12 @@ export function formerPortOf(
   target: Target,
   { task, open, isEarlier }: Model,
 ): number | undefined {
-  const isPrevious = isEarlier && (task.revisionId === service.previousRevisionId || keepsTasks(service));
-  const port = routedPortOf(view, target, task, isPrevious ? previousListenersOf(view, service) : undefined);
+  const port = routedPortOf(
+    view,
+    target,
+    task,
+    isEarlier ? formerListenersOf(view, service, task) : undefined,
+  );
   return port !== undefined && (open?.includes(port) ?? true) ? port : undefined;
 }
 

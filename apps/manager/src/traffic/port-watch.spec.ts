@@ -285,6 +285,29 @@ describe("the ports in a rollout's proof", () => {
     }
   });
 
+  it('roll back a version that hangs, also under a new leader, unless the old one did not answer either', async () => {
+    const [startsFirst, stopsFirst] = [
+      await running('good', { order: 'start-first', hurries: true }),
+      await running('good', { hurries: true }),
+    ];
+    expect(await startsFirst.release('loads9999')).to.match(/^rolled-back: .* did not answer .* within 5m/);
+    expect(startsFirst.downS).to.equal(0);
+    expect(await stopsFirst.release('loads9999', { newLeaderAtS: 10 })).to.match(/^rolled-back/);
+    const mute = new Cluster({ order: 'start-first', hurries: true });
+    for (const tag of ['loads9999', 'loads9998'])
+      expect(await mute.release(tag)).to.match(/^succeeded: .* did not answer/);
+  });
+
+  it('give a sole writer that hangs an hour, and do not roll it back', async () => {
+    const cluster = await running('good', { hasVolume: true, hurries: true });
+    expect(await cluster.release('loads9999')).to.match(/^failed: .* within 1h/);
+  });
+
+  it('roll back a sole task in the wrong protocol within seconds', async () => {
+    const cluster = await running('good');
+    expect(await cluster.release('grpc', { untilS: 6 })).to.match(/^rolled-back: a wrong protocol/);
+  });
+
   it('keep the proven port if a change returns to the code that the tasks still run', async () => {
     const cluster = await running('both', { order: 'start-first' });
     for (const [port, outcome] of [

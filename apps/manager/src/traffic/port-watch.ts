@@ -4,6 +4,7 @@
  */
 import type { Target } from '#libs/gateway';
 import {
+  answeredKey,
   chosenPortMin,
   isWanted,
   reachablePorts,
@@ -17,12 +18,15 @@ import {
 } from '#libs/model';
 import { keepsTasks, type Entrance, type PortFinding } from '#libs/orchestrator';
 import {
+  formerGreetingsOf,
+  formerKeyOf,
   formerPortOf,
   greetingsOf,
   isAddedTarget,
   movedTargetsOf,
   movesOnlyPorts,
   portsLike,
+  provenPortsOf,
   publishedTargetsOf,
   routedPortOf,
   routedTargets,
@@ -89,14 +93,16 @@ export class PortWatch {
     const answered = old.filter(({ open }) => open !== undefined);
     // If the service sleeps or its nodes are away, no task can be asked. Its version was proven with the earlier ports.
     const moved = answered.length === 0 && keepsTasks(service) ? movedTargetsOf(view, service) : [];
+    const { servedPorts: recorded = {} } = service.rollouts!.at(-1)!;
+    const proven = old.length === 0 ? provenPortsOf(view, service) : {};
+    const provenKeyOf = (target: Target | number): string => formerKeyOf(view, service, target);
     const servedBy = (
       key: string,
       target: Target | number,
       serves: (model: (typeof old)[number]) => boolean,
     ): Entrance['servedBy'] => {
-      const recorded = service.rollouts!.at(-1)!.servedPorts?.[key];
-      if (recorded !== undefined) return recorded;
-      if (moved.includes(target)) return 'one';
+      if (recorded[key] !== undefined) return recorded[key];
+      if (moved.includes(target) || provenKeyOf(target) in proven) return 'one';
       const count = answered.filter(serves).length;
       if (count === 0) return answered.length < Math.max(old.length, 1) ? 'unknown' : 'none';
       return count < answered.length ? 'some' : old.length > 1 ? 'every' : 'one';
@@ -126,7 +132,17 @@ export class PortWatch {
       const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
       const key = String(target.port ?? 'exposed');
       const isAdded = keepsTasks(service) && isAddedTarget(view, service, target);
-      const facts = { key, isPublished: false, isAdded, servedBy: servedBy(key, target, serves) };
+      const answers = (model: Model): boolean =>
+        model.answering?.includes(formerPortOf(view, service, target, model) ?? 0) === true;
+      const hasAnswered =
+        answeredKey(key) in recorded || answeredKey(provenKeyOf(target)) in proven || answered.some(answers);
+      const facts = {
+        key,
+        isPublished: false,
+        isAdded,
+        hasAnswered,
+        servedBy: servedBy(key, target, serves),
+      };
       return entrance(facts, (task) => routedPortOf(view, target, task), target.protocol);
     });
     const ports = published.map((port) => {
@@ -176,14 +192,17 @@ export class PortWatch {
       .slice(0, questionsMax);
     if (old.length === 0) return void (watch.old = []);
     for (const { id } of old) watch.asked.add(id);
-    const answers = await Promise.all(old.map(async (task) => (await this.#ask(task, [])).answer));
+    const answers = await Promise.all(
+      old.map((task) => this.#ask(task, formerGreetingsOf(view, service, task))),
+    );
     watch.asked.clear();
     const isEarly = this.#options.nowMs() - watch.sinceMs < reconnectMs;
-    if (isEarly && answers.every((answer) => answer === 'unanswered'))
+    if (isEarly && answers.every(({ answer }) => answer === 'unanswered'))
       return this.#options.replan(service.id, pauseMs.min);
-    watch.old = answers.map((answer, at) => ({
+    watch.old = answers.map(({ answer, speaks = {} }, at) => ({
       task: old[at]!,
       open: typeof answer === 'string' ? undefined : reachablePorts(answer),
+      answering: Object.keys(speaks).flatMap((key) => (speaks[key] ? Number(key.split(':')[1]) : [])),
       isEarlier: true,
     }));
     this.#options.replan(service.id, 0);
@@ -259,8 +278,15 @@ function findingIn(
   const isSpoken = speaks?.[`${protocol}:${port}`];
   if (isSpoken === false) return { is: 'mismatch', port, others, protocol, sinceMs };
   if (isSpoken === null) return { is: 'mute', port, others, protocol, isConnected, sinceMs };
+  if (!isSpoken && answer.every((each) => each.port !== port || each.isLoopback || each.mayRefuseIpv4))
+    return {
+      is: 'assumed',
+      doubt: `may listen on port ${port} only on IPv6: its node could not run "ss"`,
+      sinceMs,
+    };
   // A server of plain HTTP may drop an odd request, so an unclear answer is no reason for doubt.
-  if (isSpoken || protocol === undefined || protocol === 'http') return { is: 'open', sinceMs };
+  if (isSpoken || protocol === undefined || protocol === 'http')
+    return { is: 'open', hasAnswered: isSpoken, sinceMs };
   const why = speaks ? 'it did not answer a test connection' : 'its node needs Enxame 0.9.0 to test that';
   return { is: 'assumed', doubt: `may not speak ${protocol} on port ${port}: ${why}`, sinceMs };
 }

@@ -38,7 +38,11 @@ export function changedListeners(current: Declaration, earlier: Declaration): Ga
 
 /** True if one of the declared routes leads to this port, in this protocol. */
 export function hasListener(declaration: Declaration, listener: Listener): boolean {
-  return [...listenersOf(declaration).values()].some((each) => listenerKey(each) === listenerKey(listener));
+  return listenerKeysOf(declaration).includes(listenerKey(listener));
+}
+
+export function listenerKeysOf(declaration: Declaration): string[] {
+  return [...new Set([...listenersOf(declaration).values()].map(listenerKey))].sort();
 }
 
 function listenersOf({ routes, services }: Declaration): Map<string, Listener> {

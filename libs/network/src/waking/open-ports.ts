@@ -3,6 +3,7 @@ import { onlyIpv6, type ListeningPort } from '#libs/model';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { runCommand } from '../kernel/command.js';
 import { networkOf } from '../kernel/plug.js';
+import { Ipv6Sockets } from './ipv6-sockets.js';
 
 /** 127.0.0.0/8, also mapped to IPv6, and ::1. The kernel prints each 32-bit word with its last byte first. */
 const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
@@ -12,6 +13,10 @@ const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)(?:(?: +\S+){5} +(\d+))?/gm;
 const states = { listening: '0A', unconnected: '07', established: '01', timeWait: '06' };
 /** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
 const clientPortMin = 32_768;
+
+const ipv6Sockets = new Ipv6Sockets(
+  async (pid) => (await runCommand('nsenter', [...networkOf(pid), 'ss', '-6HOlnte'])).stdout,
+);
 
 export async function hasOpenPort(pid: number): Promise<boolean> {
   for (const table of ['tcp', 'tcp6', 'udp', 'udp6']) {
@@ -36,32 +41,29 @@ export async function listeningPorts(pid: number, owners?: readonly number[]): P
   const listeners: ListeningPort[] = [];
   for (const { hex, inode, port, isLoopback } of sockets) {
     const missesIpv4 =
-      !isLoopback && !ofIpv4.has(port) && (/[^0]/.test(hex) || (await refusesIpv4(pid, inode)));
-    listeners.push({ port, isLoopback, ...(missesIpv4 ? { address: onlyIpv6 } : boundAddress(hex)) });
+      !isLoopback && !ofIpv4.has(port) && (/[^0]/.test(hex) || (await ipv6Sockets.refusesIpv4(pid, inode)));
+    if (missesIpv4 === undefined) listeners.push({ port, isLoopback, mayRefuseIpv4: true });
+    else listeners.push({ port, isLoopback, ...(missesIpv4 ? { address: onlyIpv6 } : boundAddress(hex)) });
   }
   return listeners;
 }
 
-/** `IPV6_V6ONLY` by the socket's inode. It cannot change, and reading it takes a process. */
-const ipv6OnlySockets = new Map<string, boolean>();
-const rememberedSocketsMax = 10_000;
-
-/** For a socket that is bound to `::`. False if the kernel does not say. */
-async function refusesIpv4(pid: number, inode: string): Promise<boolean> {
-  if (!ipv6OnlySockets.has(inode)) {
-    const listing = await runCommand('nsenter', [...networkOf(pid), 'ss', '-6HOlnte']).catch(() => undefined);
-    if (ipv6OnlySockets.size >= rememberedSocketsMax) ipv6OnlySockets.clear();
-    for (const [line, each = ''] of listing?.stdout.matchAll(/ ino:(\d+).*/g) ?? [])
-      ipv6OnlySockets.set(each, line.includes('v6only:1'));
-  }
-  return ipv6OnlySockets.get(inode) ?? false;
+/**
+ * True if the network namespace of `pid` has opened a connection that leaves it, or has just closed one. Connections
+ * that it has accepted do not count, because the node's own test is one.
+ */
+export async function isConnected(pid: number): Promise<boolean> {
+  return listsConnection(await tcpTableOf(pid));
 }
 
-/** True if the network namespace of `pid` has a connection that leaves it, or has just closed one. */
-export async function isConnected(pid: number): Promise<boolean> {
-  return [...(await tcpTableOf(pid)).matchAll(socketLine)].some(
-    ([, address = '', , state]) =>
-      !loopback.test(address) && (state === states.established || state === states.timeWait),
+export function listsConnection(table: string): boolean {
+  const sockets = [...table.matchAll(socketLine)];
+  const own = new Set(sockets.flatMap(([, , port, state]) => (state === states.listening ? port : [])));
+  return sockets.some(
+    ([, address = '', port, state]) =>
+      !loopback.test(address) &&
+      !own.has(port) &&
+      (state === states.established || state === states.timeWait),
   );
 }
 

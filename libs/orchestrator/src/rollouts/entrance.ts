@@ -10,13 +10,15 @@ export interface Entrance {
   isAdded?: boolean;
   /** Which tasks of the earlier version listened there. */
   servedBy: ServedBy | 'none' | 'unknown';
+  /** One of them is known to have answered a test connection. */
+  hasAnswered?: boolean;
   /** Undefined until the task's node has answered, or failed to. */
   findingOf(task: Readonly<Task>): PortFinding | undefined;
 }
 
 /** `sinceMs` is the time, by the leader's clock, since which the node has given this answer. */
 export type PortFinding = { sinceMs: number } & (
-  | { is: 'open' }
+  | { is: 'open'; hasAnswered?: boolean }
   /** Nothing could tell whether it works. `doubt` is worded to follow the task's name. */
   | { is: 'assumed'; doubt: string }
   | { is: 'unanswered' }

@@ -63,7 +63,7 @@ export function specHistory(view: ClusterView, service: Readonly<Service>): Hist
   return [...pastSpecsOf(view, service.id), currentEntry(view, service)];
 }
 
-function pastSpecsOf(view: ClusterView, id: ServiceId): Readonly<PastSpec>[] {
+export function pastSpecsOf(view: ClusterView, id: ServiceId): Readonly<PastSpec>[] {
   return pastSpecs.where(view, 'service', id).toSorted((a, b) => a.number - b.number);
 }
 

@@ -40,3 +40,4 @@ export {
   withEarlierImage,
   withImage,
 } from './earlier-image.js';
+export { portSpecOf } from './task-ports.js';

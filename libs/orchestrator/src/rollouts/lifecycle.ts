@@ -114,7 +114,12 @@ function planReplacing(board: ServiceBoard): void {
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
   else if (hasRun && ports?.is === 'open')
-    end(board, { state: 'succeeded', stage: 'replaced', unconfirmed: ports.unconfirmed });
+    end(board, {
+      state: 'succeeded',
+      stage: 'replaced',
+      unconfirmed: ports.unconfirmed,
+      servedPorts: ports.servedPorts,
+    });
   else if (!isComplete(evidence) && hasNoNode(board))
     end(board, {
       ...endingWithoutNode(board.service),
@@ -153,7 +158,8 @@ function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
     if (ports.action === 'rollback') failUpdate(board, ports.failure, true);
     else end(board, { state: 'failed', ...ports.failure });
   } else if (ports.is === 'open') {
-    if (hasRun) end(board, { state: 'succeeded', unconfirmed: ports.unconfirmed });
+    if (hasRun)
+      end(board, { state: 'succeeded', unconfirmed: ports.unconfirmed, servedPorts: ports.servedPorts });
     else if (board.tasks().some((task) => isWanted(task) && board.isRunning(task)))
       board.patchService(amended(board.service, { arePortsChecked: true }));
   }

@@ -5,7 +5,7 @@
  * A task that listens in the wrong place is evidence against its version. A task that listens nowhere gets more time,
  * because it may be slow, wait for its predecessor's lock, or follow an elected replica.
  */
-import { httpSilenceMsMax, isWanted, waitingForPorts, type ServedBy, type Task } from '#libs/model';
+import { answeredKey, isWanted, waitingForPorts, type Rollout, type ServedBy, type Task } from '#libs/model';
 import { isGatewayAway } from '../handover.js';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
@@ -24,10 +24,11 @@ import {
 } from './record.js';
 import { rolloutSettings } from './settings.js';
 import { isOnTrial } from './status.js';
+import { specBeforeMove } from './task-ports.js';
 import { startedAtMsOf } from './uptime.js';
 
 export type PortVerdict =
-  | { is: 'open'; unconfirmed?: string[] }
+  | ({ is: 'open' } & Pick<Rollout, 'unconfirmed' | 'servedPorts'>)
   | { is: 'waiting' }
   /**
    * `rollback` whatever the failure action says, because a pause would leave the service down. `stop` rolls back
@@ -49,6 +50,8 @@ const followMs = 30_000;
 const confirmMs = 10_000;
 const unansweredMsMax = 120_000;
 const noticeMs = 2_000;
+/** A server of plain HTTP may ignore the test requests. Unless its predecessor answered them, its silence is only noted. */
+const httpSilenceMsMax = 120_000;
 
 /** How long a new service gets to open its published ports, before its rollout ends without them. */
 const optionalMs = 5_000;
@@ -64,13 +67,37 @@ export function hasPortsToTry({ input, service }: ServiceBoard): boolean {
   return entrances?.some((entrance) => entrance.isAdded || hasServed(entrance)) === true;
 }
 
+/** True until the old tasks have said what they serve, which the new ones must know when they start. */
+export function awaitsOldPorts({ input, service }: ServiceBoard): boolean {
+  return input.entrancesOf !== undefined && input.entrancesOf(input.view, service) === undefined;
+}
+
+const recordOf = ({ key, hasAnswered }: Entrance, by: ServedBy): [string, ServedBy][] =>
+  (hasAnswered ? [key, answeredKey(key)] : [key]).map((each) => [each, by]);
+
 /** Shares a transaction with the first replacement, after which the old tasks can no longer be asked. */
 function recordServedPorts(board: ServiceBoard, entrances: readonly Entrance[]): void {
   const { state, servedPorts: known } = latestOf(board.service);
-  const added = entrances.filter(hasServed).filter(({ key }) => known?.[key] === undefined);
+  const added = entrances
+    .filter(hasServed)
+    .flatMap((entrance) => recordOf(entrance, entrance.servedBy))
+    .filter(([key]) => known?.[key] === undefined);
   if (state !== 'running' || added.length === 0) return;
-  const servedPorts = { ...known, ...Object.fromEntries(added.map(({ key, servedBy }) => [key, servedBy])) };
+  const servedPorts = { ...known, ...Object.fromEntries(added) };
   board.patchService(amended(board.service, { servedPorts }));
+}
+
+/** Lets clients use the ports of a change that has joined the rollout, once the new tasks serve them. */
+function noteMovedPorts(board: ServiceBoard, entrances: readonly Entrance[]): void {
+  if (specBeforeMove(board.input.view, board.service, board.service.revisionId) === undefined) return;
+  const tasks = judgedTasks(board).filter((task) => board.isRunning(task));
+  const isServed = (entrance: Entrance): boolean => {
+    const serves = (task: Readonly<Task>): boolean =>
+      ['open', 'assumed'].includes(entrance.findingOf(task)?.is ?? '');
+    return entrance.servedBy === 'some' ? tasks.some(serves) : tasks.every(serves);
+  };
+  if (entrances.filter(hasServed).every(isServed))
+    board.patchService(amended(board.service, { arePortsChecked: true }));
 }
 
 /**
@@ -84,6 +111,7 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   const mayWait = moment === 'end' || latestOf(service).kind !== 'rollback';
   if (entrances === undefined) return { is: mayWait ? 'waiting' : 'open' };
   recordServedPorts(board, entrances);
+  noteMovedPorts(board, entrances);
   const verdicts = entrances
     .filter(({ servedBy }) => moment === 'end' || servedBy === 'every' || servedBy === 'one')
     .flatMap((entrance) =>
@@ -94,7 +122,24 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   const obstacle =
     verdicts.find(({ is }) => is === 'failed') ?? verdicts.find(({ is }) => is === 'waiting' && mayWait);
   const doubts = verdicts.flatMap((verdict) => (verdict.is === 'open' && verdict.unconfirmed) || []);
-  return obstacle ?? { is: 'open', ...(doubts.length > 0 && { unconfirmed: [...new Set(doubts)] }) };
+  if (obstacle !== undefined || moment === 'during') return obstacle ?? { is: 'open' };
+  const unconfirmed = doubts.length > 0 ? [...new Set(doubts)] : undefined;
+  return { is: 'open', unconfirmed, servedPorts: servedNow(board, entrances) };
+}
+
+/** What a successful version serves. Its next update may find no task to ask, as when the service sleeps. */
+function servedNow(board: ServiceBoard, entrances: readonly Entrance[]): Rollout['servedPorts'] {
+  const tasks = entrances.length === 0 ? [] : judgedTasks(board).slice(0, sampleSize);
+  const served = entrances.flatMap((entrance) => {
+    const open = tasks.map((task) => entrance.findingOf(task)).find((finding) => finding?.is === 'open');
+    return open
+      ? recordOf(
+          { ...entrance, hasAnswered: open.hasAnswered },
+          hasServed(entrance) ? entrance.servedBy : 'one',
+        )
+      : [];
+  });
+  return served.length === 0 ? undefined : Object.fromEntries(served);
 }
 
 const isWaiting = ({ status }: Readonly<Task>): boolean =>
@@ -163,18 +208,30 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
       return isSettled || isPast(board, openSinceMs + followMs) ? [] : blocks;
     }
     // A task that served before the change has finished starting, so waiting longer would not help.
-    const wasServing =
-      hasServed(entrance) && keepsTasks(board.service) && task.rolloutId !== latestOf(board.service).id;
-    if (finding.is === 'mute' && finding.protocol === 'http' && !wasServing) {
+    const wasServing = hasServed(entrance) && isKept(board, task);
+    if (finding.is === 'mute' && finding.protocol === 'http' && !wasServing && !entrance.hasAnswered) {
       const sinceMs = Math.min(finding.sinceMs, isWaiting(task) ? Infinity : startedAtMsOf(board, task));
       if (isPast(board, sinceMs + httpSilenceMsMax))
         return [{ is: 'open', unconfirmed: doubtOf(board, task, finding) }];
     }
     if (moment === 'end' && finding.is !== 'mismatch') announce(board, finding);
-    const isDue = wasServing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);
+    // A task that runs takes requests, and every one fails in the wrong protocol.
+    const isRefusing =
+      finding.is === 'mismatch' && hasServed(entrance) && !isWaiting(task) && !isSoleWriter(board, task);
+    const isDue =
+      wasServing || isRefusing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);
     const limitMs = wasServing ? undefined : limitMsOf(board, task, finding);
     return isDue ? fail(closedReason(board, task, { ...finding, isPublished, limitMs })) : blocks;
   });
+}
+
+/** True for a task that was running before the latest rollout, and that it does not replace. */
+function isKept({ service }: ServiceBoard, task: Readonly<Task>): boolean {
+  const { id, kind } = latestOf(service);
+  return (
+    task.rolloutId !== id &&
+    (keepsTasks(service) || (kind === 'update' && task.revisionId !== service.revisionId))
+  );
 }
 
 function isPast(board: ServiceBoard, atMs: number): boolean {
@@ -224,7 +281,7 @@ function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>
   const mayHaveServed = entrance.servedBy === 'unknown' && (stableRevisionId ?? revisionId) !== revisionId;
   if (!hasServed(entrance) && !mayHaveServed) return 'record';
   // The new version may have converted the data.
-  return isSoleWriter(board, task) ? 'stop' : 'rollback';
+  return isSoleWriter(board, task) && !isKept(board, task) ? 'stop' : 'rollback';
 }
 
 /** Shows the wait in the rollout's record. A rollback's message stays, because it has the cause. */

@@ -119,9 +119,10 @@ function recordFields(service: Readonly<Service>, change: SpecChange, number: nu
   if (rollback === undefined) {
     if (revisionId !== service.revisionId) return appended(service, { ...start, kind: 'update' });
     if (latest.state === 'running') {
-      // A check that is joined by other ports must try those too.
-      const isMoved = latest.kind === 'check' && movesPorts(service.spec, spec);
-      return amended(service, isMoved ? { to: start.to, arePortsChecked: undefined } : {});
+      if (!movesPorts(service.spec, spec)) return amended(service, {});
+      // The other ports must be tried too. Until then, `specBeforeMove` finds the last good ones under `to`.
+      const to = latest.kind === 'check' ? start.to : latest.arePortsChecked ? from : latest.to;
+      return amended(service, { to, arePortsChecked: undefined });
     }
     return appended(
       service,

@@ -18,7 +18,7 @@ import { hasWaited, ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { endSplit, failUpdate, failureOf } from './failure.js';
 import { keepsHistory } from './history.js';
-import { judgePorts } from './ports.js';
+import { awaitsOldPorts, judgePorts } from './ports.js';
 import { progressMessage } from './progress-message.js';
 import { amended, latestOf, type Failure } from './record.js';
 import { comparisonOf, requestCounts } from './request-counts.js';
@@ -50,7 +50,8 @@ export function planTrial(board: ServiceBoard): boolean {
   if (ports.is === 'failed') return abandon(board, ports.failure);
   const refusal = exclusiveRefusal(board.service.spec, board.tasks());
   if (refusal !== undefined) return abandon(board, { reason: `an exclusive volume: ${refusal}` });
-  const awaited = planSides(board, rollout.strategy === 'canary' ? rollout.steps[rollout.step]! : 100);
+  const percent = rollout.strategy === 'canary' ? rollout.steps[rollout.step]! : 100;
+  const awaited = planSides(board, newTasks(board).length === 0 && awaitsOldPorts(board) ? 0 : percent);
   const isAbsent =
     wantedReplicas(board.service) !== 0 &&
     !newTasks(board).some((task) => isWanted(task) && board.isRunning(task));

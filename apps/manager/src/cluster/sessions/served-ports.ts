@@ -12,22 +12,28 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { specOfRevision, TemplateComparison, usesEarlierPorts } from '#libs/orchestrator';
+import { portSpecOf, usesEarlierPorts } from '#libs/orchestrator';
 
 export function servedPorts(
   view: ClusterView,
   service: Readonly<Service>,
   endpoint: ServiceEndpoint,
 ): ReturnType<typeof splitPorts> {
-  const { spec, previousSpec = spec } = service;
+  const [{ spec }, shared] = [service, sharedSpecOf(view, service)];
   // The endpoint lags behind the spec, so just after a rollback it still has the mistake.
   const ports = splitPorts(service, { ...endpoint, ports: retargeted(endpoint.ports, spec) });
-  if (!usesEarlierPorts(view, service) || !hasSameClients(spec, previousSpec)) return ports;
+  if (shared === spec) return ports;
   return {
     ...ports,
-    endpoint: { ...ports.endpoint, ports: retargeted(ports.endpoint.ports, previousSpec) },
-    ...(ports.privatePorts && { privatePorts: retargeted(ports.privatePorts, previousSpec) }),
+    endpoint: { ...ports.endpoint, ports: retargeted(ports.endpoint.ports, shared) },
+    ...(ports.privatePorts && { privatePorts: retargeted(ports.privatePorts, shared) }),
   };
+}
+
+/** The spec whose targets apply to tasks that have none of their own. Nodes up to 0.9.0 know only these. */
+function sharedSpecOf(view: ClusterView, service: Readonly<Service>): ServiceSpec {
+  const { spec, previousSpec = spec } = service;
+  return usesEarlierPorts(view, service) && hasSameClients(spec, previousSpec) ? previousSpec : spec;
 }
 
 /** `EndpointItem.targetPorts` for a task. */
@@ -36,12 +42,10 @@ export function ownTargetPorts(
   service: Readonly<Service>,
   task: Readonly<Task>,
 ): EndpointItem['targetPorts'] {
-  const { spec, revisionId } = service;
-  if (task.revisionId === revisionId || !spec.EndpointSpec?.Ports?.length) return undefined;
-  // A rollback keeps a task that runs its image, and that task then follows the service's spec.
-  if (new TemplateComparison(view).runs(task, revisionId)) return undefined;
-  const own = specOfRevision(view, service, task.revisionId);
-  const current = targetsOf(spec);
+  const { spec } = service;
+  if (!spec.EndpointSpec?.Ports?.length) return undefined;
+  const own = portSpecOf(view, service, task);
+  const current = new Map([...targetsOf(spec), ...targetsOf(sharedSpecOf(view, service))]);
   const moved = [...targetsOf(own)].filter(([key, target]) => (current.get(key) ?? target) !== target);
   return moved.length > 0 && hasSameClients(spec, own) ? Object.fromEntries(moved) : undefined;
 }
@@ -52,7 +56,7 @@ function hasSameClients(a: ServiceSpec, b: ServiceSpec): boolean {
   return [allow, bindings].every(({ name }) => a.Labels?.[name] === b.Labels?.[name]);
 }
 
-function targetsOf({ EndpointSpec }: ServiceSpec): Map<string, number> {
+export function targetsOf({ EndpointSpec }: ServiceSpec): Map<string, number> {
   return new Map(
     EndpointSpec?.Ports?.flatMap(({ PublishedPort, Protocol = 'tcp', TargetPort }) =>
       PublishedPort && TargetPort ? [[`${PublishedPort}/${Protocol}`, TargetPort] as const] : [],

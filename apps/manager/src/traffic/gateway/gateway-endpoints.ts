@@ -6,9 +6,10 @@ import {
   type RevisionId,
   type Service,
   type ServiceId,
+  type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { specOfRevision, TemplateComparison, usesEarlierPorts } from '#libs/orchestrator';
+import { portSpecOf, specOfRevision, TemplateComparison } from '#libs/orchestrator';
 import { isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import { readingOf } from './cluster-routes.js';
 
@@ -25,7 +26,6 @@ export function gatewayEndpoints(
   kept?: ReadonlySet<string>,
 ): GatewayEndpoint[] {
   const service = view.services.get(serviceId);
-  const held = service && usesEarlierPorts(view, service) ? previousListenersOf(view, service) : undefined;
   const byRevision = new Map<RevisionId, GatewayEndpoint['listeners']>();
   return view.tasksOfService(serviceId).flatMap((task): GatewayEndpoint | [] => {
     const isKept = kept?.has(task.id) === true;
@@ -35,8 +35,9 @@ export function gatewayEndpoints(
     const address = isOnHost ? node.status.address : task.networks[0]?.address;
     if (!address) return [];
     const [exposedPort, another] = task.status.container?.exposedPorts ?? [];
-    if (!byRevision.has(task.revisionId)) byRevision.set(task.revisionId, changedListenersOf(view, task));
-    const listeners = byRevision.get(task.revisionId) ?? held;
+    if (service !== undefined && !byRevision.has(task.revisionId))
+      byRevision.set(task.revisionId, listenersIn(view, service, portSpecOf(view, service, task)));
+    const listeners = byRevision.get(task.revisionId);
     return {
       taskId: task.id,
       revisionId: task.revisionId,
@@ -49,9 +50,14 @@ export function gatewayEndpoints(
   });
 }
 
-export function previousListenersOf(view: ClusterView, { spec, previousSpec = spec }: Readonly<Service>) {
+function listenersIn(view: ClusterView, { spec }: Readonly<Service>, earlier: ServiceSpec) {
+  if (earlier === spec) return undefined;
   const reading = readingOf(view);
-  return changedListeners(declarationOf(spec, reading), declarationOf(previousSpec, reading));
+  return changedListeners(declarationOf(spec, reading), declarationOf(earlier, reading));
+}
+
+export function previousListenersOf(view: ClusterView, service: Readonly<Service>) {
+  return listenersIn(view, service, service.previousSpec ?? service.spec);
 }
 
 export function changedListenersOf(view: ClusterView, task: Readonly<Task>): GatewayEndpoint['listeners'] {
@@ -60,9 +66,5 @@ export function changedListenersOf(view: ClusterView, task: Readonly<Task>): Gat
   if (service === undefined || service.revisionId === revisionId) return undefined;
   // A rollback keeps a task that runs its image, and that task then follows the service's labels.
   if (new TemplateComparison(view).runs(task, service.revisionId)) return undefined;
-  const reading = readingOf(view);
-  return changedListeners(
-    declarationOf(service.spec, reading),
-    declarationOf(withRevisionLabels(specOfRevision(view, service, revisionId)), reading),
-  );
+  return listenersIn(view, service, withRevisionLabels(specOfRevision(view, service, revisionId)));
 }

@@ -7,6 +7,7 @@ import {
   waitingForPorts,
   type AwaitedPorts,
   type ListeningPort,
+  type NodeId,
   type ServiceId,
   type ServiceSpec,
   type Task,
@@ -16,6 +17,8 @@ import { expect } from 'chai';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { awaitsPorts } from '../../../../../libs/orchestrator/src/rollouts/status.js';
 import { World } from '../../cluster/leader/testing/world.js';
+import { rootAccess } from '../../api/routing/access.js';
+import { planRestore, rollbackTarget } from '../../objects/services/service-changes.js';
 import { balanceItem } from '../../cluster/sessions/assignment-items.js';
 import { PortAdviser } from '../awaited-ports.js';
 import { routedTargets } from '../entry-ports.js';
@@ -24,7 +27,7 @@ import { PortWatch } from '../port-watch.js';
 
 const web = 'web' as ServiceId;
 
-interface Options {
+export interface Options {
   replicas?: number;
   order?: 'start-first';
   failureAction?: 'continue';
@@ -37,15 +40,26 @@ interface Options {
   canSleep?: true;
   /** The port of a second route. */
   alsoRoutes?: number;
+  strategy?: 'canary' | 'blue-green';
+  isGlobal?: true;
+  /** The cluster has the nodes n1 and n2. */
+  hasTwoNodes?: true;
+  constraint?: string;
+  /** Long waits pass in large steps. */
+  hurries?: true;
 }
 
-interface Events {
+export interface Events {
   newLeaderAtS?: number;
   /** The earlier leader ran version 0.8.0. */
   isUpgrade?: true;
   silentForS?: number;
   /** The release is left as it is at this time. */
   untilS?: number;
+  /** Node n1 is drained at this time. */
+  drainAtS?: number;
+  /** The spec is written as `undo` does it. */
+  isUndo?: true;
 }
 
 /** The real leader loops, watch and adviser, with nodes whose programs listen as their image's tag says. */
@@ -65,10 +79,15 @@ export class Cluster {
   readonly routed = new Set<string>();
   /** The `TAG:PORT` that published ports have ever connected to. */
   readonly published = new Set<string>();
+  /** The `TAG PROTOCOL:PORT` to which clients were ever sent in vain, although that task had served them before. */
+  readonly cut = new Set<string>();
+  readonly #hasServed = new Set<string>();
 
   constructor(options: Options) {
     this.#options = options;
     this.#world.addNode('n1');
+    if (options.hasTwoNodes) this.#world.addNode('n2');
+    this.#world.checkers.push(() => this.#noteCuts());
     this.#world.tasksPerPassMax = 1_000;
     this.#beginWatch();
   }
@@ -151,10 +170,12 @@ export class Cluster {
     });
     for (const task of world.view.tasksOfService(web)) {
       if (task.status.state !== 'starting' || !isWanted(task)) continue;
-      if (!this.#started.has(task.id)) {
-        const ports = await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 });
-        this.#started.set(task.id, { atMs: world.nowMs, ports });
-      }
+      const [known, answer] = [
+        this.#started.get(task.id),
+        await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 }),
+      ];
+      if (known === undefined) this.#started.set(task.id, { atMs: world.nowMs, ports: answer });
+      else if (known.ports.failsAfterMs > 0 && answer.failsAfterMs > 0) known.ports = answer;
       const { atMs, ports } = this.#started.get(task.id)!;
       const givesUp = ports.failsAfterMs === 0 && world.nowMs - atMs >= 120_000;
       const isOpen = ports.entryPorts.some((port) => this.#serves(task, port));
@@ -179,6 +200,9 @@ export class Cluster {
       protocol,
       isPublished,
       hasVolume,
+      strategy,
+      isGlobal,
+      constraint,
     } = { ...this.#options, ...more };
     const spec: ServiceSpec = {
       Name: web,
@@ -188,7 +212,7 @@ export class Cluster {
             'enxame.http': port ? `a.test:${port}` : 'a.test',
             ...(protocol && { 'enxame.http.protocol': protocol }),
           },
-      Mode: { Replicated: { Replicas: replicas } },
+      Mode: isGlobal ? { Global: {} } : { Replicated: { Replicas: replicas } },
       UpdateConfig: { Order: order, Parallelism: parallelism, FailureAction: failureAction },
       EndpointSpec: {
         Ports: isPublished
@@ -198,6 +222,7 @@ export class Cluster {
           : [],
       },
       TaskTemplate: {
+        ...(constraint && { Placement: { Constraints: [constraint] } }),
         ContainerSpec: {
           Image: `demo:${tag}`,
           Mounts: hasVolume ? [{ Type: 'bind', Source: '/d', Target: '/d' }] : [],
@@ -206,15 +231,42 @@ export class Cluster {
     };
     if (more.alsoRoutes) spec.Labels!['enxame.http'] += `,b.test:${more.alsoRoutes}`;
     if (this.#options.canSleep) spec.Labels!['enxame.scale'] = '0..2';
-    if (world.view.services.get(web)) world.updateService(web, spec);
+    if (strategy)
+      Object.assign(spec.Labels!, { 'enxame.rollout': strategy, 'enxame.rollout.step-time': '10s' });
+    if (more.isUndo) this.#restore(spec);
+    else if (world.view.services.get(web)) world.updateService(web, spec);
     else world.createService(spec);
-    const { id } = world.service(web).rollouts!.at(-1)!;
+    return this.#follow(more);
+  }
+
+  /** As `docker service rollback`. */
+  rollBack(): Promise<string> {
+    this.#restore(rollbackTarget(this.#world.view, this.#world.service(web)).spec);
+    return this.#follow({});
+  }
+
+  #restore(spec: ServiceSpec): void {
+    const world = this.#world;
+    const context = { view: world.view, access: rootAccess(), nowMs: world.nowMs, newId: world.newId };
+    const { changes, refusals } = planRestore(context, world.service(web), { spec, action: 'rolled back' });
+    expect(refusals).to.deep.equal([]);
+    world.commit(changes);
+    world.settle();
+  }
+
+  async #follow(more: Events): Promise<string> {
+    const world = this.#world;
+    const latest = world.service(web).rollouts!.at(-1)!;
+    // The leader may have rolled the change back already.
+    const id = latest.author === 'enxame' ? (latest.undoes ?? latest.id) : latest.id;
     this.downS = this.refusingS = 0;
     this.#silentForS = more.silentForS ?? 0;
     this.routed.clear();
     for (this.tookS = 0; world.service(web).rollouts!.at(-1)!.state === 'running'; this.tookS++) {
       expect(this.tookS, 'the rollout ends').to.be.below(4_000);
       if (this.tookS === more.untilS) break;
+      if (this.tookS === more.drainAtS)
+        world.patchNode('n1' as NodeId, { spec: { Role: 'worker', Availability: 'drain' } });
       if (this.tookS === more.newLeaderAtS) {
         if (more.isUpgrade) this.#storeAsVersion8();
         this.#beginWatch();
@@ -228,27 +280,57 @@ export class Cluster {
       if (!running.some((task) => this.#serves(task))) this.downS++;
       if (!running.every((task) => this.#serves(task))) this.refusingS++;
       if (awaitsPorts(world.service(web))) this.awakeS++;
-      world.runFor(1_000);
+      const skippedS = this.#options.hurries && this.tookS >= 15 ? 19 : 0;
+      this.tookS += skippedS;
+      world.runFor((1 + skippedS) * 1_000);
     }
     this.#noteRouting();
     const { state, reason, unconfirmed = [] } = world.service(web).rollouts!.find((each) => each.id === id)!;
     return [state, reason ?? [], unconfirmed].flat().join(': ');
   }
 
-  #noteRouting(): void {
+  /** Where the published ports and the gateways send clients now, and whether the task's program answers there. */
+  #paths(): { task: Readonly<Task>; protocol: string; port: number; works: boolean }[] {
     const { view } = this.#world;
-    const item = balanceItem(view, this.#world.service(web));
-    for (const { PublishedPort, TargetPort } of item?.endpoint.ports ?? [])
-      for (const { taskId, targetPorts } of item!.endpoints) {
-        const port = targetPorts?.[`${PublishedPort}/tcp`] ?? TargetPort;
-        this.routed.add(`tcp:${port}`);
-        this.published.add(`${this.#tagOf(view.tasks.get(taskId)!)}:${port}`);
-      }
-    for (const target of routedTargets(view, this.#world.service(web)))
-      for (const endpoint of gatewayEndpoints(view, web)) {
+    const service = view.services.get(web);
+    if (service === undefined) return [];
+    const path = (taskId: Task['id'], protocol: string, port = 0) => {
+      const task = view.tasks.get(taskId)!;
+      const speaks = protocol === 'tcp' || this.#speaks(task, [protocol])[protocol] === true;
+      return { task, protocol, port, works: speaks && this.#serves(task, port) };
+    };
+    const item = balanceItem(view, service);
+    const published = (item?.endpoint.ports ?? []).flatMap(({ PublishedPort, TargetPort }) =>
+      item!.endpoints.map(({ taskId, targetPorts }) =>
+        path(taskId, 'tcp', targetPorts?.[`${PublishedPort}/tcp`] ?? TargetPort),
+      ),
+    );
+    const routed = routedTargets(view, service).flatMap((target) =>
+      gatewayEndpoints(view, web).map((endpoint) => {
         const { protocol, port } = targetFor(target, endpoint);
-        this.routed.add(`${protocol}:${port}`);
-      }
+        return path(endpoint.taskId, protocol, port);
+      }),
+    );
+    return [...published, ...routed];
+  }
+
+  #noteRouting(): void {
+    for (const { task, protocol, port } of this.#paths()) {
+      this.routed.add(`${protocol}:${port}`);
+      if (protocol === 'tcp') this.published.add(`${this.#tagOf(task)}:${port}`);
+    }
+  }
+
+  #noteCuts(): void {
+    for (const { task, protocol, port, works } of this.#paths())
+      if (works) this.#hasServed.add(task.id);
+      else if (this.#hasServed.has(task.id)) this.cut.add(`${this.#tagOf(task)} ${protocol}:${port}`);
+  }
+
+  /** True if clients are sent to some task, and only to tasks that answer them. */
+  get isServing(): boolean {
+    const paths = this.#paths();
+    return paths.length > 0 && paths.every(({ works }) => works);
   }
 
   #storeAsVersion8(): void {

@@ -16,6 +16,7 @@ import { heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
+import { movedTargetRule } from './target-rule.js';
 
 /** Rules about a single service and the features that it combines. These never reject a rollback. */
 export const specRules: readonly ServiceRule[] = [
@@ -23,6 +24,7 @@ export const specRules: readonly ServiceRule[] = [
   constraintRule,
   ignoredLabelRule,
   privatePortRule,
+  movedTargetRule,
   siteRule,
   certificateRule,
   rolloutRule,

@@ -1,0 +1,92 @@
+import { expect } from 'chai';
+import { running, type Cluster, type Events, type Options } from './testing/listening-cluster.js';
+
+/** Every service begins as `both`, which serves plain HTTP on ports 80 and 8080, with its clients sent to port 80. */
+type Change = [tag: string, Options & Events];
+const off = { constraint: 'node.hostname!=n2' };
+
+const services: Record<string, Options> = {
+  'one replica': {},
+  'one replica that starts first': { order: 'start-first' },
+  'three replicas': { replicas: 3 },
+  'two replicas that start first': { replicas: 2, order: 'start-first' },
+  'a canary': { replicas: 2, strategy: 'canary' },
+  'blue-green': { strategy: 'blue-green' },
+  'a global service': { isGlobal: true },
+  'a sleeping service': { canSleep: true },
+};
+
+const changes: Record<string, { change: Change; works: boolean; needsRoute?: true }> = {
+  'a port': { change: ['both', { port: 8080 }], works: true },
+  'code and its port': { change: ['moved', { port: 8080 }], works: true },
+  'a constraint and a port': { change: ['both', { ...off, port: 8080 }], works: true },
+  'code and its protocol': { change: ['grpc', { protocol: 'h2c' }], works: true, needsRoute: true },
+  'a wrong port': { change: ['both', { port: 81 }], works: false },
+  'code that leaves the port': { change: ['moved', {}], works: false },
+  'code and a wrong port': { change: ['both2', { port: 81 }], works: false },
+  'a constraint and a wrong port': { change: ['both', { ...off, port: 81 }], works: false },
+  'a wrong protocol': { change: ['both', { protocol: 'h2c' }], works: false, needsRoute: true },
+  'code and a wrong protocol': { change: ['both2', { protocol: 'h2c' }], works: false, needsRoute: true },
+  'a constraint and a wrong protocol': {
+    change: ['both', { ...off, protocol: 'h2c' }],
+    works: false,
+    needsRoute: true,
+  },
+  'code that hangs': { change: ['loads9999', {}], works: false, needsRoute: true },
+};
+
+/** Each returns the outcome of the rollout that should bring the change. */
+const courses: Record<string, (cluster: Cluster, change: Change, service: Options) => Promise<string>> = {
+  alone: (cluster, change) => cluster.release(...change),
+  'with a drain': (cluster, [tag, more]) =>
+    cluster.release(tag, { ...more, ...(!more.constraint && { drainAtS: 1 }) }),
+  'with scaling': async (cluster, [tag, more], { replicas = 1 }) => {
+    await cluster.release(tag, { ...more, untilS: 1 });
+    return cluster.release(tag, { ...more, replicas: replicas + 1 });
+  },
+  'after other code': async (cluster, change) => {
+    await cluster.release('both2', { untilS: 3 });
+    return cluster.release(...change);
+  },
+  'after its own code': async (cluster, [tag, more]) => {
+    await cluster.release(tag, { constraint: more.constraint, untilS: 3 });
+    return cluster.release(tag, more);
+  },
+  'after a typo': async (cluster, [tag, more]) => {
+    await cluster.release(tag, { ...more, port: 82, untilS: 1 });
+    return cluster.release(tag, more);
+  },
+  'after a rollback': async (cluster, change) => {
+    await cluster.release(change[0], { ...change[1], untilS: 1 });
+    await cluster.rollBack();
+    return cluster.release(...change);
+  },
+};
+
+/** All combinations take minutes. The stride shares no factor with the tables' sizes, so the sample is spread over them. */
+const stride = process.env['ENXAME_TEST_RELEASE'] ? 1 : 23;
+
+describe('every change of a port', () => {
+  let count = 0;
+  for (const isPublished of [undefined, true] as const)
+    for (const [kind, service] of Object.entries(services))
+      for (const [what, { change, works, needsRoute }] of Object.entries(changes))
+        for (const [how, course] of isPublished && needsRoute ? [] : Object.entries(courses))
+          if (count++ % stride === 0)
+            it(`keeps ${isPublished ? 'a published port' : 'a route'} of ${kind} true through ${what}, ${how}`, async () => {
+              const cluster = await running('both', {
+                ...service,
+                isPublished,
+                hasTwoNodes: true,
+                hurries: true,
+              });
+              if (service.canSleep) cluster.sleep();
+              const outcome = await course(cluster, change, service);
+              expect([...cluster.cut], outcome).to.deep.equal([]);
+              expect(outcome).to.match(works ? /^succeeded$/ : /^rolled-back/);
+              expect(cluster.isServing, outcome).to.equal(true);
+              if (!works) return;
+              expect(await cluster.release('both', { isUndo: true })).to.equal('succeeded');
+              expect([cluster.isServing, ...cluster.cut]).to.deep.equal([true]);
+            });
+});
