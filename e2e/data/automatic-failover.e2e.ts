@@ -93,4 +93,27 @@ describe('a database with an automatic failover', function () {
     await database.nextRow();
     expect((await database.database()).Pid).to.equal(pid);
   });
+
+  itForRelease(
+    'starts on a copy that a user has chosen only when the silent home has killed it',
+    async () => {
+      await cluster.docker(
+        'service update -d --no-resolve-image --label-add enxame.failover=auto db'.split(' '),
+      );
+      await database.untilProtected();
+      const [old, other] = [database.home, 5 - database.home];
+      await cluster.docker(['volume', 'create', 'data'], { node: other });
+      const { Pid: pid } = await database.database();
+      database.freeze([cluster.agentPid(old)]);
+      expect(await enxame(`volume use data --on node-${other} --yes`)).to.contain(`is now node-${other}`);
+      await eventually('the wait', waitMs, async () =>
+        (await cluster.docker('service ps --no-trunc db'.split(' '))).includes('may still be writing'),
+      );
+      await eventually('the new container', waitMs, () => database.database(other));
+      expect(() => process.kill(pid, 0), 'the old database').to.throw('ESRCH');
+      expect(await cluster.docker(['volume', 'ls', '-q'], { node: other })).to.contain('data-standby-');
+      database.repair();
+      await eventually('no deadline on the old home', waitMs, () => database.leaseLeftMs() === undefined);
+    },
+  );
 });
