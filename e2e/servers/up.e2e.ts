@@ -2,6 +2,7 @@
  * Runs `enxame up`, `status`, `check`, `upgrade` and `machine rm` over real ssh, from a laptop that has only the
  * client. The first machine has a sudo user, the second has ufw, and the third has a login script that prints output.
  */
+import { leaseMs } from '#libs/leases';
 import { expect } from 'chai';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -10,6 +11,7 @@ import { itForRelease } from '../harness/release-only.js';
 import { MachineCluster } from '../machines/cluster.js';
 import { clientPackageBeside, makePackage, nodeDirectory, relabelPackage } from '../machines/installation.js';
 import { Laptop } from '../machines/laptop.js';
+import { LeasedWriter } from './leased-writer.js';
 
 /** Sends requests until the file `end` exists. One curl asks all machines, because starting it is most of the work. */
 const requests = `while [ ! -e end ]; do
@@ -135,7 +137,7 @@ describe('machines over ssh', function () {
     expect(await failureOf('DOCKER_CONTEXT=gone enxame check')).to.contain('"gone" does not exist');
   });
 
-  it('upgrades all nodes without a failed request, stops at a fault and continues', async () => {
+  it('upgrades all nodes without a failed request or a stopped database, stops at a fault and continues', async () => {
     const container = '{{.Status.ContainerStatus.ContainerID}} {{.Status.ContainerStatus.PID}}';
     const running = (): Promise<string> =>
       laptop.sh(
@@ -144,6 +146,7 @@ describe('machines over ssh', function () {
     // A busy machine needs more than a few seconds to start an agent, and a node that is down loses its tasks.
     await laptop.sh('docker swarm update --dispatcher-heartbeat 20s');
     const before = await running();
+    const database = await LeasedWriter.onLeader(cluster, 'orders');
     const upgrade = `enxame upgrade --yes --package ${await relabelPackage(packageFile, '9.0.0', laptop.home)}`;
     const asked = laptop.sh(requests);
     try {
@@ -163,12 +166,31 @@ describe('machines over ssh', function () {
     expect(versions).to.deep.equal(['machine-1 9.0.0', 'machine-2 9.0.0', 'machine-3 9.0.0']);
     expect(await asked).to.match(/^[1-9]\d+ answered$/);
     expect(await running()).to.equal(before);
+    await database.expectUndisturbed();
+    await database.remove();
+  });
+
+  itForRelease("upgrades a database's node that leads, and whose restart outlasts a lease", async () => {
+    // With the default period, a new leader waits that long only for a node that has announced its restart.
+    await laptop.sh('docker swarm update --dispatcher-heartbeat 5s');
+    const database = await LeasedWriter.onLeader(cluster, 'invoices');
+    const { home } = database;
+    const slowStart = '/etc/systemd/system/enxame.service.d/slow.conf';
+    home.write(slowStart, `[Service]\nExecStartPre=/bin/sleep ${leaseMs / 1_000 + 5}\n`);
+    const said = await laptop.sh(
+      `enxame upgrade --yes --package ${await relabelPackage(packageFile, '9.0.1', laptop.home)}`,
+    );
+    expect(said).to.match(new RegExp(`^${home.name} .* leader `, 'm'));
+    await database.expectUndisturbed();
+    await database.remove();
+    await home.sh(`rm ${slowStart} && systemctl daemon-reload`);
+    await laptop.sh('docker swarm update --dispatcher-heartbeat 20s');
   });
 
   itForRelease("upgrades through another manager when the node of the context's is stopped", async () => {
     await cluster.machine(1).sh('systemctl stop enxame');
     await cluster.machine(2).until('docker node ls | grep machine-1 | grep Unreachable', 180_000);
-    const upgrade = `enxame upgrade --package ${await relabelPackage(packageFile, '9.0.1', laptop.home)}`;
+    const upgrade = `enxame upgrade --package ${await relabelPackage(packageFile, '9.0.2', laptop.home)}`;
     // Without --yes it stops after the plan.
     const plan = await failureOf(upgrade);
     await cluster.machine(1).sh('systemctl start enxame');
