@@ -98,8 +98,7 @@ async function main(): Promise<void> {
     const stopping = readMachineStop().then((reason) => {
       // No exit timeout here: containers have their own timeouts, and systemd enforces the final one.
       if (reason !== undefined) return agent.shutDownWithMachine(reason);
-      setTimeout(() => process.exit(1), exitWaitMs).unref();
-      return agent.stop();
+      return agent.stop(() => setTimeout(() => process.exit(1), exitWaitMs).unref());
     });
     stopping.catch((error: unknown) => {
       log('error', 'cannot stop the agent cleanly', { error });

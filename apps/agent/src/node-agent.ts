@@ -150,7 +150,10 @@ export class NodeAgent {
     const gateway = new Gateway({ ...options, folder: options.gatewayFolder, traffic: this.#traffic });
     this.#gateway = sharedBy(faults, gateway);
     this.#selfTest = new SelfTest(options);
-    const privateRoutes: Route[] = [shutdownRoute((how) => this.#end(how)), wakeRoute(this.#cluster)];
+    const privateRoutes: Route[] = [
+      shutdownRoute((how) => (how.stopContainers ? this.#end(how) : this.stop())),
+      wakeRoute(this.#cluster),
+    ];
     this.#frontDoor = createFrontDoor({
       config,
       routes: [...this.#engine.routes, ...privateRoutes],
@@ -325,8 +328,17 @@ export class NodeAgent {
     });
   }
 
-  /** Stops the agent and the manager. Containers and HAProxy keep running, and the kernel keeps balancing traffic. */
-  async stop(): Promise<void> {
+  /**
+   * Stops the agent and the manager. Containers and HAProxy keep running, and the kernel keeps balancing traffic.
+   * `onStopping` is called after the wait for longer leases, which has its own limit.
+   */
+  async stop(onStopping?: () => void): Promise<void> {
+    // First, because this node's manager may be the leader, or needed for the quorum.
+    if (this.#ending === undefined)
+      await this.#leases
+        .beforeRestart()
+        .catch((error: unknown) => this.#options.log('error', 'extending the leases failed', { error }));
+    onStopping?.();
     await this.#end({ stopContainers: false });
   }
 
@@ -412,7 +424,6 @@ export class NodeAgent {
         log('error', `${what} failed`, { error });
       }
     };
-    if (!how.stopContainers) await attempt('extending the leases', () => this.#leases.beforeRestart());
     this.#leases.stop();
     if (!how.stopContainers)
       await attempt("notifying the leader of the agent's restart", async () =>

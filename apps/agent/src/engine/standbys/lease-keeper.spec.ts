@@ -1,4 +1,4 @@
-import { leaseMs, longLeaseMs, type LeaseTerms, type RenewalAnswer } from '#libs/leases';
+import { leaseMs, longLeaseMs, type LeaseTerms } from '#libs/leases';
 import type { NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -20,24 +20,58 @@ describe("a node's leases before its daemon restarts", () => {
   beforeEach(() => void (stateDir = mkdtempSync(join(tmpdir(), 'enxame-leases-'))));
   afterEach(() => rmSync(stateDir, { recursive: true }));
 
-  it('are extended by the next leader if the first request gets no answer', async () => {
+  /** Each request without an answer takes `silenceMs`. Returns when the daemon may stop, and the lease left then. */
+  async function restart({ unanswered = Infinity, silenceMs = 0, isWitnessUp = false }) {
     await writeLeases(stateDir, [lease]);
     const deadlines = new Map([['data', leaseMs]]);
-    const answers: (RenewalAnswer | undefined)[] = [undefined, { granted: [lease], released: [] }];
+    let [nowMs, asked] = [0, 0];
     const cluster = new ClusterAccess();
     const session: Pick<LeaderSession, 'renewLeases'> = {
-      renewLeases: async ({ isLong }) => (isLong ? answers.shift() : undefined),
+      async renewLeases({ isLong }) {
+        if (!isLong) return undefined;
+        if (++asked > unanswered) return { granted: [lease], released: [] };
+        nowMs += silenceMs;
+        if (isWitnessUp) deadlines.set('data', nowMs + leaseMs);
+        return undefined;
+      },
     };
     cluster.session = session as LeaderSession;
     const fences = Object.assign(deadlines, {
-      nowMs: () => 0,
+      nowMs: () => nowMs,
       guardWriters: async () => new Set<string>(),
       isWritten: () => true,
       endedFor: () => undefined,
     });
     const keeper = new LeaseKeeper({ stateDir, fences, cluster, log: () => undefined });
     keeper.start();
-    await keeper.beforeRestart().finally(() => keeper.stop());
-    expect(deadlines.get('data')).to.equal(longLeaseMs);
-  });
+    const error = await keeper.beforeRestart().catch(({ message }: Error) => message);
+    keeper.stop();
+    return { waitedMs: nowMs, leftMs: deadlines.get('data')! - nowMs, error };
+  }
+
+  const error = 'no leader has answered';
+  const cases = [
+    [
+      'are extended by the next leader if the first request gets no answer',
+      { unanswered: 1, silenceMs: 2_000 },
+      { waitedMs: 2_000, leftMs: longLeaseMs, error: undefined },
+    ],
+    [
+      'are extended after a request has timed out, while the standby renews them',
+      { unanswered: 1, silenceMs: 10_000, isWitnessUp: true },
+      { waitedMs: 10_000, leftMs: longLeaseMs, error: undefined },
+    ],
+    [
+      'are not used up by the wait for a leader',
+      { silenceMs: 4_000 },
+      { waitedMs: 8_000, leftMs: leaseMs - 8_000, error },
+    ],
+    [
+      'delay the restart only for a while if there is no quorum',
+      { silenceMs: 7_500, isWitnessUp: true },
+      { waitedMs: 15_000, leftMs: leaseMs, error },
+    ],
+  ] as const;
+  for (const [title, world, outcome] of cases)
+    it(title, async () => expect(await restart(world)).to.deep.equal(outcome));
 });

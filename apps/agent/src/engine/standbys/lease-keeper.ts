@@ -1,11 +1,10 @@
 /** Renews this node's leases with the leader and with the nodes of the standbys. It does nothing on a node without leases. */
 import { Turns } from '#libs/concurrency';
 import { send } from '#libs/http';
-import { LeaseHolder, renewEveryMs, type LeaseTerms } from '#libs/leases';
+import { LeaseHolder, leaseMs, renewEveryMs, type LeaseTerms } from '#libs/leases';
 import type { Log } from '#libs/log';
 import { volumeCopies } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
-import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource } from '../volumes/live-move-routes.js';
@@ -19,8 +18,10 @@ interface KeeperOptions {
 }
 
 const witnessWaitMs = 5_000;
-/** The agent has 15 seconds to stop. */
-const restartWaitMs = 5_000;
+/** Enough for an election on an idle machine. */
+const restartWaitMsMin = 5_000;
+/** A leader sends no answer to a renewal that it cannot store, and the session then waits 10 seconds before the next. */
+const restartWaitMsMax = 15_000;
 const handoverWaitMs = 60_000;
 /** Longer than an election. */
 const leaderWaitMs = 10_000;
@@ -77,23 +78,22 @@ export class LeaseKeeper {
   }
 
   /**
-   * Asks for leases that last through a slow restart. It tries again through an election, because the leader's daemon
-   * may be restarting too. If it throws, the ordinary leases must do.
+   * Asks for leases that last through a slow restart. It tries again, because the leader's daemon may be restarting too.
+   * If it throws, the ordinary leases must do.
    */
   async beforeRestart(): Promise<void> {
     if (this.#holder.leases.length === 0) return;
-    const signal = AbortSignal.timeout(restartWaitMs);
-    const ask = async (): Promise<void> => {
-      for (;;) {
-        try {
-          return await this.#askLeader(true);
-        } catch {
-          await sleep(pollMs, undefined, { signal });
-        }
-      }
-    };
-    await Promise.race([ask(), once(signal, 'abort')]).catch(() => undefined);
-    if (signal.aborted) throw new Error('no leader has answered');
+    const startedAtMs = this.#options.fences.nowMs();
+    let isExtended = false;
+    do {
+      this.#attempt('extend the leases', async () => {
+        await this.#askLeader(true);
+        isExtended = true;
+      });
+      await sleep(pollMs);
+      if (isExtended) return;
+    } while (this.#mayDelayRestart(startedAtMs));
+    throw new Error('no leader has answered');
   }
 
   /** Keeps a machine that shuts down running until its standbys have the last changes, and have taken over. */
@@ -116,6 +116,18 @@ export class LeaseKeeper {
       this.#holder.leaderAnswered({ granted: [], released: renewal.volumes }, renewal, 0);
     });
     await this.#save();
+  }
+
+  /** A long wait is free only while the standbys renew. Otherwise it uses up the leases that the restart then needs. */
+  #mayDelayRestart(startedAtMs: number): boolean {
+    const { fences } = this.#options;
+    const nowMs = fences.nowMs();
+    const isRenewed = this.#holder.leases
+      .flatMap(({ volumes }) => volumes)
+      .every(
+        (volume) => (fences.get(volume) ?? Infinity) - nowMs > leaseMs - renewEveryMs - restartWaitMsMin,
+      );
+    return nowMs - startedAtMs < (isRenewed ? restartWaitMsMax : restartWaitMsMin);
   }
 
   #attempt(what: string, work: () => Promise<void>): void {
