@@ -284,6 +284,41 @@ secrets: {key: {file: key.txt}}
     expect(await inside('pass_b', 'echo up')).to.equal('up');
   });
 
+  it("keeps an undo's tasks in the next deployment, and the serving version if an undo's image is gone", async () => {
+    const gone = '127.0.0.1:1/gone:1';
+    const project = projectOf({});
+    const archive = join(project.path, 'image.tar');
+    writeFileSync(archive, await busyboxArchive(gone, { Env: ['PATH=/bin', 'V=gone'] }));
+    await cluster.docker(['load', '-q', '-i', archive]);
+    const release = (image: string) => {
+      project.write({
+        'compose.yaml': `name: lost\nservices:\n  web: {image: '${image}', command: sleep 1d, stop_signal: SIGKILL, deploy: {update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`,
+      });
+      return project.deploy('--yes', '--resolve-image', 'never');
+    };
+    await release(gone);
+    await release(busyboxImage);
+    expect(await enxame('stack', 'undo', 'lost', '--yes')).to.include({ code: 0, stderr: '' });
+    const undone = await runningIn('lost');
+    await release(gone);
+    expect(await runningIn('lost')).to.deep.equal(undone);
+
+    await release(busyboxImage);
+    const serving = await runningIn('lost');
+    const id = await cluster.docker(['image', 'inspect', '-f', '{{.Id}}', gone]);
+    // The containers of ended tasks hold the image.
+    const ended = await cluster.docker(['ps', '-aq', '-f', `ancestor=${id}`]);
+    if (ended !== '') await cluster.docker(['rm', '-f', ...ended.split('\n')]);
+    await cluster.docker(['rmi', '-f', id]);
+    const { code, stdout, stderr } = await enxame('stack', 'undo', 'lost', '--yes');
+    expect(code, stdout).to.equal(1);
+    expect(stderr).to.include('which no connected node has');
+    expect(stdout).to.include('Back at the version from before the undo: web');
+    expect(await runningIn('lost')).to.deep.equal(serving);
+    const format = '{{.Spec.TaskTemplate.ContainerSpec.Image}}';
+    expect(await cluster.docker(['service', 'inspect', '-f', format, 'lost_web'])).to.equal(busyboxImage);
+  });
+
   it('swaps host names, goes back to the image that a moved tag meant, and is not up without a gateway or a port', async () => {
     const service = (name: string, host: string): string =>
       `  ${name}: {image: moving, command: [sh, -c, 'echo ${name}$$V > /tmp/index.html; exec httpd -f -h /tmp'], environment: [HOST=${host}], stop_signal: SIGKILL, deploy: {labels: [enxame.http=${host}.test, enxame.http.port=80], update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`;
