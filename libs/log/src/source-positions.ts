@@ -4,13 +4,19 @@
  * error is logged.
  */
 import { existsSync, readFileSync } from 'node:fs';
-import { SourceMap, type SourceMapPayload } from 'node:module';
+import type { SourceMapPayload } from 'node:module';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { Mappings } from './mappings.js';
+
+interface SourceMap {
+  sources: readonly string[];
+  mappings: Mappings;
+}
 
 const framePattern = /(?:file:\/\/)?(\/[^\s()]+\.js):(\d+):(\d+)/g;
 const maps = new Map<string, SourceMap | undefined>();
-/** A parsed map takes tens of megabytes, so it is dropped once errors have stopped. */
+/** A map takes megabytes, so it is dropped once errors have stopped. */
 const keptMs = 120_000;
 let expiry: NodeJS.Timeout | undefined;
 
@@ -18,12 +24,14 @@ let expiry: NodeJS.Timeout | undefined;
 export function sourcePositions(stack: string): string {
   return stack.replace(framePattern, (frame: string, path: string, line: string, column: string) => {
     const file = fileURLToPath(`file://${path}`);
-    const entry = mapOf(file)?.findEntry(Number(line) - 1, Number(column) - 1);
-    if (entry === undefined || !('originalSource' in entry)) return frame;
-    const source = resolve(dirname(file), entry.originalSource);
+    const map = mapOf(file);
+    const entry = map?.mappings.find(Number(line) - 1, Number(column) - 1);
+    const name = entry && map?.sources[entry.source];
+    if (entry === undefined || name === undefined) return frame;
+    const source = resolve(dirname(file), name);
     // For dependencies, the bundle's map has only the file, not the position.
     if (source.includes('/node_modules/')) return source;
-    return `${source}:${entry.originalLine + 1}:${entry.originalColumn + 1}`;
+    return `${source}:${entry.line + 1}:${entry.column + 1}`;
   });
 }
 
@@ -37,7 +45,10 @@ function mapOf(file: string): SourceMap | undefined {
 function readMap(file: string): SourceMap | undefined {
   if (!existsSync(file)) return undefined;
   try {
-    return new SourceMap(JSON.parse(readFileSync(file, 'utf8')) as SourceMapPayload);
+    const { sources, mappings } = JSON.parse(readFileSync(file, 'utf8')) as Partial<SourceMapPayload>;
+    return sources && typeof mappings === 'string'
+      ? { sources, mappings: new Mappings(mappings) }
+      : undefined;
   } catch {
     // A stack trace with bundle positions is better than none.
     return undefined;
