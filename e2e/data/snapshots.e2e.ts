@@ -4,7 +4,17 @@
  */
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  watch,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,6 +29,7 @@ import {
   type CommandResult,
 } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
+import { ProjectDirectory } from '../harness/project-directory.js';
 
 const script = `touch /data/by-$(hostname) /host/by-$(hostname)
   if [ $(hostname) = drill ]; then . /data/in-drill; fi
@@ -169,6 +180,54 @@ describe('snapshots and drills that go wrong', function () {
     expect(await failure(enxame('volume backup data'))).to.contain('not enough disk space');
     rmSync(join(disk, 'filler'));
     await succeeds(enxame('volume backup data'));
+  });
+
+  it('finishes an undo with data whose agent is killed during the swap', async () => {
+    const project = new ProjectDirectory(cluster.dockerEnvironment());
+    const names = ['a', 'b', 'c', 'd'];
+    const deploy = (version: string, ...options: string[]): Promise<string> => {
+      const db = {
+        image: busyboxImage,
+        command: [
+          'sh',
+          '-c',
+          `for v in ${names.join(' ')}; do echo ${version} >> /$$v/starts; done; sleep 1d`,
+        ],
+        volumes: names.map((name) => `${name}:/${name}`),
+        stop_grace_period: '0s',
+        deploy: { placement: { constraints: ['node.hostname==node-2'] } },
+      };
+      const volumes = Object.fromEntries(names.map((name) => [name, {}]));
+      project.write({ 'compose.yaml': JSON.stringify({ name: 'swap', services: { db }, volumes }) });
+      return project.deploy('--yes', '--resolve-image=never', ...options);
+    };
+    await deploy('old');
+    await deploy('new', '--snapshot').finally(() => project.remove());
+
+    const agent = cluster.agentPid(2);
+    const watcher = watch(disk, (_event, name) => {
+      if (!name?.includes('-replaced-')) return;
+      watcher.close();
+      process.kill(agent, 'SIGKILL');
+    });
+    const { code, stdout, stderr } = await enxame('stack undo swap --with-data --yes').finally(() =>
+      watcher.close(),
+    );
+    expect(code, stdout + stderr).to.equal(0);
+    expect(cluster.agentPid(2)).to.not.equal(agent);
+    const starts = (pattern: RegExp): string[] =>
+      readdirSync(disk)
+        .filter((name) => pattern.test(name))
+        .map((name) => readFileSync(join(disk, name, '_data/starts'), 'utf8'));
+    expect(starts(/^swap_.$/)).to.deep.equal(names.map(() => 'old\nold\n'));
+    expect(starts(/^swap_.-replaced/)).to.deep.equal(names.map(() => 'old\nnew\n'));
+    expect(stdout.match(/The replaced data of/g), stdout).to.have.lengthOf(names.length);
+    await docker('stack rm swap', 1);
+    await eventually(
+      'the containers to be removed',
+      60_000,
+      async () => (await docker('ps -aq --no-trunc')) === container,
+    );
   });
 
   const drillContainer = (): Promise<string> =>

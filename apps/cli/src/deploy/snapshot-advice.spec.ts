@@ -44,4 +44,18 @@ describe('the advice about a snapshot', () => {
       Array(2).fill('A snapshot of the pinned volumes is taken first.'),
     );
   });
+
+  it('names the data that the snapshot leaves out', () => {
+    const data = [
+      { kind: 'volume', name: 'db', state: 'kept' },
+      { kind: 'volume', name: 'cache', state: 'kept', isPerNode: true },
+      { kind: 'anonymous', name: 'web:/a', state: 'kept' },
+      { kind: 'anonymous', name: 'web:/b', state: 'new' },
+      { kind: 'host-path', name: '/srv/uploads', state: 'kept' },
+    ];
+    expect(snapshotAdvice({ services: [], data } as never, true, true)).to.deep.equal([
+      'A snapshot of the pinned volumes is taken first.',
+      'A snapshot covers only pinned volumes, and leaves out cache, web:/a, /srv/uploads.',
+    ]);
+  });
 });

@@ -1,4 +1,4 @@
-/** The plan's line that announces a snapshot, or explains why the user should take one. */
+/** The plan's lines that announce a snapshot and what it leaves out, or explain why the user should take one. */
 import type { Plan, ServicePlan } from '#libs/compose';
 import { isJob, settingsOf } from '#libs/model';
 
@@ -11,9 +11,21 @@ export function snapshotAdvice(
   const volumes = data.filter(
     ({ kind, state, isPerNode }) => kind === 'volume' && state === 'kept' && !isPerNode,
   );
-  if (volumes.length === 0 || asked === false) return [];
+  if (asked === false) return [];
+  const left = data
+    .filter(
+      ({ kind, state, isPerNode }) =>
+        (state !== 'new' || kind === 'host-path') && (kind !== 'volume' || isPerNode),
+    )
+    .map(({ name }) => name);
   if (asked ?? (hasChanges && services.some(({ spec }) => settingsOf(spec).volumes.takesSnapshot)))
-    return ['A snapshot of the pinned volumes is taken first.'];
+    return [
+      ...(volumes.length > 0 ? ['A snapshot of the pinned volumes is taken first.'] : []),
+      ...(left.length > 0
+        ? [`A snapshot covers only pinned volumes, and leaves out ${left.join(', ')}.`]
+        : []),
+    ];
+  if (volumes.length === 0) return [];
   const writes = ({ spec }: ServicePlan): boolean =>
     (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
       ({ Source, ReadOnly }) => !ReadOnly && volumes.some(({ name }) => name === Source),

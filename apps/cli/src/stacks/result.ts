@@ -6,7 +6,7 @@ import type { Terminal } from '../deploy/terminal.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { whyLines } from '../why/why.js';
 import type { Deployment, Step } from './deployments.js';
-import { isAboutDigests, undoResult } from './stack-lines.js';
+import { dataAdvice, isAboutDigests, isAboutMigrations, undoResult } from './stack-lines.js';
 import { readStackRoutes } from './stack-routes.js';
 
 type NameOf = (name: string) => string;
@@ -27,6 +27,7 @@ export async function printSuccess(
         kind !== 'undo' ||
         note.startsWith('The replaced data') ||
         isAboutDigests(note) ||
+        isAboutMigrations(note) ||
         unconfirmed.includes(note),
     ),
   );
@@ -118,9 +119,7 @@ export async function printFailure(
     ...group('Deployed', ['done'], ['create', 'update', 'recreate']),
     ...notes,
     ...(canUndo ? [`To return to the last version that succeeded, run: enxame stack undo ${stack}`] : []),
-    ...(canUndo && snapshot?.dataOf !== undefined
-      ? [`To bring its data back too, run: enxame stack undo ${stack} --with-data`]
-      : []),
+    ...(canUndo ? dataAdvice(deployment, items) : []),
     ...(snapshot !== undefined && snapshot.dataOf === undefined && deployment.state !== 'running'
       ? [
           `No undo can restore the snapshot, because no earlier deployment has succeeded. To return to its data, export and import the volumes that "enxame stack history ${stack}" lists. The oldest are from before the first failure.`,

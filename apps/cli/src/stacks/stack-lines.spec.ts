@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { undoPlanLines, undoResult } from './stack-lines.js';
+import type { Deployment } from './deployments.js';
+import { dataAdvice, historyLines, undoPlanLines, undoResult } from './stack-lines.js';
 
 describe("an undo's output", () => {
   it('says that the stack is back only if its images are known', () => {
@@ -9,6 +10,44 @@ describe("an undo's output", () => {
     expect(
       undoResult({ restores: 6, notes: ['No digest was recorded for shop_web (app:latest).'] }),
     ).to.equal('has the specs of deployment 6 again, but perhaps not its images');
+  });
+
+  it('says so if the data may have later migrations', () => {
+    const notes = [
+      'The snapshot already has what job m did in deployment 2, so the data may not fit deployment 1.',
+    ];
+    expect(undoResult({ restores: 1, notes })).to.equal(
+      'is back at deployment 1, but its data may have later migrations',
+    );
+  });
+
+  it("offers and lists a snapshot as a deployment's data only if it has no later changes", () => {
+    const time = '2026-01-01T00:00:00Z';
+    const [clean, migrated] = [undefined, [2]].map((changedBy) => {
+      const snapshot = { takenAt: time, dataOf: 1, changedBy, copies: [] };
+      return {
+        stack: 'e',
+        number: 3,
+        state: 'failed',
+        author: 'root',
+        startedAt: time,
+        steps: [],
+        notes: [],
+        snapshot,
+      };
+    }) as unknown as [Deployment, Deployment];
+    expect([...dataAdvice(migrated, [clean, migrated]), ...dataAdvice(migrated, [migrated])]).to.deep.equal([
+      'To bring its data back too, run: enxame stack undo e --with-data',
+      'The snapshot is from after deployment 2, which may have migrated the data. To see the choices, run: enxame stack undo e --with-data --dry-run',
+    ]);
+    expect(
+      historyLines([clean, migrated])
+        .slice(-2)
+        .map((line) => line.split('UTC, ')[1]),
+    ).to.deep.equal([
+      'the data of deployment 1: ',
+      'from after deployment 2, which may have migrated the data: ',
+    ]);
   });
 
   it('tells a service that is only stopped from one that is removed', () => {

@@ -24,8 +24,11 @@ export function progressText(stack: string, { state, text }: Step): string {
 export function undoResult({ restores, notes }: Pick<Deployment, 'restores' | 'notes'>): string {
   return notes.some(isAboutDigests)
     ? `has the specs of deployment ${restores} again, but perhaps not its images`
-    : `is back at deployment ${restores}`;
+    : `is back at deployment ${restores}${notes.some(isAboutMigrations) ? ', but its data may have later migrations' : ''}`;
 }
+
+export const isAboutMigrations = (note: string): boolean =>
+  /^The data of deployment \d+ still has|so the data may not fit deployment/.test(note);
 
 export const isAboutDigests = (note: string): boolean => note.startsWith('No digest was recorded');
 
@@ -82,9 +85,24 @@ export function statusLines(deployment: Deployment): string[] {
   ];
 }
 
-function snapshotText({ takenAt, dataOf, copies }: NonNullable<Deployment['snapshot']>): string {
+const afterChanges = (numbers: readonly number[]): string =>
+  `from after deployment${numbers.length > 1 ? 's' : ''} ${numbers.join(', ')}, which may have migrated the data`;
+
+/** Says how to restore the data after a failure. If its own snapshot has later changes, an undo prefers one without. */
+export function dataAdvice({ stack, snapshot }: Deployment, history: readonly Deployment[]): string[] {
+  if (snapshot?.dataOf === undefined) return [];
+  const { dataOf, changedBy } = snapshot;
+  const command = `enxame stack undo ${stack} --with-data`;
+  return changedBy === undefined ||
+    history.some((each) => each.snapshot?.dataOf === dataOf && !each.snapshot.changedBy)
+    ? [`To bring its data back too, run: ${command}`]
+    : [`The snapshot is ${afterChanges(changedBy)}. To see the choices, run: ${command} --dry-run`];
+}
+
+function snapshotText({ takenAt, dataOf, changedBy, copies }: NonNullable<Deployment['snapshot']>): string {
+  const content = changedBy ? afterChanges(changedBy) : dataOf && `the data of deployment ${dataOf}`;
   const sizes = copies.map(({ name, node, sizeBytes }) => `${name} on ${node} (${formatBytes(sizeBytes)})`);
-  return `${shownTime(takenAt)} UTC${dataOf === undefined ? '' : `, the data of deployment ${dataOf}`}: ${sizes.join(', ')}`;
+  return `${shownTime(takenAt)} UTC${content ? `, ${content}` : ''}: ${sizes.join(', ')}`;
 }
 
 export function historyLines(history: readonly Deployment[]): string[] {

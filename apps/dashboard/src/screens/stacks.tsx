@@ -133,7 +133,7 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
           {(state === 'running' || state === 'waiting') && (
             <Action label="Cancel" icon="stop" needs="deployer" run={() => askToCancel(deployment)} />
           )}
-          {snapshot?.dataOf !== undefined && (
+          {snapshot?.dataOf !== undefined && snapshot.changedBy === undefined && (
             <Action
               label="Undo with data"
               icon="undo"

@@ -1456,8 +1456,10 @@ export interface StackList {
 export interface StackSnapshot {
   /** In RFC 3339 format */
   takenAt: string;
-  /** The deployment whose data it has, which an undo can return to */
+  /** The deployment whose data it has, which an undo can return to. See also changedBy */
   dataOf?: number;
+  /** Deployments that had failed or been undone, and whose migrations it may have too */
+  changedBy?: Array<number>;
   copies: Array<SnapshotCopy>;
 }
 

@@ -98,6 +98,16 @@ export function takenBack(history: History, snapshots: Snapshots): DataChange[] 
   return changes.filter(({ number }) => number > version);
 }
 
+/** Returns the deployments that had failed or been undone when a snapshot was taken, but whose changes are in it. */
+export function changesIn(
+  history: History,
+  snapshots: Snapshots,
+  { takenBy = 0 }: Snapshots[number],
+): DataChange[] {
+  const { version, changes } = statesOf(history, snapshots).get(takenBy)?.before ?? untouched;
+  return changes.filter(({ number, written }) => number > version && written.length > 0);
+}
+
 /**
  * While the data has changes that were taken back, returns the newest snapshot without any. It may have been taken after
  * those changes, between a restore that removed them and one that brought them back.

@@ -19,6 +19,7 @@ import type { CopyRequest, NodeVolumes } from '../../data/volumes/node-volumes.j
 import { VolumeLocks } from '../../data/volumes/volume-locks.js';
 import { DataRunner } from './data-runner.js';
 import { mustFinish } from './data-undo.js';
+import { deploymentFindings } from './deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
 import { planDeployment } from './plan-deployment.js';
 import { planSubmission } from './plan-submission.js';
@@ -65,6 +66,8 @@ class FakeNodes {
   async commit(node: NodeReference, name: string, body: { digest: string; labels: Record<string, string> }) {
     const key = `${node.hostname} ${name}`;
     await this.hook(`before ${name}`);
+    if (!this.staged.has(key))
+      throw new EnxameError('conflict', `the new data for volume ${name} is no longer on the node`);
     expect(this.staged.get(key)).to.equal(body.digest);
     this.staged.delete(key);
     const old = this.volumes.get(key);
@@ -88,6 +91,7 @@ class FakeNodes {
   }
 
   async discardCopy({ hostname }: NodeReference, name: string): Promise<void> {
+    await this.hook(`discard ${hostname}`);
     this.staged.delete(`${hostname} ${name}`);
   }
 
@@ -114,6 +118,21 @@ describe('the data of a deployment', () => {
   });
   const latest = (): Readonly<Deployment> => historyOf(store.view(), 'shop').at(-1)!;
   const fail = (): never => expect.fail('no route');
+  const refuse = (): never => {
+    throw new EnxameError('unavailable', 'connection refused');
+  };
+  /** The agents forget their staged data at `event`, and refuse connections until the leader waits for them. */
+  const restartAt = (event: string): void => {
+    let state: 'before' | 'away' | 'back' = 'before';
+    nodes.hook = (each) => {
+      if (state === 'before' && each === event) {
+        state = 'away';
+        nodes.staged.clear();
+      }
+      if (state === 'away' && latest().data!.text.startsWith('waiting for node')) state = 'back';
+      if (state === 'away') refuse();
+    };
+  };
   const write = (content: string): void => {
     for (const [name, { hostname }] of Object.entries(places))
       nodes.volumes.set(`${hostname} ${name}`, { content });
@@ -215,6 +234,29 @@ describe('the data of a deployment', () => {
     expect([image(), contents(/snapshot/), nodes.staged.size]).to.deep.equal(['db:1', [], 0]);
   });
 
+  it('takes the snapshot again after an agent has restarted', async () => {
+    restartAt('clone node-2');
+    expect((await deploy()).state).to.equal('succeeded');
+    expect([contents(/snapshot/).join(), nodes.staged.size]).to.deep.equal(['old,old,old', 0]);
+  });
+
+  it('waits for a node that is down for a moment', async () => {
+    await loops[0]!.stop();
+    await submit(true);
+    await patchNode(workerId, ({ status }) => ({ status: { ...status, state: 'down' } }));
+    await loops[1]!.stop();
+    startLeader();
+    await eventually('the step waits', 5_000, async () => latest().data?.text.includes('node-2 to answer'));
+    await patchNode(workerId, ({ status }) => ({ status: { ...status, state: 'ready' } }));
+    expect((await finish()).state).to.equal('succeeded');
+  });
+
+  it('gives up on a node that answers, but breaks off every copy', async () => {
+    nodes.hook = (event) => event === 'clone node-2' && refuse();
+    expect((await deploy()).reason).to.equal('cannot take the snapshot: connection refused');
+    expect(nodes.instants).to.have.lengthOf(4);
+  });
+
   it('makes room with the surplus snapshot, but never with the last one', async () => {
     let room = 2;
     nodes.hook = (event) => {
@@ -279,7 +321,11 @@ describe('the data of a deployment', () => {
           event.startsWith('clone')
             ? 'No service and no data was changed.'
             : 'No data was changed. The services that were stopped start again in the same version.',
+          'To try again, run: enxame stack undo shop --to 1 --with-data',
         ]);
+        expect(JSON.stringify(deploymentFindings(store.view()))).to.include(
+          '--to 1 --with-data   # to try again',
+        );
         expect([image(), contents().join(), lost(), nodes.staged.size]).to.deep.equal([
           'db:2',
           'new,new,new',
@@ -289,6 +335,29 @@ describe('the data of a deployment', () => {
         expect(heldServices.rows(store.view()).size).to.equal(0);
       });
 
+    for (const event of ['clone node-2', 'before shop_a', 'after shop_a', 'before shop_c', 'after shop_c'])
+      it(`goes on after the agents restart at "${event}"`, async () => {
+        restartAt(event);
+        expectRestoredOnce(await undo());
+      });
+
+    it('copies again if an agent has restarted unnoticed while the services stopped', async () => {
+      nodes.hook = (event) => {
+        if (event !== 'before shop_a') return;
+        nodes.staged.clear();
+        nodes.hook = () => undefined;
+      };
+      expectRestoredOnce(await undo());
+    });
+
+    it('stops no service for a node that stays away, and gives up', async () => {
+      nodes.hook = (event) => {
+        nowMs += 30_000;
+        if (event.endsWith('node-2')) refuse();
+      };
+      expect((await undo()).notes[0]).to.equal('No service and no data was changed.');
+    });
+
     for (const event of ['after shop_a', 'before shop_b', 'after shop_b', 'before shop_c', 'after shop_c']) {
       it(`keeps tasks off the volumes if a node falls silent ${event}, until a repeat finishes`, async () => {
         let isSilent = false;
@@ -297,14 +366,19 @@ describe('the data of a deployment', () => {
           'To finish, run: enxame stack undo shop --to 1 --with-data',
         );
         expect(lost()).to.deep.equal(Object.keys(places));
+        expect(() => submit(false)).to.throw(
+          'To finish that, run: enxame stack undo shop --to 1 --with-data',
+        );
         nodes.hook = () => undefined;
         expectRestoredOnce(await undo());
       });
 
       it(`goes on with a new leader ${event}`, async () => {
         // The old leader never gets its answer.
+        let disconnect = (_error: Error): void => undefined;
+        const lostAnswer = new Promise((_resolve, reject) => (disconnect = reject));
         const reached = new Promise<void>((resolve) => {
-          nodes.hook = (each) => each === event && new Promise(() => resolve());
+          nodes.hook = (each) => each === event && (resolve(), lostAnswer);
         });
         await startUndo();
         await reached;
@@ -312,7 +386,8 @@ describe('the data of a deployment', () => {
         nodes.hook = () => undefined;
         await Promise.all(loops.map((loop) => loop.stop()));
         startLeader();
-        expectRestoredOnce(await finish());
+        // Otherwise the old leader's timers keep the process alive.
+        expectRestoredOnce(await finish().finally(() => disconnect(new Error('aborted'))));
       });
     }
 

@@ -20,9 +20,11 @@ import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock } from '../../data/volumes/volume-locks.js';
+import { changesIn } from './data-history.js';
+import { withRetries } from './data-retries.js';
 import type { DataRun, DataWrite } from './data-run.js';
 import { finishCommand, planHalfRestored } from './data-undo.js';
-import { deployments, type DataStep, type Deployment } from './deployment-table.js';
+import { deployments, historyOf, type DataStep, type Deployment } from './deployment-table.js';
 import { restoreSnapshot } from './restore-snapshot.js';
 import { takeSnapshot } from './take-snapshot.js';
 
@@ -34,8 +36,10 @@ const isDue = (row: Readonly<Deployment> | undefined): row is Readonly<Deploymen
 
 /** Names the copies of the stack's other snapshots, whose removal makes room for a restore. */
 function roomNotes(view: ClusterView, { stack, data }: Readonly<Deployment>): string[] {
-  const copies = keptSnapshots(view, stack)
+  const [history, kept] = [historyOf(view, stack), keptSnapshots(view, stack)];
+  const copies = kept
     .filter(({ id }) => data!.action === 'restore' && id !== data!.snapshotId)
+    .map((row) => (changesIn(history, kept, row).length > 0 ? { ...row, dataOf: undefined } : row))
     .flatMap(({ copies, dataOf }) =>
       copies.flatMap(({ name, node, isRemoved }) =>
         isRemoved
@@ -108,15 +112,16 @@ export class DataRunner extends LeaderLoop {
     let hasBegun = false;
     const work = (lock: HeldLock): Promise<void> => {
       hasBegun = true;
-      return (operation === 'snapshot' ? takeSnapshot : restoreSnapshot)(run, lock);
+      const attempt = operation === 'snapshot' ? takeSnapshot : restoreSnapshot;
+      return withRetries(run, lock.signal, () => attempt(run, lock));
     };
     try {
       if (isLocked())
         await run.write(() => ({ data: { text: 'waiting for another operation on the volumes' } }));
       await this.locks.hold({ volumes, operation, signal, waitsForBackup: true }, work);
     } catch (error) {
-      // A move took the lock first. The next run waits for it.
-      if (!hasBegun && isLocked()) return sleep(retryMs);
+      // A move took the lock first, or the managers are out of touch. The next run waits for that.
+      if (!hasBegun && (isLocked() || errorCodeOf(error) === 'unavailable')) return sleep(retryMs);
       await this.#fail(run, error, signal);
     }
   }
@@ -134,7 +139,11 @@ export class DataRunner extends LeaderLoop {
       const text = `cannot ${verb} the snapshot: ${describeError(error).replace(/cannot take a snapshot of [^:]+: /, '')}`;
       return {
         data: { state: 'failed', text: text.slice(0, textLengthMax) },
-        notes: [result, ...(errorCodeOf(error) === 'resource-exhausted' ? roomNotes(view, row) : [])],
+        notes: [
+          result,
+          ...(errorCodeOf(error) === 'resource-exhausted' ? roomNotes(view, row) : []),
+          ...(verb === 'restore' && marks.length === 0 ? [`To try again, run: ${finishCommand(row)}`] : []),
+        ],
         changes: marks,
       };
     };

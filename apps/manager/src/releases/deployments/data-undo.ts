@@ -1,6 +1,13 @@
 /** Plans the part of an undo that restores a snapshot, and keeps services stopped meanwhile. Pure. */
 import { mountedDataOf } from '#libs/compose/changes';
-import { formatSpan, isWanted, type Change, type ClusterView, type Service } from '#libs/model';
+import {
+  formatSpan,
+  isWanted,
+  type Change,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
 import {
   dataNodesOf,
   heldServices,
@@ -15,7 +22,7 @@ import {
   type StackSnapshot,
 } from '#libs/orchestrator';
 import type { WriteContext } from '../../objects/services/service-changes.js';
-import { snapshotsWithout, takenBack, writtenBy } from './data-history.js';
+import { changesIn, snapshotsWithout, takenBack, writtenBy } from './data-history.js';
 import { historyOf, type DataStep, type DataVolume, type Deployment, type Step } from './deployment-table.js';
 import { isRunningJob, isUp } from './judge-service.js';
 import { beforeFailures, refusal, requireVolumes, snapshotFor, usableNode } from './snapshot-rules.js';
@@ -73,6 +80,12 @@ export function planDataUndo(
     throw refusal(
       `two snapshots may be meant. ${migrated}. For the data from just before deployment ${takenBy}, use --to ${target.number}`,
     );
+  const migration = migrationIn(view, snapshot);
+  const isRepeat = history.at(-1)?.data?.snapshotId === snapshot.id && history.at(-1)?.kind === 'undo';
+  if (migration !== undefined && !isNamed && !isRepeat)
+    throw refusal(
+      `the snapshot already has ${migration}, so it may not fit deployment ${target.number}. To restore it anyway, use --to ${target.number}. For backups, see "enxame volume restore"`,
+    );
 
   requireVolumes(
     context,
@@ -95,22 +108,55 @@ export function planDataUndo(
   );
   const time = new Date(snapshot.takenAtMs).toISOString().slice(0, 19).replace('T', ' ');
   const span = formatSpan(Math.max(0, nowMs - snapshot.takenAtMs));
-  const doubt = `A deployment that did not succeed had changed ${changed.join(', ')} before the snapshot was taken, so the data may not fit deployment ${target.number}.`;
+  const lasting = [...(migrated === undefined ? [] : [`${migrated}.`]), ...lastingMigrations(view, target)];
+  const doubt =
+    migration !== undefined && lasting.length === 0
+      ? `The snapshot already has ${migration}`
+      : changed.length > 0 &&
+        `A deployment that did not succeed had changed ${changed.join(', ')} before the snapshot was taken`;
   return {
     snapshot,
     volumes,
     jobs,
     notes: [
       `The data returns to ${time} UTC, just before deployment ${takenBy}. That sets aside ${span} of writes.`,
-      ...(changed.length > 0 ? [doubt] : []),
-      ...(migrated === undefined ? [] : [`${migrated}.`]),
-      ...lastingMigrations(view, target),
+      ...(doubt ? [`${doubt}, so the data may not fit deployment ${target.number}.`] : []),
+      ...lasting,
       ...(left.size > 0
         ? [`The snapshot leaves out ${[...left].join(', ')}, where the data stays as it is.`]
         : []),
       ...notes,
     ],
   };
+}
+
+/** Describes the first job of a failed or undone deployment whose work is in the snapshot. */
+function migrationIn(view: ClusterView, snapshot: Readonly<StackSnapshot>): string | undefined {
+  const { stack } = snapshot;
+  const changes = changesIn(historyOf(view, stack), keptSnapshots(view, stack), snapshot);
+  const first = changes.find(({ jobs }) => jobs.length > 0);
+  return first && `what job ${first.jobs.join(', ')} did in deployment ${first.number}`;
+}
+
+/** True if an undo to this deployment can restore a snapshot that no later job had migrated. */
+export function hasOwnSnapshot(view: ClusterView, stack: string, number: number): boolean {
+  const snapshot = snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number);
+  return snapshot !== undefined && migrationIn(view, snapshot) === undefined;
+}
+
+/** Tells the user of an undo without data what `--with-data` would do. */
+export function snapshotOffer(
+  view: ClusterView,
+  snapshot: Readonly<StackSnapshot>,
+  restores: number,
+): string {
+  const [migration, command] = [
+    migrationIn(view, snapshot),
+    finishCommand({ stack: snapshot.stack, restores }),
+  ];
+  return migration === undefined
+    ? `To bring the data back too, run: ${command}`
+    : `The snapshot that --with-data would restore already has ${migration}.`;
 }
 
 const historyUpTo = (view: ClusterView, { stack, number }: Readonly<Deployment>) =>
@@ -173,17 +219,23 @@ function requireSnapshot(
   const [history, kept] = [historyOf(view, stack), keptSnapshots(view, stack)];
   const snapshot = snapshotFor(history, kept, number);
   if (snapshot !== undefined) return snapshot;
-  const others = [...new Set(kept.flatMap(({ dataOf }) => dataOf ?? []))].map((each) => `--to ${each}`);
+  const others = [...new Set(kept.flatMap(({ dataOf }) => dataOf ?? []))]
+    .filter((each) => hasOwnSnapshot(view, stack, each))
+    .map((each) => `--to ${each}`);
   throw refusal(
     `no snapshot has the data of deployment ${number} of ${stack}. ${others.length > 0 ? `There is one for ${others.join(' and ')}` : '"enxame deploy --snapshot" takes one'}. For backups, see "enxame volume restore"`,
   );
 }
 
-/** Throws while an undo has restored only some of the stack's volumes, because no task that mounts them can start. */
-export function requireWholeData(view: ClusterView, stack: string): void {
+/**
+ * Throws while an undo has restored only some of the stack's volumes, because no task that mounts them can start. With
+ * `specs`, only the volumes that they mount count.
+ */
+export function requireWholeData(view: ClusterView, stack: string, specs?: readonly ServiceSpec[]): void {
+  const mounted = specs?.flatMap((spec) => mountedDataOf(spec)).map(({ name }) => name);
   for (const { name } of historyOf(view, stack).flatMap(({ data }) => data?.volumes ?? [])) {
     const command = lostVolumes.rows(view).get(name)?.command;
-    if (command !== undefined)
+    if (command !== undefined && (mounted?.includes(name) ?? true))
       throw refusal(`the data of ${stack} may be partly restored. To finish that, run: ${command}`);
   }
 }

@@ -2,8 +2,8 @@
 import type { ClusterView } from '#libs/model';
 import { lostVolumes } from '#libs/orchestrator';
 import { about, problem, type Identified } from '#libs/status';
-import { finishCommand } from './data-undo.js';
-import { historyOf, latestDeployments } from './deployment-table.js';
+import { finishCommand, hasOwnSnapshot } from './data-undo.js';
+import { historyOf, latestDeployments, type Deployment } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
 import { isSameContent, servicesOf } from './stack-content.js';
 
@@ -22,23 +22,32 @@ export function deploymentFindings(view: ClusterView): Identified[] {
       const details = ['The data may be partly restored, so the tasks that mount it stay stopped.'];
       return about('deployment', { type: 'stack', name: stack }, { ...found, details, stack });
     }
-    // If the version that an undo restored has failed itself, repeating that undo cannot help.
-    const failedTarget = steps.some(({ hasWritten }) => hasWritten) ? row.restores : undefined;
-    const history = historyOf(view, stack);
-    const failedContent = history.find(({ number }) => number === failedTarget)?.content;
-    const other = history.findLast(
-      ({ state, content }) =>
-        state === 'succeeded' && !(failedContent && isSameContent(view, content, failedContent)),
-    );
-    const undo = `enxame stack undo ${stack}${failedContent ? ` --to ${other?.number}` : ''}`;
-    const found = problem(
-      failureOf(row),
-      `enxame stack status ${stack}`,
-      ...(other ? [`${undo}   # to return to the last version that succeeded`] : []),
-    );
+    const found = problem(failureOf(row), `enxame stack status ${stack}`, ...undoAdvice(view, row));
     const changed = steps.filter(({ state, hasWritten }) => state === 'done' && hasWritten);
     const details =
       changed.length === 0 ? [] : [`Already changed: ${changed.map(({ name }) => name).join(', ')}.`];
     return about('deployment', { type: 'stack', name: stack }, { ...found, details, stack });
   });
+}
+
+/** After an undo with data, never suggests one without: that would run a version on another version's data. */
+function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
+  const { stack, steps, restores } = row;
+  const history = historyOf(view, stack);
+  // A repeated undo has no data step if an earlier one has restored the data.
+  const tries = history.slice(history.findLastIndex((each) => each.restores !== restores) + 1);
+  const isWithData = tries.some(
+    ({ number, data }) => data?.action === 'restore' && (number === row.number || data.state === 'done'),
+  );
+  // If the version that an undo restored has failed itself, repeating that undo cannot help.
+  const failedTarget = steps.some(({ hasWritten }) => hasWritten) ? restores : undefined;
+  const failedContent = history.find(({ number }) => number === failedTarget)?.content;
+  if (isWithData && !failedContent) return [`${finishCommand(row)}   # to try again`];
+  const other = history.findLast(
+    ({ state, content }) =>
+      state === 'succeeded' && !(failedContent && isSameContent(view, content, failedContent)),
+  );
+  if (other === undefined || (isWithData && !hasOwnSnapshot(view, stack, other.number))) return [];
+  const options = `${failedContent ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
+  return [`enxame stack undo ${stack}${options}   # to return to the last version that succeeded`];
 }

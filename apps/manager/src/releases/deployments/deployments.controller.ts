@@ -165,6 +165,7 @@ export class DeploymentsController {
       basedOn: record.number - 1,
       hasChanges,
       snapshot: presentSnapshot(
+        view,
         snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), target.number),
       ),
       stops: record.data?.stops ?? [],

@@ -204,9 +204,14 @@ export class StackSnapshotDto {
   @Field('string', { description: 'In RFC 3339 format' }) takenAt!: string;
   @Field('integer', {
     optional,
-    description: 'The deployment whose data it has, which an undo can return to',
+    description: 'The deployment whose data it has, which an undo can return to. See also changedBy',
   })
   dataOf?: number;
+  @Field(['integer'], {
+    optional,
+    description: 'Deployments that had failed or been undone, and whose migrations it may have too',
+  })
+  changedBy?: number[];
   @Field([SnapshotCopyDto]) copies!: SnapshotCopyDto[];
 }
 

@@ -3,7 +3,9 @@ import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
 import { findRollout, keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
 import { seesValues, type Access } from '../../api/routing/index.js';
 import { changesSince } from './changes-since.js';
+import { changesIn } from './data-history.js';
 import {
+  historyOf,
   isOpen,
   latestDeployments,
   type DataStep,
@@ -45,6 +47,7 @@ export function presentDeployment(
   const { version, onFailure, cancel, notes } = row;
   const steps = presentSteps(access, row);
   const snapshot = presentSnapshot(
+    view,
     keptSnapshots(view, row.stack).find(({ takenBy }) => takenBy === row.number),
   );
   const since = changesSince(view, row);
@@ -67,11 +70,16 @@ export function presentDeployment(
   };
 }
 
-export function presentSnapshot(row: Readonly<StackSnapshot> | undefined): StackSnapshotDto | undefined {
+export function presentSnapshot(
+  view: ClusterView,
+  row: Readonly<StackSnapshot> | undefined,
+): StackSnapshotDto | undefined {
+  const changes = row ? changesIn(historyOf(view, row.stack), keptSnapshots(view, row.stack), row) : [];
   return (
     row && {
       takenAt: new Date(row.takenAtMs).toISOString(),
       dataOf: row.dataOf,
+      ...(changes.length > 0 && { changedBy: changes.map(({ number }) => number) }),
       copies: row.copies
         .filter(({ isRemoved }) => !isRemoved)
         .map(({ volume, name, node, sizeBytes }) => ({ volume, name, node: node.hostname, sizeBytes })),

@@ -27,6 +27,7 @@ import { completed } from '../../objects/services/admission/defaults.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
+import { requireWholeData } from './data-undo.js';
 import {
   historyOf,
   isOpen,
@@ -105,6 +106,7 @@ export function planSubmission(
   const present = contentOf(view, stack);
   const others = present.services.filter(({ spec }) => stays('service', spec.Name));
   const specs = [...services, ...others].map(({ spec }) => spec);
+  requireWholeData(before, stack, specs);
   const record = addRecord(
     transaction,
     before,

@@ -24,11 +24,11 @@ import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
 import { planRemoval, type WriteContext } from '../../objects/services/service-changes.js';
 import {
   earlierMigration,
-  finishCommand,
   lastingMigrations,
   planDataUndo,
   requireWholeData,
   restoreStep,
+  snapshotOffer,
 } from './data-undo.js';
 import {
   historyOf,
@@ -210,13 +210,12 @@ function migrationNotes(
       ? `Job ${name} has run since then. The data stays migrated: an undo does not change it.`
       : `Job ${name} was started since then, but did not complete. Whatever it changed in the data stays.`,
   );
-  const hasSnapshot = snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number) !== undefined;
+  const snapshot = snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number);
   // Many programs migrate when they start, without a job.
   const written = writtenBy(since.slice(restored + 1).filter(({ kind }) => kind === 'deploy'));
-  if (hasSnapshot && notes.length === 0 && written.length > 0)
+  if (snapshot && notes.length === 0 && written.length > 0)
     notes.push(`The data stays as it is, with whatever ${written.join(', ')} did to it since then.`);
-  if (hasSnapshot && notes.length > 0)
-    notes.push(`To bring the data back too, run: ${finishCommand({ stack, restores: number })}`);
+  if (snapshot && notes.length > 0) notes.push(snapshotOffer(view, snapshot, number));
   const migrated = earlierMigration(view, target);
   if (migrated !== undefined) notes.push(`${migrated}.`);
   notes.push(...lastingMigrations(view, target));

@@ -7,6 +7,7 @@ import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { historyOf, isOpen, type Deployment } from './deployment-table.js';
+import { presentSnapshot } from './deployments.presenter.js';
 import { snapshotFor } from './snapshot-rules.js';
 import { Stage } from './testing/stage.js';
 
@@ -49,6 +50,7 @@ class Model {
       const read = () => this.history.find((each) => each.number === number)!;
       while (isOpen(read())) this.#stage.run('run 0.5');
       this.#note(read());
+      this.#checkDescriptions();
     }
   }
 
@@ -80,6 +82,18 @@ class Model {
         expect(clean, note).to.include(
           snapshotFor(this.history, keptSnapshots(view), Number(offer))?.takenBy,
         );
+    }
+  }
+
+  /** A snapshot counts as the data of a deployment only if it has no later migration. */
+  #checkDescriptions(): void {
+    const { view } = this.#stage.world;
+    for (const row of keptSnapshots(view)) {
+      const later = this.#foreign(this.#contents.get(row.takenBy!)!, this.#origins.get(row.dataOf!)!);
+      const { changedBy = [] } = presentSnapshot(view, row)!;
+      expect(later.map(({ number }) => number)).to.include.members(changedBy);
+      if (later.some(({ isMigration }) => isMigration))
+        expect(changedBy, `the changes in the snapshot of ${row.takenBy}`).to.not.deep.equal([]);
     }
   }
 

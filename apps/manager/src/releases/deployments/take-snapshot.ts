@@ -10,6 +10,10 @@ type Snapshot = Draft<StackSnapshot>;
 
 export async function takeSnapshot(run: DataRun, { signal }: HeldLock): Promise<void> {
   const { view, nodes, write } = run;
+  // The copies of an interrupted attempt may take the room that this one needs.
+  const interrupted = stackSnapshots.rows(view()).get(run.read().data!.snapshotId ?? '');
+  if (interrupted !== undefined)
+    await removeCopies(view(), nodes, interrupted, signal).catch(() => undefined);
   const draft = newSnapshot(view(), run.read(), run.clock.nowMs());
   await write(() => ({
     data: { snapshotId: draft.id, text: 'taking a snapshot' },

@@ -39,6 +39,7 @@ import { planHolds } from '../data-undo.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
 import type { DeploymentRequestDto, ServiceRequestDto } from '../deployments.dto.js';
+import { presentSnapshot } from '../deployments.presenter.js';
 import { describeDeployment } from '../describe-deployment.js';
 import { judgeService } from '../judge-service.js';
 import { planDeployment, type Watches } from '../plan-deployment.js';
@@ -420,12 +421,15 @@ export class Stage {
     for (const { spec } of view.secrets.all())
       if (!spec.Name.includes('@')) this.#lines.push(`secret ${spec.Name}: ${atob(spec.Data!)}`);
     for (const { spec } of view.networks.all()) if (!spec.Ingress) this.#lines.push(`network ${spec.Name}`);
-    for (const { takenBy, dataOf, precedesFailure, sequence } of keptSnapshots(view))
+    for (const row of keptSnapshots(view)) {
+      const { takenBy, dataOf, precedesFailure, sequence } = row;
+      const { changedBy } = presentSnapshot(view, row)!;
       this.#lines.push(
         precedesFailure
           ? `snapshot ${sequence}, from before a failure`
-          : `snapshot by deployment ${takenBy}, with the data of ${dataOf}`,
+          : `snapshot by deployment ${takenBy}, with the data of ${dataOf}${changedBy ? `, changed by ${changedBy.join(', ')}` : ''}`,
       );
+    }
     for (const { what } of deploymentFindings(view)) this.#lines.push(`problem: ${what}`);
   }
 
