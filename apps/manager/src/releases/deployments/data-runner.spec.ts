@@ -13,7 +13,7 @@ import {
 import { expect } from 'chai';
 import { rootAccess, type Access } from '../../api/routing/index.js';
 import { countingIds, managerId, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
-import type { WriteContext } from '../../objects/services/service-changes.js';
+import { planRemoval, type WriteContext } from '../../objects/services/service-changes.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import type { CopyRequest, NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { VolumeLocks } from '../../data/volumes/volume-locks.js';
@@ -348,6 +348,17 @@ describe('the data of a deployment', () => {
         nodes.hook = () => undefined;
       };
       expectRestoredOnce(await undo());
+    });
+
+    it('replaces no data if the stack is removed meanwhile', async () => {
+      nodes.hook = (event) =>
+        event === 'clone node-2' &&
+        store.propose(planRemoval(context(), store.view().serviceByName('shop_db')!));
+      expect((await undo()).reason).to.include('service shop_db was removed by somebody else');
+      expect([contents().join(), store.view().serviceByName('shop_db')]).to.deep.equal([
+        'new,new,new',
+        undefined,
+      ]);
     });
 
     it('stops no service for a node that stays away, and gives up', async () => {

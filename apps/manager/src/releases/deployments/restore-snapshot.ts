@@ -46,6 +46,7 @@ export async function restoreSnapshot(run: DataRun, lock: HeldLock): Promise<voi
     while (hasTasksToStop(view(), run.read())) await sleep(pollMs, undefined, { signal });
     // A container may have begun to use a volume, or a node may have failed, while the services stopped.
     await requireReplaceable(run, [...digests.keys()], signal);
+    requireServices(view(), run.read());
     for (const [{ copy, to: node }, digest] of digests) {
       const [{ volume }, swapId] = [copy, run.newId()];
       await change(run, volume, { swapId });
@@ -111,6 +112,14 @@ async function requireReplaceable(
 ): Promise<void> {
   for (const { copy, to } of parts)
     checkOnlyTasksUse(to, (await nodes.facts(to, copy.volume, signal)).volume);
+}
+
+/** A user who removes the stack no longer wants its data replaced. After the first swap, only finishing makes it whole. */
+function requireServices(view: ClusterView, { data, steps }: Readonly<Deployment>): void {
+  if (data!.volumes.some(({ swapId }) => swapId !== undefined)) return;
+  for (const { kind, action, name, objectId } of steps)
+    if (kind === 'service' && action !== 'remove' && objectId && !view.serviceByName(name))
+      throw refusal(`service ${name} was removed by somebody else`);
 }
 
 function hasTasksToStop(view: ClusterView, { data }: Readonly<Deployment>): boolean {

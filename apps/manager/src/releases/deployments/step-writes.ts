@@ -85,7 +85,8 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
   const live = transaction.view.serviceByName(step.name);
   const isChanged = live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint;
   // After a data restore, write the old spec even over somebody else's change, because only that spec fits the data.
-  if (isChanged && data?.action !== 'restore')
+  // A service that somebody has removed stays removed.
+  if (isChanged && (data?.action !== 'restore' || live === undefined))
     return {
       ...step,
       state: 'refused',
