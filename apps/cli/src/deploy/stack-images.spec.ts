@@ -22,11 +22,11 @@ describe('an image that an undo has pinned', () => {
     ['changed', undefined, { unmoved: [pinned], unchecked: ['db:1'] }],
   ] as const)
     it(`stays unless its tag has moved (--resolve-image ${when}, tag ${digest ?? 'unknown'})`, async () => {
-      // The manager itself does not have the image.
-      const json = (_method: string, path: string) =>
-        digest && path === '/distribution/db:1/json'
-          ? Promise.resolve({ Descriptor: { digest }, Platforms: [] })
-          : Promise.reject(new ApiError(404, 'unknown'));
+      const ids: Record<string, string | undefined> = { '/images/db:1/json': digest, [`/images/${pinned}/json`]: 'sha256:1' };
+      const json = (_method: string, path: string) => {
+        if (when === 'never') expect(ids, 'no registry is asked').to.have.property(path);
+        return ids[path] ? Promise.resolve({ Id: ids[path] }) : Promise.reject(new ApiError(404, 'unknown'));
+      };
       const images = new StackImages(stack, new RegistryLogins(false), {});
       await images.lookUp({ json } as unknown as ApiClient, cluster, when);
       expect({ unmoved: [...images.unmoved], unchecked: images.unchecked }).to.deep.equal(expected);

@@ -110,22 +110,23 @@ export class StackImages implements Images {
       const isResolved = this.resolved.has(imageNameOf(service.spec));
       return (running && !isResolved && pinnedImageOf(service, running)) || [];
     });
-    await forEachLimited([...new Set(pinned)], requestsAtOnce, async (image) => {
-      const [name = '', digest] = image.split('@');
-      // A tag that was to be resolved has just failed its lookup. Otherwise ask, but only to compare.
-      const meant = places.has(name) ? undefined : await this.#digestOf(api, name);
-      if (meant === undefined && !this.unchecked.includes(name)) this.unchecked.push(name);
-      if (meant === undefined || meant === digest) this.unmoved.add(image);
-    });
+    await forEachLimited([...new Set(pinned)], requestsAtOnce, (image) => this.#compareWithTag(api, image));
   }
 
-  async #digestOf(api: ApiClient, image: string): Promise<string | undefined> {
-    try {
-      return (await this.#describe(api, image)).Descriptor.digest;
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      return undefined;
-    }
+  /** Asks only the manager's own images, because no registry was to be asked, or none has answered. */
+  async #compareWithTag(api: ApiClient, pinned: string): Promise<void> {
+    const idOf = async (name: string): Promise<string | undefined> => {
+      try {
+        return (await api.json<{ Id: string }>('GET', `/images/${name}/json`)).Id;
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        return undefined;
+      }
+    };
+    const tag = pinned.split('@')[0]!;
+    const meant = await idOf(tag);
+    if (meant === undefined && !this.unchecked.includes(tag)) this.unchecked.push(tag);
+    if (meant === undefined || meant === (await idOf(pinned))) this.unmoved.add(pinned);
   }
 
   /** Records the previously built images that no connected node has, so that they are built again. */
@@ -178,14 +179,10 @@ export class StackImages implements Images {
     }
   }
 
-  #describe(api: ApiClient, image: string): Promise<Distribution> {
-    return api.json<Distribution>('GET', `/distribution/${image}/json`, {
+  async #resolve(api: ApiClient, image: string): Promise<void> {
+    const found = await api.json<Distribution>('GET', `/distribution/${image}/json`, {
       headers: this.#logins.forImage(image),
     });
-  }
-
-  async #resolve(api: ApiClient, image: string): Promise<void> {
-    const found = await this.#describe(api, image);
     // Like the docker CLI, leave out "arm": nodes report it under other names, such as armv7l.
     const platforms = found.Platforms.map(({ architecture, os }) => ({
       ...(architecture !== 'arm' && { Architecture: architecture }),
