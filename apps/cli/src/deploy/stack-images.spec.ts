@@ -22,7 +22,10 @@ describe('an image that an undo has pinned', () => {
     ['changed', undefined, { unmoved: [pinned], unchecked: ['db:1'] }],
   ] as const)
     it(`stays unless its tag has moved (--resolve-image ${when}, tag ${digest ?? 'unknown'})`, async () => {
-      const ids: Record<string, string | undefined> = { '/images/db:1/json': digest, [`/images/${pinned}/json`]: 'sha256:1' };
+      const ids: Record<string, string | undefined> = {
+        '/images/db:1/json': digest,
+        [`/images/${pinned}/json`]: 'sha256:1',
+      };
       const json = (_method: string, path: string) => {
         if (when === 'never') expect(ids, 'no registry is asked').to.have.property(path);
         return ids[path] ? Promise.resolve({ Id: ids[path] }) : Promise.reject(new ApiError(404, 'unknown'));

@@ -290,6 +290,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
           updateState: 'paused',
           updateMessage: 'Cannot roll back: a port',
         },
+        { name: 'old', running: 1, wanted: 1, updateState: 'rollback_paused', updateMessage: 'no image' },
       ],
     },
     [
@@ -300,6 +301,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
         'docker service rollback shop',
       ],
       ['! The update of service ws is paused: Cannot roll back: a port', 'docker service ps --no-trunc ws'],
+      ['! The update of service old is paused: no image', 'enxame why old'],
     ],
   ],
   [

@@ -145,13 +145,13 @@ function commandsFor(service: ServiceFacts): string[] {
   const canRollBack =
     service.updateState === 'paused' && !service.updateMessage?.includes('Cannot roll back');
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
+  // Running a paused rollback's tasks again may stop the last one that serves. Only the manager knows if it would.
+  const isRollbackPaused = service.updateState === 'rollback_paused';
   return [
-    health?.noNode ? `enxame why ${name}` : `docker service ps --no-trunc ${name}`,
+    health?.noNode || isRollbackPaused ? `enxame why ${name}` : `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`enxame logs ${name} --tail 20`] : []),
     ...(canRollBack ? [`docker service rollback ${name}`] : []),
-    ...(health?.abandoned || service.updateState === 'rollback_paused'
-      ? [`${runAgain} ${name}   # run the failed tasks again`]
-      : []),
+    ...(health?.abandoned && !isRollbackPaused ? [`${runAgain} ${name}   # run the failed tasks again`] : []),
   ];
 }
 
