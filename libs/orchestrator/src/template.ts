@@ -41,7 +41,9 @@ export class TemplateComparison {
     const template = this.#view.revisions.get(id)?.taskTemplate;
     // A missing revision equals only itself.
     const text =
-      template === undefined ? id : canonical(shownTaskSpec(withoutConstraints ? strip(template) : template));
+      template === undefined
+        ? id
+        : canonical(shownTaskSpec(withoutConstraints ? unconstrained(template) : template));
     texts.set(id, text);
     return text;
   }
@@ -54,7 +56,7 @@ export function withDigest(template: TaskSpec, digest: string): TaskSpec {
   return { ...template, ContainerSpec: { ...container, Image: `${container.Image}@${digest}` } };
 }
 
-function strip(template: TaskSpec): TaskSpec {
+export function unconstrained(template: TaskSpec): TaskSpec {
   const { Constraints: _, ...placement } = template.Placement ?? {};
   return { ...template, Placement: placement };
 }

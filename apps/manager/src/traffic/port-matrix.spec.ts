@@ -56,6 +56,20 @@ const courses: Record<string, (cluster: Cluster, change: Change, service: Option
     await cluster.release(tag, { ...more, port: 82, untilS: 1 });
     return cluster.release(tag, more);
   },
+  'retried after a crash': async (cluster, [tag, more]) => {
+    await cluster.release(tag, { constraint: more.constraint, parallelism: 2, untilS: 3 });
+    await cluster.release(tag, { ...more, untilS: 0 });
+    await cluster.crash();
+    return cluster.release(tag, more);
+  },
+  'after a crash': async (cluster, [tag, more]) => {
+    await cluster.release(tag, { constraint: more.constraint, parallelism: 2, untilS: 3 });
+    await cluster.crash();
+    return cluster.release(tag, more);
+  },
+  // An undo that replaces the code is not rolled back, so such changes remain updates here.
+  'as an undo': (cluster, [tag, more]) =>
+    cluster.release(tag, { ...more, ...(tag === 'both' && { isUndo: true }) }),
   'after a rollback': async (cluster, change) => {
     await cluster.release(change[0], { ...change[1], untilS: 1 });
     await cluster.rollBack();
@@ -89,4 +103,16 @@ describe('every change of a port', () => {
               expect(await cluster.release('both', { isUndo: true })).to.equal('succeeded');
               expect([cluster.isServing, ...cluster.cut]).to.deep.equal([true]);
             });
+
+  for (const isPublished of [undefined, true] as const)
+    for (const [what, { change, works, needsRoute }] of Object.entries(changes))
+      if (!(isPublished && needsRoute))
+        it(`leaves ${what} untried for ${isPublished ? 'a published port' : 'a route'} with 0 replicas`, async () => {
+          const [tag, more] = change;
+          const cluster = await running('both', { isPublished, hasTwoNodes: true, hurries: true });
+          await cluster.release('both', { replicas: 0 });
+          expect(await cluster.release(tag, { ...more, replicas: 0 })).to.match(/^untried/);
+          const outcome = await cluster.release(tag, more);
+          expect([outcome === 'succeeded', cluster.isServing], outcome).to.deep.equal([works, works]);
+        });
 });

@@ -1,7 +1,7 @@
 /** Ends rollouts, and handles failed updates. */
 import { isWanted, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
-import { amended, latestOf, rolloutRules, type Failure } from './record.js';
+import { amended, holdsEarlierPorts, latestOf, rolloutRules, type Failure } from './record.js';
 import { isOnTrial, taskFailure } from './status.js';
 
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
@@ -21,9 +21,9 @@ export function failureOf({ id, status }: Readonly<Task>): Failure {
  */
 export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = false): void {
   const { service, input } = board;
-  // A rollback is never rolled back, and a first version has nothing to go back to.
+  // A rollback is rolled back only if its ports are closed. A first version has nothing to go back to.
   const goesBack =
-    latestOf(service).kind !== 'rollback' &&
+    (latestOf(service).kind !== 'rollback' || (mustGoBack && holdsEarlierPorts(service))) &&
     service.previousSpec !== undefined &&
     (mustGoBack || isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
   const rollback = goesBack ? input.planRollback(service, failure) : undefined;

@@ -5,12 +5,15 @@
 import {
   canScaleToZero,
   isJob,
+  shownTaskSpec,
   type Rollout,
   type Service,
   type ServiceId,
+  type ServiceSpec,
   type UpdateConfig,
 } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
+import { canonical, unconstrained } from '../template.js';
 import { movesPorts } from './moved-ports.js';
 import { rolloutSettings } from './settings.js';
 import { dockerStatusOf } from './status.js';
@@ -35,12 +38,23 @@ export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): b
   return revisionId === stableRevisionId;
 }
 
+const programOf = ({ TaskTemplate }: ServiceSpec): string =>
+  canonical(shownTaskSpec(unconstrained(TaskTemplate)));
+
 /** True if the latest rollout is for a change that replaces no task, such as that of a label. */
 export function keepsTasks(service: Readonly<Service>): boolean {
   const { rollouts, previousRevisionId, revisionId, spec, previousSpec = spec } = service;
   const { kind, stage, from, to } = rollouts?.at(-1) ?? {};
   // A new template replaces no task if the tasks already run it, or if only its constraints are new.
   if (kind === 'update') return stage === 'watching' && !isJob(spec) && movesPorts(previousSpec, spec);
+  // Leaving a failure must not wait. But a rollback that leaves working ports must try its own, like any change.
+  if (kind === 'rollback')
+    return (
+      rollouts!.at(-2)?.state === 'succeeded' &&
+      !isJob(spec) &&
+      movesPorts(previousSpec, spec) &&
+      programOf(previousSpec) === programOf(spec)
+    );
   return kind === 'check' && from?.number !== to?.number && previousRevisionId === revisionId;
 }
 

@@ -26,6 +26,7 @@ import {
 } from './record.js';
 import { withNewFields, withNewGuards } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
+import { specBeforeMove } from './task-ports.js';
 import { withRollouts } from './unrecorded.js';
 
 export interface SpecChange {
@@ -60,7 +61,7 @@ export function specUpdate(view: ClusterView, stored: Readonly<Service>, change:
   const { spec, revisionId, rollback } = change;
   const history = recordSpecChange(view, service, { ...change, rollbackReason: rollback?.reason });
   const previous = previousFields(view, service, change);
-  const records = recordFields(service, change, history.release?.number ?? 1);
+  const records = recordFields(view, service, change, history.release?.number ?? 1);
   if (![revisionId, previous.previousRevisionId].includes(records.stableRevisionId))
     records.stableRevisionId = undefined;
   const fields = { spec, revisionId, release: history.release, ...previous, ...records };
@@ -83,7 +84,7 @@ export function rolloutCheck(
   const fields =
     latestOf(service).stage === 'paused'
       ? amended(service, {})
-      : recordFields(service, { ...by, spec, revisionId }, release?.number ?? 1);
+      : recordFields(view, service, { ...by, spec, revisionId }, release?.number ?? 1);
   return patchOf(view, service, fields, { archives: true });
 }
 
@@ -111,23 +112,31 @@ function patchOf(
  * In Swarm every update restarts the rollout, so scaling during a bad update hides its failure. Here an update with the
  * same revision joins the running rollout.
  */
-function recordFields(service: Readonly<Service>, change: SpecChange, number: number): RecordFields {
+function recordFields(
+  view: ClusterView,
+  service: Readonly<Service>,
+  change: SpecChange,
+  number: number,
+): RecordFields {
   const { spec, revisionId, author, atMs, rollback } = change;
   const latest = latestOf(service);
   const from = { number: service.release?.number ?? 1, revisionId: service.revisionId };
   const start = { from, to: { number, revisionId }, author, startedAtMs: atMs };
   if (rollback === undefined) {
     if (revisionId !== service.revisionId) return appended(service, { ...start, kind: 'update' });
+    // Other ports must be tried too. Until then, `specBeforeMove` finds the last good ones under `to`.
     if (latest.state === 'running') {
       if (!movesPorts(service.spec, spec)) return amended(service, {});
-      // The other ports must be tried too. Until then, `specBeforeMove` finds the last good ones under `to`.
-      const to = latest.kind === 'check' ? start.to : latest.arePortsChecked ? from : latest.to;
-      return amended(service, { to, arePortsChecked: undefined });
+      return amended(service, {
+        to: latest.kind === 'check' ? start.to : latest.arePortsChecked ? from : latest.to,
+        arePortsChecked: undefined,
+      });
     }
-    return appended(
-      service,
-      isProven(service) ? { ...start, kind: 'check' } : { ...start, kind: 'retry', from: latest.from },
-    );
+    if (isProven(service)) return appended(service, { ...start, kind: 'check' });
+    const held = specBeforeMove(view, service, revisionId);
+    const moves = latest.stage === 'paused' && movesPorts(held ?? service.spec, spec);
+    const to = moves ? (held ? latest.to : from) : start.to;
+    return appended(service, { ...start, kind: 'retry', from: latest.from, to });
   }
   const { reason, failedTask, isAutomatic, order } = rollback;
   const replacing: Partial<Rollout> = {

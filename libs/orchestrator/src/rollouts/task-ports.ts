@@ -38,7 +38,9 @@ export function specBeforeMove(
   const rollout = service.rollouts?.findLast(({ to }) => to.revisionId === id);
   if (rollout === undefined || rollout.arePortsChecked || rollout.to.number === service.release?.number)
     return undefined;
-  if (rollout.stage !== 'replacing' && rollout.stage !== 'paused') return undefined;
+  // A retry is `watching` until the leader has planned it.
+  const isRetrying = rollout.kind === 'retry' && rollout.state === 'running';
+  if (rollout.stage !== 'replacing' && rollout.stage !== 'paused' && !isRetrying) return undefined;
   const before = pastSpecsOf(view, service.id).find(({ number }) => number === rollout.to.number)?.spec;
   return before && movesPorts(before, specOfRevision(view, service, id)) ? before : undefined;
 }

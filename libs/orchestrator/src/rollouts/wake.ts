@@ -3,7 +3,7 @@ import { canScaleToZero, wantedReplicas } from '#libs/model';
 import { isScaledAutomatically, withDecision } from '../scaling/replica-count.js';
 import type { ServiceBoard } from '../service-board.js';
 import { hasPortsToTry } from './ports.js';
-import { latestOf, retriesFailure } from './record.js';
+import { holdsEarlierPorts, latestOf, retriesFailure } from './record.js';
 import { isAsleepWithUpdate } from './sleeping.js';
 
 /** The autoscaler keeps the service awake until the rollout has ended. */
@@ -11,7 +11,7 @@ export function wakeForUpdate(board: ServiceBoard): void {
   const { service, input } = board;
   if (wantedReplicas(service) !== 0 || !canScaleToZero(service.spec)) return;
   const { state, kind, stage } = latestOf(service);
-  if (state !== 'running' || kind === 'rollback') return;
+  if (state !== 'running' || (kind === 'rollback' && !holdsEarlierPorts(service))) return;
   const hasNewVersion =
     stage === 'replacing' || (kind === 'update' && isAsleepWithUpdate(input.view, service));
   // Sleep must not turn a failure into `untried`, which counts as up.

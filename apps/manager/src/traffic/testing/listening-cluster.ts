@@ -245,6 +245,15 @@ export class Cluster {
     return this.#follow({});
   }
 
+  /** Crashes the newest task, if a rollout is still watching it. Returns how that rollout ended. */
+  crash(): Promise<string> {
+    const { id, state } = this.#world.service(web).rollouts!.at(-1)!;
+    const task = this.#alive().findLast(({ rolloutId }) => rolloutId === id);
+    if (task !== undefined && state === 'running') this.#world.failTask(task);
+    this.#world.settle();
+    return this.#follow({});
+  }
+
   #restore(spec: ServiceSpec): void {
     const world = this.#world;
     const context = { view: world.view, access: rootAccess(), nowMs: world.nowMs, newId: world.newId };
