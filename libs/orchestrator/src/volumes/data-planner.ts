@@ -22,7 +22,7 @@ import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
 import { holdOn } from './stack-snapshots.js';
-import { standbys } from './standbys.js';
+import { hasStandbyOrLease, leaseOn, standbys } from './standbys.js';
 import {
   hasHomes,
   homeOf,
@@ -173,7 +173,10 @@ export class DataPlanner {
   #tiesOf(task: Readonly<Task>, volumes: readonly TaskVolume[]): Tie[] {
     const isLabelled = hasPinLabel(this.#view.services.get(task.serviceId)?.spec);
     const ties: Tie[] = [];
-    for (const { key, location, home } of volumes) {
+    for (const volume of volumes) {
+      const { key, location, home } = volume;
+      const kept = home === undefined ? keptNodeOf(this.#view, volume) : undefined;
+      if (kept !== undefined) ties.push({ kind: 'volume', name: key.volume, node: kept });
       const node = location?.node ?? (home && this.#nodeOf(home));
       if (node !== undefined && (home !== undefined || (isLabelled && ties.length === 0)))
         ties.push({ kind: 'volume', name: key.volume, node });
@@ -234,6 +237,19 @@ function isUnused(view: ClusterView, home: Readonly<VolumeHome>): boolean {
         dataMountsOf(view, task).some(({ localVolume }) => localVolume === home.id) &&
         ((isAssigned(task) && !hasEnded(task)) || hasUsedHome(task, home)),
     );
+}
+
+/** The node that even a task without a pin must stay on, because the volume has a lease there, or had a standby. */
+function keptNodeOf(view: ClusterView, { key: { volume }, own }: TaskVolume): NodeReference | undefined {
+  const [home, lease] = [homeOf(view, volume), leaseOn(view, volume)];
+  if (home?.pinnedBy.length !== 0 && !hasStandbyOrLease(view, volume)) return undefined;
+  const holder = lease && view.nodes.get(lease.holderId);
+  const node = holder ? referenceTo(holder) : home?.node;
+  const isWanted = servicesMounting(view, volume).some(
+    ({ spec }) => settingsOf(spec).standby.intervalMs !== undefined,
+  );
+  // Beside a service with a standby, a per-node service keeps its separate directories on the other nodes.
+  return !isWanted || (holder && isNode(view, own?.node, holder.id)) ? node : undefined;
 }
 
 function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie[]): DataPlacement {

@@ -15,11 +15,13 @@ import {
 import { dataMountsOf, fixedVolumesOf, mayHaveData } from '../task-data.js';
 import { isAssigned, isLive, isLost } from '../task-predicates.js';
 import { hasUnpinned, isPerNode, pinsVolumes } from './pins.js';
+import { hasStandbyOrLease } from './standbys.js';
 import {
   hasHomes,
   isNode,
   locationsOfVolume,
   referenceTo,
+  resolveNode,
   volumeHomes,
   type NodeReference,
   type VolumeHome,
@@ -69,7 +71,7 @@ function usesByVolume(view: ClusterView, services: Iterable<ServiceId>): Map<str
 function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Change[] {
   const stored = volumeHomes.rows(view).get(volume);
   const pinnedBy = pinnersOf(view, stored?.pinnedBy ?? [], uses);
-  if (pinnedBy.length === 0) return stored === undefined ? [] : [volumeHomes.delete(volume, stored.version)];
+  if (pinnedBy.length === 0) return stored === undefined ? [] : planUnpinning(view, stored);
   const tasks = uses
     .filter(({ service }) => stored?.node !== undefined || pinnedBy.includes(service.spec.Name))
     .flatMap((use) => use.tasks)
@@ -90,6 +92,17 @@ function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Chan
     fields.hasData = true;
   if (stored === undefined) return [volumeHomes.put({ id: volume, pinnedBy, ...fields })];
   return Object.keys(fields).length === 0 ? [] : [volumeHomes.patch(stored, fields)];
+}
+
+/** The home of a volume that had a standby stays, with an empty `pinnedBy`, until its node is known to be up. */
+function planUnpinning(view: ClusterView, home: Readonly<VolumeHome>): Change[] {
+  const { id, node, pinnedBy, version } = home;
+  const isWaiting = pinnedBy.length === 0;
+  const stays =
+    node !== undefined &&
+    (hasStandbyOrLease(view, id) || (isWaiting && resolveNode(view, node)?.status.state !== 'ready'));
+  if (!stays) return [volumeHomes.delete(id, version)];
+  return isWaiting ? [] : [volumeHomes.patch(home, { pinnedBy: [] })];
 }
 
 /**

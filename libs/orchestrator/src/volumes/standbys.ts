@@ -102,6 +102,17 @@ export interface Lease extends ObjectMeta {
 
 export const leases = new FeatureTable<Lease>({ name: 'volume-failover/lease', isStatus: true });
 
+export const leaseOn = (view: ClusterView, volume: string): Readonly<Lease> | undefined =>
+  [...leases.rows(view).all()].find(({ volumes }) => volumes.includes(volume));
+
+/**
+ * Both outlast their labels and services until the home has answered. So a volume that has either stays with its
+ * node, because that node may be lost or still be writing.
+ */
+export const hasStandbyOrLease = (view: ClusterView, volume: string): boolean =>
+  leaseOn(view, volume) !== undefined ||
+  [...standbys.rows(view).all()].some(({ isDiscarded, volumes }) => !isDiscarded && volumes.includes(volume));
+
 export const lostSecondsOf = ({ sinceMs, untilMs }: NonNullable<Promotion['loss']>): number =>
   Math.max(0, Math.ceil((untilMs - sinceMs) / 1_000));
 

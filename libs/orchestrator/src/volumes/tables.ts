@@ -79,7 +79,7 @@ export function locationsOfVolume(view: ClusterView, volume: string): readonly R
 export interface VolumeHome extends ObjectMeta {
   /** The volume's name. */
   id: string;
-  /** The names of the services that pin the volume. */
+  /** The names of the services that pin the volume. Empty while the end of the pin waits for `node` to answer. */
   pinnedBy: string[];
   /** Absent until the first task is assigned. */
   node?: NodeReference | undefined;

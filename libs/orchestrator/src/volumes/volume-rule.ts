@@ -23,6 +23,7 @@ import {
   needsSeveralNodes,
   pinsVolumes,
 } from './pins.js';
+import { hasStandbyOrLease } from './standbys.js';
 import { homeOf, isSameNode, locationsOfVolume, replicaNodes } from './tables.js';
 import { servicesMounting } from './volume-users.js';
 
@@ -41,7 +42,9 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
     if (hasPinLabel(stored) && !hasPinLabel(spec) && !isPerNode(spec) && pinner === undefined)
       yield keepsEarlierPins(spec)
         ? `volume ${volume} stays pinned to its node without the label. To unpin it, add the label ${perNode}`
-        : `volume ${volume} is no longer pinned: if its node is unavailable, tasks start elsewhere without the data`;
+        : hasStandbyOrLease(view, volume)
+          ? `volume ${volume} is no longer pinned once its node has answered. If that node is unavailable later, tasks start elsewhere without the data`
+          : `volume ${volume} is no longer pinned: if its node is unavailable, tasks start elsewhere without the data`;
     const wasWritable = stored && fixedVolumesOf(stored.TaskTemplate).get(volume);
     const writer = others.find((other) => !isJob(other) && fixedVolumesOf(other.TaskTemplate).get(volume));
     if (isWritable && !wasWritable && writer !== undefined)

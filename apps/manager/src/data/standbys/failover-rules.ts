@@ -7,7 +7,6 @@ import {
   managersWithout,
   memoized,
   serviceLabels,
-  settingsOf,
   type Change,
   type ClusterView,
   type IdSource,
@@ -29,15 +28,7 @@ import {
 } from '#libs/orchestrator';
 import { planAbandoned } from './lease-endings.js';
 import { whyUnsuitable } from './standby-nodes.js';
-import {
-  groupsOf,
-  isRebooting,
-  isUp,
-  overlap,
-  sourceOf,
-  usersOf,
-  type VolumeGroup,
-} from './volume-groups.js';
+import { groupsOf, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 export const managersMin = 3;
 /** A copy ages by about this much between the loss of its home and the failover. */
@@ -142,27 +133,20 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
   if (source.home?.id !== lease.holderId) return false;
   // Nobody renews a lease without a witness, so keeping it would stop the tasks that can still run.
   if (source.state !== 'usable') return witnessOf(view, lease) !== undefined;
-  return chooseSuccessor(view, group, source.node, nowMs).standbyId === lease.standbyId;
-}
-
-/** True if the user has asked for a manual failover. A service that is merely gone may be about to be created again. */
-function isSwitchedOff(view: ClusterView, lease: Readonly<Lease>, groups: readonly VolumeGroup[]): boolean {
-  const specs = usersOf(view, lease.volumes).map(({ spec }) => spec);
   return (
-    specs.some((spec) => serviceLabels.standby.failover.isSetOn(spec)) &&
-    specs.every((spec) => settingsOf(spec).standby.failover !== 'auto') &&
-    !groups.some((group) => group.maxLossMs !== undefined && overlap(group, lease))
+    lease.volumes.join() === group.volumes.join() &&
+    chooseSuccessor(view, group, source.node, nowMs).standbyId === lease.standbyId
   );
 }
 
-/** Offers and replaces leases. One that is no longer needed stays until its holder next renews it. */
+/** Offers leases. One that is no longer needed, or must be replaced, stays until its holder next renews it. */
 export function planLeases(
   { view, nowMs, newId }: { view: ClusterView; nowMs: number; newId: IdSource },
   groups: readonly VolumeGroup[],
 ): Change[] {
   const all = [...leases.rows(view).all()];
   const ending = all.filter((lease) => isRevoked(view, lease) || isAbandoned(view, lease));
-  const ended = new Set(all.filter((lease) => !isRevoked(view, lease) && isSwitchedOff(view, lease, groups)));
+  const ended = new Set<Readonly<Lease>>();
   const offers: Change[] = [];
   for (const group of groups) {
     if (group.maxLossMs === undefined || ending.some((lease) => overlap(lease, group))) continue;
@@ -172,14 +156,10 @@ export function planLeases(
     const { standbyId } = chooseSuccessor(view, group, source.node, nowMs);
     if (standbyId === undefined) continue;
     const [holderId, own] = [source.home.id, all.filter((lease) => overlap(lease, group))];
-    const same = own.find(
-      (lease) =>
-        lease.holderId === holderId &&
-        lease.standbyId === standbyId &&
-        lease.volumes.join() === volumes.join(),
-    );
-    for (const lease of own) if (lease !== same) ended.add(lease);
-    if (same === undefined) offers.push(leases.put({ id: newId(), volumes, holderId, standbyId }));
+    // A node that has joined again has another ID, and never renews its earlier lease.
+    for (const lease of own) if (lease.holderId !== holderId) ended.add(lease);
+    if (own.every((lease) => ended.has(lease)))
+      offers.push(leases.put({ id: newId(), volumes, holderId, standbyId }));
   }
   const updates = all.flatMap((lease) => {
     if (ended.has(lease)) return leases.delete(lease.id);

@@ -165,6 +165,7 @@ describe('the automatic failover of a database on n1', () => {
       'by a restore': restore,
       'after removing the node': () => (remove('nodes', 'n1'), restore()),
       'after demoting the node': () => (cluster.setManagers(['n3', 'n4']), plan(), restore()),
+      'by forgetting the volumes': () => each((name) => planForgetting(view(), name)),
       'by removing the services, forgetting the volumes and deploying again': () => {
         remove('services', 'db', 'web');
         plan();
@@ -195,7 +196,6 @@ describe('the automatic failover of a database on n1', () => {
     const waysOut: Record<string, () => void> = {
       'it is removed': () => remove('nodes', 'n2'),
       'it is back': () => cluster.revive('n2'),
-      'the failover is manual': () => cluster.deploy({ ...labels, 'enxame.failover': 'manual' }),
     };
     for (const [title, wayOut] of Object.entries(waysOut))
       it(`and the standby's node is down too, the tasks wait until ${title}`, async () => {
@@ -209,6 +209,84 @@ describe('the automatic failover of a database on n1', () => {
         await cluster.runFor(60_000);
         expect(cluster.places).to.deep.equal(['n3', 'n3']);
       });
+  });
+
+  describe('when n1 has just fallen silent', () => {
+    const forget = () => names.forEach((name) => cluster.world.commit(planForgetting(view(), name)));
+    const off = { 'enxame.standby': 'off' };
+    const edits: Record<string, Record<string, string>> = {
+      'no labels': {},
+      'the standby off': off,
+      'the standby off and a manual failover': { ...off, 'enxame.failover': 'manual' },
+      'a directory on each node': { ...off, 'enxame.volumes': 'per-node' },
+    };
+    beforeEach(() => cluster.relabel(labels));
+
+    it('happens although the services are removed and created again', async () => {
+      cluster.silence('n1');
+      cluster.removeServices();
+      await cluster.runFor(10_000);
+      cluster.deploy(labels);
+      cluster.kill('n1');
+      await cluster.runFor(90_000);
+      expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    });
+
+    for (const [title, Labels] of Object.entries(edits)) {
+      const edit = async (): Promise<void> => {
+        cluster.silence('n1');
+        cluster.relabel(Labels);
+        await cluster.runFor(10_000);
+        cluster.kill('n1');
+        await cluster.runFor(120_000);
+        expect(cluster.busyNodes).to.deep.equal([]);
+        expect(cluster.places.join()).to.contain('enxame volume promote rows');
+      };
+
+      it(`with ${title}, the tasks wait, and the standby can be promoted`, async () => {
+        await edit();
+        cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+        await cluster.runFor(60_000);
+        expect(cluster.places).to.deep.equal(['n2', 'n2']);
+      });
+
+      it(`with ${title}, the tasks start empty only after "forget" and the lease`, async () => {
+        await edit();
+        forget();
+        await cluster.runFor(30_000);
+        expect(cluster.busyNodes).to.deep.equal([]);
+        await cluster.runFor(20_000);
+        expect(cluster.places.join()).to.match(/^n[234],n[234]$/);
+      });
+
+      it(`with ${title}, the pin, the standby and the lease end when the node is back`, async () => {
+        await edit();
+        cluster.revive('n1');
+        await cluster.runFor(30_000);
+        expect([cluster.places, cluster.home, cluster.standby, held()]).to.deep.equal([
+          ['n1', 'n1'],
+          '',
+          undefined,
+          [],
+        ]);
+      });
+    }
+
+    it('keeps the lease of a volume that the services no longer mount', async () => {
+      const [before] = leases.rows(view()).all();
+      cluster.silence('n1');
+      cluster.world.removeService(view().serviceByName('web')!.id);
+      await cluster.runFor(10_000);
+      expect([...leases.rows(view()).all()]).to.deep.equal([before]);
+    });
+
+    it('keeps the pin of a volume until that volume is forgotten', async () => {
+      cluster.kill('n1');
+      cluster.relabel(off);
+      cluster.world.commit(planForgetting(view(), 'uploads'));
+      await cluster.runFor(120_000);
+      expect(cluster.busyNodes).to.deep.equal([]);
+    });
   });
 
   it('blames the program for a kill, unless a lease or a promotion has caused it', async () => {
@@ -260,7 +338,10 @@ describe('the automatic failover of a database on n1', () => {
     cluster.disturb = (step) =>
       step === 'after a wait' && cluster.deploy({ ...labels, 'enxame.failover': 'manual' });
     await cluster.runFor(90_000);
-    expect([cluster.home, held()]).to.deep.equal(['n1', []]);
+    expect([cluster.home, held()]).to.deep.equal(['n1', ['n1 true']]);
+    cluster.revive('n1');
+    await cluster.runFor(10_000);
+    expect(held()).to.deep.equal([]);
   });
 
   it('refuses a copy that is too old, which a user can still promote', async () => {

@@ -2,7 +2,7 @@ import type { Change, ServiceId } from '#libs/model';
 import { leases, promotions, referenceTo, standbys } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
-import { planNewHome } from '../volumes/home-changes.js';
+import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import type { Machine } from './testing/lease-machines.js';
 import { LeaseWorld, maxLossMs, type Flaw, type Start } from './testing/lease-world.js';
@@ -51,6 +51,7 @@ function changeHome(world: LeaseWorld, random: SeededRandom): void {
   const lease = [...leases.rows(world.view).all()].find((each) => each.isConfirmed);
   if (lease?.holderId !== home.id) return;
   world.leaseEnds = 0;
+  world.fallback = home;
   const { manager } = world.view.nodes.get(home.id)!;
   const setManager = (value: typeof manager): Change =>
     ({ op: 'patch', table: 'nodes', id: home.id, fields: { manager: value } }) as Change;
@@ -58,13 +59,26 @@ function changeHome(world: LeaseWorld, random: SeededRandom): void {
     op: 'patch',
     table: 'services',
     id: service.id,
-    fields: { spec: { ...service.spec, Labels } },
+    fields: { spec: { ...service.spec, Labels }, previousSpec: service.spec },
   });
+  const { version: _version, createdAtMs: _created, updatedAtMs: _updated, ...object } = service;
   const detours: [there: Change, back: Change][] = [
     [setManager(undefined), setManager(manager)],
     [setLabels({ 'enxame.volumes': 'pinned' }), setLabels(labels)],
+    [setLabels({ ...labels, 'enxame.failover': 'manual' }), setLabels(labels)],
+    [
+      { op: 'delete', table: 'services', id: service.id },
+      { op: 'put', table: 'services', object },
+    ],
   ];
-  const detour = detours[random.below(2 * detours.length)];
+  // A home that answers would lose its pin, and with it the promise.
+  if (!home.isAwake)
+    for (const Labels of [{ 'enxame.standby': 'off' }, { 'enxame.volumes': 'per-node' }] as Record<
+      string,
+      string
+    >[])
+      detours.push([setLabels(Labels), setLabels(labels)]);
+  const detour = detours[random.below(2 + detours.length)];
   if (detour) world.commit([detour[0]]);
   world.runFor(random.below(3) * random.below(10) * 1_000);
   const others = [...world.view.nodes.all()].filter(
@@ -78,13 +92,16 @@ function changeHome(world: LeaseWorld, random: SeededRandom): void {
     const [from, to] = [referenceTo(world.view.nodes.get(home.id)!), referenceTo(node)];
     // A restore, an import, an undo and a move all end with `relocate`.
     const isUse = isPromoting || random.below(2) === 0;
+    const choose = random.below(3) === 0 ? planForgetting : planNewHome;
+    if (isUse && choose === planForgetting) world.fallback = world.machines.find(({ id }) => id === to.id);
     const isDone = world.command((view) =>
       names.flatMap((id, index) =>
         isUse
-          ? planNewHome(view, id, to).filter(({ table }) => index === 0 || table !== standbys.name)
+          ? choose(view, id, to).filter(({ table }) => index === 0 || table !== standbys.name)
           : relocate(view, { id, moveId: 'restore', from, to, replace: true }),
       ),
     );
+    if (!isDone) world.fallback = home;
     homeChanges += Number(isDone);
   }
   if (detour) world.commit([detour[1]]);
@@ -132,7 +149,7 @@ function simulateFaults(seed: number, flaw?: Flaw, changesHomes = false): number
   network.slowOneIn = pick([Infinity, 50, 5]);
   world.runFor(random.below(40) * 1_000);
   for (let step = 0; step < 8; step++) {
-    // The last fault switches the automatic failover off, which gives up the promise.
+    // After the last fault, the home may be told that its lease has ended.
     pick(changesHomes ? faults.slice(0, -1) : faults)(any());
     if (changesHomes && random.below(2) === 0) {
       world.runFor(random.below(20) * 1_000);

@@ -2,7 +2,8 @@
  * Decides which standbys should exist, and what each must do next. Pure.
  *
  * While the volumes' own node cannot send them, their standby may be the only copy. Nothing is then replaced or
- * discarded, whatever the labels say. Otherwise a complete copy is discarded only when a newer one is complete.
+ * discarded, whatever the labels say. A node counts as up for a while after it is lost, so a standby that nobody asks for
+ * stays until that node has answered. Otherwise a complete copy is discarded only when a newer one is complete.
  */
 import {
   managersWithout,
@@ -37,7 +38,11 @@ export type Job = { standbyId: string; dueAtMs: number } & (
   | { kind: 'place'; group: VolumeGroup; from: NodeReference }
   | { kind: 'round' | 'handover'; group: VolumeGroup; from: NodeReference; to: NodeReference }
   | { kind: 'failover'; from: NodeReference; to: NodeReference }
-  | { kind: 'take-over' | 'discard' | 'check-diverged' | 'check-home'; from?: undefined; to: NodeReference }
+  | {
+      kind: 'take-over' | 'release' | 'discard' | 'check-diverged' | 'check-home';
+      from?: undefined;
+      to: NodeReference;
+    }
   | { kind: 'end-lease'; from?: undefined }
 );
 
@@ -120,9 +125,9 @@ export function planStandbys(input: Input): StandbyPlan {
     // A recorded loss does not make the standby needed, because no round runs that could clear the record. Discarding
     // is safe: it asks the home node again, and keeps the data if this is the only copy.
     const isLossRecorded = state === 'missing' && recordedLossOf(view, row.volumes, home) === row;
-    const isNeeded = row.copy !== undefined && state !== 'usable' && state !== 'unclear' && !isLossRecorded;
-    if (!isNeeded) plan.changes.push(discard(row, { isLast: true }));
+    if (state === 'unclear' || isLossRecorded) plan.changes.push(discard(row, { isLast: true }));
     else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
+    else if (state === 'usable') plan.jobs.push({ kind: 'release', standbyId: row.id, to: home, dueAtMs: 0 });
   }
   for (const { id, from, diverged, isSetAside } of promotions.rows(view).all()) {
     const node = diverged && !isSetAside ? resolveNode(view, from) : undefined;

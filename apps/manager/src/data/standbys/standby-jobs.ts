@@ -37,7 +37,7 @@ import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, timeInName, type Promoted } from './promotion-rules.js';
 import { candidatesOf } from './standby-nodes.js';
-import { overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
 export interface JobDependencies {
   store: ClusterStore;
@@ -64,6 +64,7 @@ const pollMs = 50;
 const leaseCheckMs = 5_000;
 const endCheckMs = 500;
 const divergedCheckMs = 2_000;
+const releaseRetryMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
 const imageRetryMs = 60_000;
@@ -129,6 +130,8 @@ export class StandbyJobs {
         return this.#endLease(job, signal).catch(() => this.#deps.sleep(endCheckMs, signal));
       case 'check-home':
         return this.#checkHome(job, signal);
+      case 'release':
+        return this.#release(job, signal).catch(() => this.#deps.sleep(releaseRetryMs, signal));
       case 'discard':
         return this.#discard(job, signal);
     }
@@ -416,6 +419,15 @@ export class StandbyJobs {
     await this.#write(job, signal, (row) => [
       standbys.patch(row, { copy, handedOver: undefined, failure: undefined }),
     ]);
+  }
+
+  /** Gives up a standby that no service asks for, once the home has answered. Until then it can be promoted. */
+  async #release(job: NodeJob, signal: AbortSignal): Promise<void> {
+    const { store, nodes } = this.#deps;
+    await nodes.facts(job.to, job.standbyId, signal);
+    await this.#write(job, signal, (row) =>
+      groupsOf(store.view()).some((group) => overlap(row, group)) ? [] : [discard(row, { isLast: true })],
+    );
   }
 
   async #discard(job: NodeJob, signal: AbortSignal): Promise<void> {

@@ -1,7 +1,8 @@
 import { EnxameError, isEnxameError } from '#libs/model';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
-import { StandbyWorld } from './testing/standby-world.js';
+import { planForgetting } from '../volumes/home-changes.js';
+import { names, StandbyWorld } from './testing/standby-world.js';
 
 const firstSeed = Number(process.env['SEED'] ?? 1);
 const seeds = Number(process.env['SEEDS'] ?? 8);
@@ -65,7 +66,38 @@ async function simulate(seed: number): Promise<number> {
   expect([...machines].flatMap(([name, { copies }]) => [...copies.keys()].map(() => name))).to.deep.equal([
     cluster.standby,
   ]);
+  await editAfterLoss(cluster, random);
   return moves;
+}
+
+/** Whatever a user does to the services of a lost home, the copy stays, and nothing starts until the user chooses. */
+async function editAfterLoss(cluster: StandbyWorld, random: SeededRandom): Promise<void> {
+  const { world, home, standby } = cluster;
+  const edits = [
+    () => cluster.relabel({}),
+    () => cluster.relabel({ 'enxame.standby': 'off' }),
+    () => cluster.relabel({ 'enxame.volumes': 'per-node' }),
+    () => cluster.relabel({ 'enxame.standby': '1m' }),
+    () => cluster.removeServices(),
+    () => cluster.deploy(),
+    () => cluster.deploy({}),
+    () => cluster.kill(home),
+  ];
+  cluster.silence(home);
+  for (let step = 0; step < 8; step++) {
+    edits[random.below(edits.length)]!();
+    await cluster.runFor(random.below(3) * 20_000);
+    expect([cluster.standby, cluster.busyNodes]).to.deep.equal([standby, []]);
+  }
+  cluster.kill(home);
+  if (world.view.services.size === 0) cluster.deploy({});
+  const forgets = random.below(2) === 0;
+  if (forgets) for (const name of names) world.commit(planForgetting(world.view, name));
+  else cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+  await cluster.runFor(60_000);
+  expect(cluster.places.join()).to.match(/^n\d,n\d$/);
+  if (forgets) expect([...cluster.machines.get(standby!)!.volumes.keys()].join()).to.contain('rows-standby-');
+  else expect(cluster.busyNodes).to.deep.equal([standby]);
 }
 
 describe('standbys in a simulated cluster', function () {

@@ -114,7 +114,6 @@ describe('the standby of a database on n1', () => {
     expect(cluster.findings).to.deep.equal([
       'wrong: The standby of volumes rows, uploads can take over, because node n1 is down.',
     ]);
-    expect(() => planForgetting(view(), 'rows')).to.throw('has a standby on n2');
     expect(() => cluster.promote({ isOldNodeOff: true })).to.throw('loses the latest writes');
     expect(() => cluster.promote({ acceptsLoss: true })).to.throw('may still be writing');
     cluster.promote(consent);

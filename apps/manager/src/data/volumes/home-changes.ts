@@ -1,7 +1,6 @@
 /** Plans the store changes of `enxame volume forget` and `enxame volume use`. Neither touches any data. Pure. */
-import { EnxameError, serviceLabels, settingsOf, type Change, type ClusterView } from '#libs/model';
+import { EnxameError, serviceLabels, type Change, type ClusterView } from '#libs/model';
 import {
-  completeStandbysOf,
   homeOf,
   isActiveMove,
   isLostVolume,
@@ -31,15 +30,6 @@ export function planForgetting(view: ClusterView, volume: string): Change[] {
     throw new EnxameError(
       'not-found',
       `nothing to forget: the cluster has no record of which node has volume ${volume}`,
-    );
-  const [standby] = completeStandbysOf(view, volume);
-  const isKept = servicesMounting(view, volume).some(
-    ({ spec }) => settingsOf(spec).standby.intervalMs !== undefined,
-  );
-  if (standby !== undefined && isKept)
-    throw new EnxameError(
-      'conflict',
-      `volume ${volume} has a standby on ${standby.node.hostname}, which an empty volume would overwrite. Use it with "enxame volume promote ${volume}", or first set the label ${serviceLabels.standby.intervalMs.name}=off`,
     );
   const changes = [
     ...forgetMove(view, volume),

@@ -9,6 +9,7 @@ import {
   type Change,
   type ClusterView,
   type MachineStop,
+  type NodeId,
   type NodeState,
   type Task,
 } from '#libs/model';
@@ -16,6 +17,8 @@ import {
   dataPlacementOf,
   homeOf,
   leases,
+  planVolumeHomes,
+  volumeHomes,
   promotions,
   referenceTo,
   standbys,
@@ -72,6 +75,8 @@ export class LeaseWorld {
   leaseEnds = 0;
   /** The machines that have announced their shutdown. */
   readonly stopping = new Map<Machine, MachineStop>();
+  /** Where the scheduler would start the database if its volumes had no home. */
+  fallback: Machine | undefined;
   readonly #random: SeededRandom;
   readonly #flaw: Flaw | undefined;
   readonly #task: Readonly<Task>;
@@ -93,7 +98,8 @@ export class LeaseWorld {
   }
 
   get home(): Machine {
-    return this.#machine(homeOf(this.view, 'rows')!.node!.id);
+    const node = homeOf(this.view, 'rows')?.node;
+    return node === undefined ? this.fallback! : this.#machine(node.id);
   }
 
   get witness(): Machine | undefined {
@@ -213,7 +219,8 @@ export class LeaseWorld {
   }
 
   #mayPlace(): boolean {
-    return this.#flaw === 'scheduler' || dataPlacementOf(this.view, this.#task)?.nodeIds.length === 1;
+    const { wayOut, nodeIds } = dataPlacementOf(this.view, this.#task) ?? {};
+    return this.#flaw === 'scheduler' || wayOut === undefined || nodeIds!.includes(this.home.id as NodeId);
   }
 
   /** Stores a user's command. Returns false if there is no leader, or the product refuses. */
@@ -237,6 +244,7 @@ export class LeaseWorld {
     const { nowMs } = this.network;
     for (const { id } of this.view.nodes.all()) this.#observe(leader, this.#machine(id));
     if (this.view.index !== this.#plannedIndex || nowMs % 10_000 < tickMs) {
+      this.commit(planVolumeHomes(this.view, this.view.serviceIds()));
       const newId = () => `id-${++this.#ids}` as never;
       const { changes, jobs } = planStandbys({ view: this.view, nowMs, newId });
       this.#plannedIndex = this.view.index;
@@ -286,6 +294,9 @@ export class LeaseWorld {
     const isHome = this.home === machine && isStaying;
     if (task === undefined) {
       if (!isHome || !isHeard || !this.#mayPlace()) return false;
+      const node = referenceTo(this.view.nodes.get(machine.id)!);
+      for (const home of volumeHomes.rows(this.view).all())
+        if (!home.hasData) this.commit([volumeHomes.patch(home, { node, hasData: true })]);
       const { version: _version, createdAtMs: _created, updatedAtMs: _updated, ...fields } = this.#task;
       this.commit([{ op: 'put', table: 'tasks', object: { ...fields, id, nodeId: machine.id } }]);
       return true;

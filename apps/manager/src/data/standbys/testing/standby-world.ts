@@ -185,6 +185,27 @@ export class StandbyWorld {
     this.world.patchNode(node as NodeId, { spec: { Role: 'worker', Availability } });
   }
 
+  /** The cluster counts the node as up until `kill`. */
+  silence(node: string): void {
+    this.world.killNode(node as NodeId);
+  }
+
+  /** Replaces all labels of both services, so that nothing else pins the volumes. */
+  relabel(Labels: Record<string, string>): void {
+    for (const { id, spec } of this.world.view.services.all())
+      this.world.updateService(id, { ...spec, Labels });
+  }
+
+  removeServices(): void {
+    for (const { id } of this.world.view.services.all()) this.world.removeService(id);
+  }
+
+  /** The machines on which a task is running, whether or not the cluster still wants it. */
+  get busyNodes(): string[] {
+    const running = [...this.world.view.tasks.all()].filter(({ status }) => status.state === 'running');
+    return [...new Set(running.map(({ nodeId }) => nodeId!))].filter((id) => !this.world.agents.isDead(id));
+  }
+
   kill(node: string): void {
     for (const copy of this.machines.get(node)!.copies.values()) delete copy.received;
     this.world.killNode(node as NodeId);
@@ -226,7 +247,7 @@ export class StandbyWorld {
     world.commit(changes);
     this.#ages.observe(world.view);
     try {
-      if (home !== undefined && home !== this.home) this.#checkPromotion(home);
+      if (home !== undefined && home !== (this.home || home)) this.#checkPromotion(home);
       else if (
         home !== undefined &&
         world.agents.isDead(home) &&
@@ -291,7 +312,8 @@ export class StandbyWorld {
     this.#setDivergedAside();
     this.#renewLeases();
     const strays = [...world.view.tasks.all()].filter(
-      (task) => isWanted(task) && task.status.state === 'running' && task.nodeId !== this.home,
+      (task) =>
+        isWanted(task) && task.status.state === 'running' && task.nodeId !== (this.home || task.nodeId),
     );
     if (strays.length > 0)
       this.#violations.push(new Error(`a task runs on ${strays[0]!.nodeId}, away from its data`));
