@@ -216,6 +216,11 @@ export async function restoreVolumes(
     ? { volumes, undo, replacedVolumes, node: choices.node }
     : { volumes, as, node: choices.node, backupIds: backups.map((backup) => backup.id) };
   const started = await client.call('restoreVolumes', { body });
+  // The plan's warnings were about its node. A restore replaces nothing until it has fetched all files.
+  if (started.node !== undefined && started.node !== node && (await cancelOperations(volumes[0]!)))
+    throw new UserError(
+      `the restore would now run on ${started.node} instead of ${node}. Run the command again to see the new plan`,
+    );
   console.log(
     `The restore continues if you interrupt this command. To cancel it: enxame volume cancel ${volumes[0]}`,
   );

@@ -164,6 +164,12 @@ describe('the automatic failover of a database on n1', () => {
       'by choosing another copy': () => each((name) => planNewHome(view(), name, to!)),
       'by a restore': restore,
       'after removing the node': () => (remove('nodes', 'n1'), restore()),
+      'after removing the node and asking for a manual failover': () => {
+        remove('nodes', 'n1');
+        cluster.deploy({ ...labels, 'enxame.failover': 'manual' });
+        plan();
+        each((name) => planNewHome(view(), name, to!));
+      },
       'after demoting the node': () => (cluster.setManagers(['n3', 'n4']), plan(), restore()),
       'by forgetting the volumes': () => each((name) => planForgetting(view(), name)),
       'by removing the services, forgetting the volumes and deploying again': () => {
@@ -368,13 +374,16 @@ describe('the automatic failover of a database on n1', () => {
     expect(held()).to.deep.equal(['n1 true']);
   });
 
-  it("makes a user's promotion wait for the lease too", async () => {
-    const killedAtMs = cluster.world.nowMs;
-    cluster.kill('n1');
-    cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
-    await cluster.runFor(60_000);
-    expect(latestPromotionOf(view(), 'rows')!.loss!.untilMs - killedAtMs).to.be.at.least(35_000);
-  });
+  for (const failover of ['auto', 'manual'])
+    it(`makes a user's promotion wait for the lease too, if the label is now ${failover}`, async () => {
+      const killedAtMs = cluster.world.nowMs;
+      cluster.kill('n1');
+      cluster.deploy({ ...labels, 'enxame.failover': failover });
+      if (failover === 'manual') await cluster.runFor(1);
+      cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+      await cluster.runFor(60_000);
+      expect(latestPromotionOf(view(), 'rows')!.loss!.untilMs - killedAtMs).to.be.at.least(35_000);
+    });
 
   for (const reason of ['reboot', 'poweroff'] as const)
     it(`hands the volumes over without a loss before a ${reason}`, async () => {

@@ -205,6 +205,11 @@ export class VolumeBackupsService {
         `to restore all volumes of that instant: enxame volume restore ${first.set.volumes.join(' ')} --at ${new Date(first.atMs).toISOString()}`,
       );
     warnings.push(...instantWarnings(backups));
+    // The search waits for a silent node, perhaps until it is down. The plan would then describe the wrong restore.
+    if (this.store.view().nodes.get(node.id)?.status.state === 'down')
+      throw refusal(
+        `node ${node.description.hostname} has just gone down. Run the command again to see the new plan`,
+      );
     const plan: RestorePlan = {
       node: referenceTo(node),
       ...(!request.node && { followsData: true }),
