@@ -60,8 +60,9 @@ export interface Rollout {
   code?: 'no-node';
   /** The task that caused the failure. An automatic rollback starts with the failed task of the update. */
   failedTask?: { id: TaskId; error?: string };
-  /** For a rollback: the ID of the rollout that it undoes, and why. */
+  /** For a rollback: the ID of the rollout that it undoes. */
   undoes?: string;
+  /** Why a rollback was started, or a check that follows a crash. */
   cause?: string;
   /** Set by a stack's undo or cancel if both versions update start-first and the spec names no order for rollbacks. */
   order?: 'start-first';

@@ -22,7 +22,14 @@ export { hasJustLostTask, nodesOnTrial } from './lost-nodes.js';
 export { nodesMeantFor } from './no-node.js';
 export type { Entrance, PortFinding } from './entrance.js';
 export { phaseText } from './progress-message.js';
-export { keepsTasks, recordsFeature, rolloutRules, serviceOfRollout, type Failure } from './record.js';
+export {
+  crashCause,
+  keepsTasks,
+  recordsFeature,
+  rolloutRules,
+  serviceOfRollout,
+  type Failure,
+} from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
 export { restoredSpec } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';

@@ -3,7 +3,7 @@ import { isWanted, type Task } from '#libs/model';
 import { restartRules } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
-import { latestOf, rolloutRules } from './record.js';
+import { crashCause, latestOf, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
 
 /**
@@ -79,7 +79,8 @@ function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Slo
   const mayExit = condition !== 'any' || delayMs >= periodicDelayMsMin;
   if (mayExit && last?.status.state === 'complete') return 'proven';
   // In a crash loop, the current task must run twice as long as the previous one did.
-  const lifeMs = (ended.length > 1 && lifetimeMsOf(last!)) || 0;
+  const isLooping = ended.length >= (latestOf(board.service).cause === crashCause ? 1 : 2);
+  const lifeMs = (isLooping && lifetimeMsOf(last!)) || 0;
   const neededMs = lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
   if (hasProvenTask(board, wantedTasks(board, slot), neededMs)) return 'proven';
   const tries = ended.filter((task) => isOfRollout(board, task));

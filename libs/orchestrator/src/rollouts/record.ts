@@ -108,6 +108,9 @@ function fieldsOf({ stableRevisionId }: Recorded, rollouts: Rollout[]): RecordFi
   return { rollouts, updateStatus: dockerStatusOf(rollouts.at(-1)!), stableRevisionId };
 }
 
+/** The `cause` of a check for which one crash counts as a crash loop. */
+export const crashCause = 'a task has crashed';
+
 /** Returns the update or rollback settings that apply to the latest rollout. */
 export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const { spec } = service;

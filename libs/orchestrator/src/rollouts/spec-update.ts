@@ -18,6 +18,7 @@ import { movesPorts } from './moved-ports.js';
 import {
   amended,
   appended,
+  crashCause,
   hasUntriedPorts,
   isProven,
   latestOf,
@@ -34,6 +35,8 @@ export interface SpecChange {
   revisionId: RevisionId;
   author: string;
   atMs: number;
+  /** The check is started because a task has crashed, so the version has more to prove. */
+  followsCrash?: boolean;
   /** Set if the change is a rollback. */
   rollback?: Failure & Pick<Rollout, 'order'> & { isAutomatic: boolean };
 }
@@ -77,7 +80,7 @@ export function specUpdate(view: ClusterView, stored: Readonly<Service>, change:
 export function rolloutCheck(
   view: ClusterView,
   stored: Readonly<Service>,
-  by: Pick<SpecChange, 'author' | 'atMs'>,
+  by: Pick<SpecChange, 'author' | 'atMs' | 'followsCrash'>,
 ): RolloutWrite {
   const service = withRollouts(view, stored);
   const { spec, revisionId, release } = service;
@@ -132,11 +135,12 @@ function recordFields(
         arePortsChecked: undefined,
       });
     }
-    if (isProven(service)) return appended(service, { ...start, kind: 'check' });
+    const check = { ...start, ...(change.followsCrash && { cause: crashCause }) };
+    if (isProven(service)) return appended(service, { ...check, kind: 'check' });
     const held = specBeforeMove(view, service, revisionId);
     const moves = latest.stage === 'paused' && movesPorts(held ?? service.spec, spec);
     const to = moves ? (held ? latest.to : from) : start.to;
-    return appended(service, { ...start, kind: 'retry', from: latest.from, to });
+    return appended(service, { ...check, kind: 'retry', from: latest.from, to });
   }
   const { reason, failedTask, isAutomatic, order } = rollback;
   const replacing: Partial<Rollout> = {

@@ -157,10 +157,14 @@ export function planAutomaticRollback(
 }
 
 /** Starts a rollout that checks the service as it is. It writes no spec, so a job does not run again. */
-export function planCheck(context: WriteContext, service: Readonly<Service>): ServiceWrite {
+export function planCheck(
+  context: WriteContext,
+  service: Readonly<Service>,
+  { followsCrash = false } = {},
+): ServiceWrite {
   const { spec } = service;
   requireInScope(context.access, 'service', spec);
-  const write = rolloutCheck(context.view, service, stampOf(context));
+  const write = rolloutCheck(context.view, service, { ...stampOf(context), followsCrash });
   return { spec, settings: settingsOf(spec), refusals: [], warnings: [], ...write };
 }
 

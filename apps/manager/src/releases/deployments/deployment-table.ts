@@ -87,7 +87,10 @@ export interface Step {
    * retried.
    */
   arrivedBefore?: number;
-  /** The store's index when the step was done. If a task crashes after that, the service is checked again at the end. */
+  /**
+   * The store's index when the step began, or when its last check after a crash was done. If a task crashes after that,
+   * the service is checked again at the end.
+   */
   doneAtIndex?: number;
   /**
    * The service was changed or removed outside this deployment. No automatic undo follows, because it would overwrite

@@ -15,7 +15,9 @@ import {
   type Task,
 } from '#libs/model';
 import {
+  crashCause,
   findRollout,
+  hasLostLease,
   holdOn,
   isHalted,
   isScheduled,
@@ -203,7 +205,7 @@ function crashWaitOf(view: ClusterView, service: Readonly<Service>): string {
   );
   if (awaited.length === 0) return '';
   const seconds = Math.ceil(Math.max(...awaited) / 1_000);
-  return `, waiting until it has run for ${formatDuration(seconds * 1_000)}, because it has crashed repeatedly`;
+  return `, waiting until it has run for ${formatDuration(seconds * 1_000)}, because it has crashed`;
 }
 
 function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {
@@ -253,8 +255,19 @@ export function hasCrashedSince(
         task.revisionId === revisionId &&
         task.version > index &&
         !wasInterrupted(task) &&
+        !hasLostLease(task) &&
         (task.status.state === 'failed' || task.status.state === 'rejected'),
     );
+}
+
+/** For a step that is done: its next `doneAtIndex`. Only a check that followed a crash has judged the crashes so far. */
+export function crashesJudgedUntil(
+  view: ClusterView,
+  { objectId = '', rolloutId = '', doneAtIndex }: Step,
+): number {
+  const hasJudged = findRollout(view, rolloutId)?.cause === crashCause;
+  // The check's end was written to the service, perhaps under an earlier leader.
+  return hasJudged || doneAtIndex === undefined ? view.services.get(objectId)!.version : doneAtIndex;
 }
 
 /** True if no task of the current spec has started a container. */

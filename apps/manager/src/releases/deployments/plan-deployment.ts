@@ -11,7 +11,13 @@ import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { closed } from './history.js';
-import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import {
+  crashesJudgedUntil,
+  hasCompletedTask,
+  isRunningJob,
+  judgeService,
+  mayRunAgain,
+} from './judge-service.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { failureBeforePruning, routeFailure } from './route-outcome.js';
@@ -75,7 +81,7 @@ export function planDeployment(
     return withRerunWarning(input.view, {
       ...withInterruptionWarning(input.view, step),
       ...verdict,
-      ...(verdict.state === 'done' && { doneAtIndex: input.view.index }),
+      ...(verdict.state === 'done' && { doneAtIndex: crashesJudgedUntil(input.view, step) }),
       ...(isOverdue && { state: 'failing' }),
     });
   });

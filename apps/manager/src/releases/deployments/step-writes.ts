@@ -45,7 +45,9 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
   return attempt(
     transaction,
     (draft) =>
-      step.action === 'remove' ? remove(draft, deployment, step) : startService(draft, deployment, step),
+      step.action === 'remove'
+        ? remove(draft, deployment, step)
+        : startService(draft, deployment, { ...step, doneAtIndex: draft.view.index }),
     (error) => {
       const verb = {
         create: 'create',
@@ -194,8 +196,12 @@ function lastingRouteWarnings(
   return routeWarnings(spec, later.view);
 }
 
-function check(transaction: Transaction, service: Readonly<Service>): string | undefined {
-  return accepted(transaction, planCheck(transaction.context, service)).rolloutId;
+function check(
+  transaction: Transaction,
+  service: Readonly<Service>,
+  { followsCrash = false } = {},
+): string | undefined {
+  return accepted(transaction, planCheck(transaction.context, service, { followsCrash })).rolloutId;
 }
 
 function accepted(transaction: Transaction, write: ServiceWrite): ServiceWrite {
@@ -216,8 +222,8 @@ export function checkAgain(transaction: Transaction, step: Step): Step {
 }
 
 /**
- * Reopens a step that is done if its service has since been removed or changed, or has crashed, perhaps because of a
- * later step. Otherwise returns undefined.
+ * Reopens a step that is done if its service has since been removed or changed, or has crashed since the step began. A
+ * rollout overlooks a crash after the monitor time. Otherwise returns undefined.
  */
 export function reopened(transaction: Transaction, step: Step): Step | undefined {
   const { view } = transaction;
@@ -235,7 +241,12 @@ export function reopened(transaction: Transaction, step: Step): Step | undefined
   if (!hasCrashedSince(view, service, step.doneAtIndex ?? Infinity)) return undefined;
   return attempt(
     transaction,
-    (draft) => ({ ...step, state: 'running', text: 'checking', rolloutId: check(draft, service) }),
+    (draft) => ({
+      ...step,
+      state: 'running',
+      text: 'checking',
+      rolloutId: check(draft, service, { followsCrash: true }),
+    }),
     (error) => ({
       ...step,
       state: 'failed',

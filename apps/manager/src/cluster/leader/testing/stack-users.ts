@@ -2,7 +2,7 @@
  * Users who deploy, undo, cancel and change one stack at random. The checks know from an image's tag whether it works.
  * No client drives a deployment, so a killed client is one that never looks again, or that repeats its command.
  */
-import { isWanted, type ClusterView, type ServiceSpec } from '#libs/model';
+import { isWanted, machineRestarted, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import {
@@ -29,6 +29,8 @@ export class StackUsers {
   readonly #excused = new Set<number>();
   /** The images of each deployment that succeeded. */
   readonly #succeeded = new Map<number, string[]>();
+  /** The image that has crashed during a deployment, by the deployment's number and the service's name. */
+  readonly #crashed = new Map<string, string>();
   #release = 0;
   #lastDeploy = '';
 
@@ -41,6 +43,7 @@ export class StackUsers {
         if (row.kind === 'existing') this.#succeeded.set(row.number, imagesOf(row));
         if (earlier && isOpen(earlier) && !isOpen(row)) this.#checkOutcome(after, row);
       }
+      this.#noteCrashes(before, after);
       this.#checkJobs(before, after);
     });
   }
@@ -121,7 +124,7 @@ export class StackUsers {
 
   #drawTag(release: number): string {
     const good = Array<string>(12).fill('v');
-    const kind = this.#random.pick([...good, 'crash', 'bad', 'lives1.5s', 'lives4s', 'lives30s']);
+    const kind = this.#random.pick([...good, 'crash', 'bad', 'lives1.5s', 'lives4s', 'lives7s', 'lives30s']);
     return this.#random.chance(0.15) ? 'v0' : `${kind}${release}`;
   }
 
@@ -160,6 +163,11 @@ export class StackUsers {
     if (!isExcused && specs.every(neverCrashes)) expect(state, title).to.equal('succeeded');
     if (!isExcused) this.outcomes.push(`${kind} ${state}`);
     if (state !== 'succeeded') return;
+    // A version that crashes does so every time, so nothing can have shown since that it is sound.
+    for (const spec of specs.filter((each) => !neverCrashes(each)))
+      expect(this.#crashed.get(`${number} ${spec.Name}`), `a crash during ${title}`).to.not.equal(
+        imageOf(spec),
+      );
     this.#succeeded.set(number, imagesOf(row));
     if (restores !== undefined) expect(imagesOf(row), title).to.deep.equal(this.#succeeded.get(restores));
     if (isExcused) return;
@@ -172,6 +180,21 @@ export class StackUsers {
     }
     for (const { name, action } of steps)
       if (action === 'remove') expect(view.serviceByName(name), name).to.equal(undefined);
+  }
+
+  #noteCrashes(before: ClusterView, after: ClusterView): void {
+    const row = historyOf(after, 'shop').find(isOpen);
+    // Pruning cannot be taken back, so the verdict on the services falls before it.
+    if (row === undefined || row.steps.some(({ stage, state }) => stage === 'prune' && state !== 'queued'))
+      return;
+    for (const { name, rolloutId } of row.steps) {
+      const service = rolloutId === undefined ? undefined : after.serviceByName(name);
+      for (const { id, revisionId, status } of service ? after.tasksOfService(service.id) : []) {
+        const isNew = status.state === 'failed' && before.tasks.get(id)?.status.state !== 'failed';
+        if (isNew && status.error !== machineRestarted && revisionId === service!.revisionId)
+          this.#crashed.set(`${row.number} ${name}`, imageOf(service!.spec));
+      }
+    }
   }
 
   #checkJobs(before: ClusterView, after: ClusterView): void {
