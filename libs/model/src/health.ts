@@ -153,6 +153,8 @@ export interface GatheredHealth {
   isManager: boolean;
   /** The node has announced a reboot, and is still expected back. */
   isRebooting?: true;
+  /** The deployments' jobs that the node still runs, although it is drained. */
+  awaitedJobs?: string[];
   /** Address that its overlay traffic goes to. */
   overlayAddress?: string;
   hasWireGuard?: boolean;

@@ -13,4 +13,4 @@ export { beginTerm } from './term.js';
 export { dependenciesOf, dependencyRule, findDependency } from './dependencies/label.js';
 export * from './scaling/index.js';
 export * from './volumes/index.js';
-export { hasLostLease, mayRunUnseen, wasInterrupted } from './task-predicates.js';
+export { hasLostLease, mayBeRunning, mayRunUnseen, wasInterrupted } from './task-predicates.js';

@@ -4,6 +4,7 @@
  * (`cron/plan-cron.ts`). Source: SwarmKit `orchestrator/jobs`.
  */
 import { compareTaskStates, isWanted, type Service, type Task } from '#libs/model';
+import { mayFinish } from './deployed-job.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isDone, isLive, isLost, hasEnded } from './task-predicates.js';
 
@@ -79,6 +80,7 @@ function planNodes(board: ServiceBoard): void {
 function planDrains(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
     for (const task of slot.tasks.filter((one) => isLive(one) && board.mustLeave(one))) {
+      if (mayFinish(board, task)) continue;
       if (!board.isGlobal) {
         board.create({
           slot: task.slot,

@@ -5,6 +5,7 @@
  */
 import type { ClusterView, Service, ServiceId } from '#libs/model';
 import { forgetRuns, planCron } from './cron/plan-cron.js';
+import { haltIfCutShort } from './deployed-job.js';
 import { planGlobal } from './global.js';
 import { planHaltedService } from './halted-service.js';
 import { planHandovers } from './handover.js';
@@ -86,7 +87,12 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   }
   wakeForUpdate(board);
   if (planTrial(board)) return board;
-  const planners = board.isJob ? (isHalted(service) ? haltedJobPlanners : jobPlanners) : servicePlanners;
+  haltIfCutShort(board);
+  const planners = board.isJob
+    ? isHalted(board.service)
+      ? haltedJobPlanners
+      : jobPlanners
+    : servicePlanners;
   for (const plan of planners) if (!board.awaitsRevision) plan(board);
   return board;
 }

@@ -5,20 +5,13 @@
  * program, and does not help when a machine has died.
  */
 import { isWanted, type Task } from '#libs/model';
+import { mayFinish } from './deployed-job.js';
 import { restartVerdict } from './restart-verdict.js';
 import { isOfRollout } from './rollouts/proof.js';
 import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { nodeAvailability } from './node-availability.js';
-import {
-  endedByItself,
-  hasEnded,
-  hasLostLease,
-  isDone,
-  isLive,
-  isLost,
-  mayRunUnseen,
-} from './task-predicates.js';
+import { endedByItself, hasEnded, hasLostLease, isDone, isLive, isLost } from './task-predicates.js';
 import { hasWaited, ownTime } from './term.js';
 
 export function planRestarts(board: ServiceBoard): void {
@@ -29,7 +22,7 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
   const { view } = board.input;
   const out = slot.tasks.filter(
     (task) =>
-      isWanted(task) && !isDone(task) && (hasEnded(task) || (isLost(view, task) && !isAwaited(board, task))),
+      isWanted(task) && !isDone(task) && (hasEnded(task) || (isLost(view, task) && !mayFinish(board, task))),
   );
   const last = out.at(-1);
   if (last === undefined) return;
@@ -44,14 +37,6 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
     replace(board, slot, last, survivors);
   }
   for (const task of out) retire(board, task);
-}
-
-/**
- * A node that does not answer may still run its tasks. A migration must neither run twice at once nor be stopped when
- * its node returns, so it keeps its slot until the deployment gives up.
- */
-function isAwaited({ input, isJob, service }: ServiceBoard, task: Readonly<Task>): boolean {
-  return isJob && mayRunUnseen(input.view, task) && input.isDeployedJob?.(input.view, service) === true;
 }
 
 function retire(board: ServiceBoard, task: Readonly<Task>): void {

@@ -49,11 +49,14 @@ export function isLost(view: ClusterView, task: Readonly<Task>): boolean {
   return availability === 'gone' || availability === 'down';
 }
 
+/** True for a task that has not ended, and that its node may have started. */
+export function mayBeRunning({ desiredState, status }: Readonly<Task>): boolean {
+  return status.state === 'ready' ? desiredState !== 'ready' : ['starting', 'running'].includes(status.state);
+}
+
 /** True if the task's node is down, and may have started the task. */
-export function mayRunUnseen(view: ClusterView, { nodeId, desiredState, status }: Readonly<Task>): boolean {
-  const mayHaveStarted =
-    status.state === 'ready' ? desiredState !== 'ready' : ['starting', 'running'].includes(status.state);
-  return mayHaveStarted && nodeId !== undefined && nodeAvailability(view, nodeId) === 'down';
+export function mayRunUnseen(view: ClusterView, task: Readonly<Task>): boolean {
+  return mayBeRunning(task) && task.nodeId !== undefined && nodeAvailability(view, task.nodeId) === 'down';
 }
 
 /** True if the task can no longer be running, as far as the cluster can know. */

@@ -51,6 +51,7 @@ export interface NodeFacts {
   /** Set if another node has the same name, so that commands need the ID. */
   id?: string;
   isRebooting?: true;
+  awaitedJobs?: string[];
   /** Set if the node is not ready. It has been in that state since this time or earlier. */
   updatedAtMs?: number;
   address: string;

@@ -168,6 +168,7 @@ function nodeFacts(node: DockerNode, gathered: GatheredHealth | undefined): Node
     ...(Status.State !== 'ready' && { updatedAtMs: Date.parse(node.UpdatedAt) }),
     ...linkFacts(gathered),
     ...(gathered?.isRebooting && { isRebooting: true }),
+    ...(gathered?.awaitedJobs && { awaitedJobs: gathered.awaitedJobs }),
     ...(gathered?.health === undefined ? {} : { health: gathered.health }),
   };
 }

@@ -69,6 +69,9 @@ export function statusLines(deployment: Deployment): string[] {
     Commit: commit,
     Snapshot: deployment.snapshot && snapshotText(deployment.snapshot),
   };
+  const warnings = steps.flatMap((step) =>
+    step.warnings.map((warning) => printable(`! ${titleOf(stack, step)}: ${warning}`)),
+  );
   const rows = steps.map((step) => [
     titleOf(stack, step),
     actionOf(step, notes),
@@ -78,6 +81,7 @@ export function statusLines(deployment: Deployment): string[] {
   return [
     ...aligned(Object.entries(facts).flatMap(([name, value]) => (value ? [[`${name}:`, value]] : []))),
     ...(rows.length === 0 ? [] : ['', ...aligned([['NAME', 'ACTION', 'STATE', 'DETAILS'], ...rows])]),
+    ...(warnings.length === 0 ? [] : ['', ...warnings]),
     ...(notes.length === 0 ? [] : ['', ...notes.map(printable)]),
     ...(deployment.since
       ? ['', 'Since this deployment:', ...deployment.since.map((line) => `  ${line}`)]

@@ -227,6 +227,11 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     ],
   ],
   [
+    'a drain that waits for a migration',
+    withNodes(manager(1), node(2, { availability: 'drain', awaitedJobs: ['shop_migrate'] })),
+    [['+ Node m2 is being drained, and waits for job shop_migrate to finish.', 'enxame why shop_migrate']],
+  ],
+  [
     'an even number of managers',
     withNodes(manager(1), manager(2), node(3, { availability: 'drain' })),
     [

@@ -99,6 +99,10 @@ function stateOf(node: NodeFacts, mustStay: boolean): Found[] {
     ];
   }
   if (availability === 'active') return [];
+  if (node.awaitedJobs !== undefined)
+    return node.awaitedJobs.map((job) =>
+      advice(`Node ${name} is being drained, and waits for job ${job} to finish.`, `enxame why ${job}`),
+    );
   const what = availability === 'drain' ? 'is drained' : 'is paused and gets no new tasks';
   return [advice(`Node ${name} ${what}.`, `docker node update --availability active ${id}`)];
 }

@@ -28,6 +28,7 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
+import { jobsAwaitedBy } from '../../releases/deployments/awaited-jobs.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { storePromotion } from './promotion-rules.js';
 import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
@@ -277,6 +278,8 @@ function planGroup(
     return void plan.changes.push(standbys.patch(active, { takesOver, volumes }));
   if (canTakeOver && mustHandOver(view, home, volumes)) {
     if (afterFailure(active, nowMs) > nowMs) return;
+    // A handover stops the volumes' tasks, and a migration on this node may be using them.
+    if (home.status.stopping === undefined && jobsAwaitedBy(view, home).length > 0) return;
     const request = { id: active.id, volumes, from, to: referenceTo(target), cause: 'drain' } as const;
     return void plan.changes.push(storePromotion(view, request));
   }

@@ -5,6 +5,7 @@ import {
   trafficEncryptionOf,
   type Cluster,
   type ClusterHealth,
+  type ClusterView,
   type GatheredHealth,
   type Node,
   type NodeHealth,
@@ -14,6 +15,7 @@ import { X509Certificate } from 'node:crypto';
 import type { ApiDependencies } from '../../api/edge/providers.js';
 import type { EngineClient } from '../../api/engine/engine-client.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
+import { jobsAwaitedBy } from '../../releases/deployments/awaited-jobs.js';
 import { serviceHealth } from './service-health.js';
 import { probeSilentNode } from './silent-node.js';
 import { addEvidence } from './task-evidence.js';
@@ -66,7 +68,7 @@ export async function gatherNodes(
   if (probesLinks) await inTurn(all, (node) => ask(node, true));
   const nodes = await inTurn(all, async (node): Promise<GatheredHealth> => {
     const health = await ask(node);
-    return { ...storedHealth(node), ...(health && { health }) };
+    return { ...storedHealth(view, node), ...(health && { health }) };
   });
   const silent = nodes.filter(({ health }) => health === undefined);
   await inTurn(silent.slice(0, askedAtOnce), async (node) => {
@@ -76,7 +78,9 @@ export async function gatherNodes(
   return nodes;
 }
 
-export function storedHealth({ id, description, status, manager }: Readonly<Node>): GatheredHealth {
+export function storedHealth(view: ClusterView, node: Readonly<Node>): GatheredHealth {
+  const { id, description, status, manager } = node;
+  const awaitedJobs = jobsAwaitedBy(view, node).map(({ spec }) => spec.Name);
   return {
     id,
     hostname: description.hostname,
@@ -85,6 +89,7 @@ export function storedHealth({ id, description, status, manager }: Readonly<Node
     overlayAddress: status.dataPathAddress ?? status.address,
     hasWireGuard: status.linkKey !== undefined,
     ...(status.stopping === 'reboot' && { isRebooting: true }),
+    ...(awaitedJobs.length > 0 && { awaitedJobs }),
   };
 }
 

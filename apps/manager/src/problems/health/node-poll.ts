@@ -73,7 +73,7 @@ export function storedMachineFacts(
   const all = [...view.nodes.all()];
   const nodes = all.map((node) => {
     const { health, silence } = answers?.get(node.id) ?? {};
-    return { ...storedHealth(node), health, silence };
+    return { ...storedHealth(view, node), health, silence };
   });
   const shown = all.map(
     (node) => presentNode(node, { leaderId, wanted: undefined }) as unknown as DockerNode,

@@ -16,6 +16,7 @@ import { composeAdvice } from '#libs/status';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../../objects/services/service.presenter.js';
+import { finishesOnItsNode } from '../../releases/deployments/awaited-jobs.js';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
 import { rolloutWaitCause } from './rollout-wait.js';
@@ -70,6 +71,7 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
       : []),
     ...scheduleCauses(view, service, health.scheduleNotes),
     ...placementCauses(view, service),
+    ...drainCauses(view, service),
   ];
   const runsToCompletion = isJob(service.spec) || health.isScheduled;
   const count = runsToCompletion
@@ -228,6 +230,19 @@ function placementCauses(view: ClusterView, { id, spec }: Readonly<Service>): Ca
     ];
   }
   return [];
+}
+
+function drainCauses(view: ClusterView, { id, spec }: Readonly<Service>): CauseDto[] {
+  return view.tasksOfService(id).flatMap((task) => {
+    const node = view.nodes.get(task.nodeId ?? '');
+    if (node?.spec.Availability !== 'drain' || !finishesOnItsNode(view, task)) return [];
+    const { hostname } = node.description;
+    const stop = `enxame stack cancel ${spec.Labels?.[stackLabel]} --stop-jobs`;
+    return cause('placement', `The drain of ${hostname} waits for this job, because a deployment runs it.`, {
+      node: hostname,
+      suggestions: [suggest('Let it finish, or stop it half way', stop)],
+    });
+  });
 }
 
 /** Handled separately, because a global service that no node accepts has no task to explain. */

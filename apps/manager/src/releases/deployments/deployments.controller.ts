@@ -201,17 +201,20 @@ export class DeploymentsController {
       if ((request[name as keyof typeof textLengthMax] ?? '').length > max)
         throw invalidArgument(`"${name}" can have at most ${max} characters`);
     const { requestId } = request;
-    let number = historyOf(this.store.view(), stack).find(
-      (row) => requestId && row.requestId === requestId,
-    )?.number;
+    const accepted = (): number | undefined =>
+      historyOf(this.store.view(), stack).find((row) => requestId && row.requestId === requestId)?.number;
+    let number = accepted();
     if (number === undefined)
       await proposeInSequence(this.store, () => {
         const { record, changes } = plan(this.#context(access));
         number = record.number;
         return changes;
       }).catch((error: unknown) => {
-        // If two requests raced, tell the loser whose deployment is running.
-        if (number !== undefined) requireTurn(this.store.view(), stack, request);
+        const wasPlanned = number !== undefined;
+        // If two requests raced, the loser gets the winner's deployment if it is a repeat, and else learns whose it is.
+        number = accepted();
+        if (number !== undefined) return;
+        if (wasPlanned) requireTurn(this.store.view(), stack, request);
         throw error;
       });
     return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));

@@ -53,6 +53,12 @@ describe('the deployments API', () => {
     expect((await call(shop, `POST ${path}/1/cancel`)).message).to.include('has already ended');
   });
 
+  it('gives the same deployment to a request and a repeat that arrive together', async () => {
+    const request = { services: [web()], requestId: 'a' };
+    const answers = await Promise.all([1, 2, 3].map(() => call(shop, `POST ${path}`, request)));
+    for (const answer of answers) expect(answer).to.include({ status: 201, number: 1 });
+  });
+
   it("keeps a limited token to its stack and to its role's settings, and stores nothing of a refused request", async () => {
     const blog = await api.token('deployer', { stacks: ['blog'] });
     const secrets = [{ Name: 'shop_key', Data: 'YQ==' }];

@@ -152,7 +152,8 @@ function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
   const blockage = blockageOf(view, service);
   if (blockage !== undefined) return { state: 'running', text: blockage, isBlocked: true };
   const { running, wanted, isComplete, text } = countOf(view, service);
-  if (runsOnce(view, spec)) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
+  if (runsOnce(view, spec))
+    return { state: 'running', text: running > 0 ? `running${drainWaitOf(view, service)}` : 'starting' };
   const wait = portWaitOf(view, service, rollout) || crashWaitOf(view, service);
   // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
   if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
@@ -188,6 +189,13 @@ function leftBehind(view: ClusterView, service: Readonly<Service>): string {
   return nodes.length === 0
     ? ''
     : `; the old version stays on ${nodes.join(', ')}, where no new task can start`;
+}
+
+function drainWaitOf(view: ClusterView, job: Readonly<Service>): string {
+  const drained = liveTasks(view, job)
+    .map(({ nodeId = '' }) => view.nodes.get(nodeId))
+    .find((node) => node?.spec.Availability === 'drain');
+  return drained === undefined ? '' : `; the drain of ${drained.description.hostname} waits for it`;
 }
 
 function portWaitOf(view: ClusterView, service: Readonly<Service>, rollout: Rollout): string {

@@ -4,10 +4,11 @@
  */
 import { isEnxameError, isJob, isWanted, type Change, type ClusterView, type IdSource } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { isScheduled, mayRunUnseen } from '#libs/orchestrator';
+import { hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
+import { awaitsEarlierRun } from './awaited-jobs.js';
 import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { closed } from './history.js';
@@ -246,8 +247,7 @@ function awaitedBy(
   // What an undo removes may be the cause of the trouble, so that does not wait.
   if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
     return ['the gateway'];
-  if (step.kind === 'service' && step.action !== 'keep' && isRunningJob(view, view.serviceByName(step.name)))
-    return [jobWait];
+  if (awaitsEarlierRun(view, step)) return [jobWait];
   const giver = portGiver(deployment, step, before, view);
   if (giver !== undefined) return [`${giver.name} to release its port`];
   return (step.after ?? []).flatMap(({ name, isRequired }) => {
@@ -360,22 +360,20 @@ function withRerunWarning(view: ClusterView, step: Step): Step {
   return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
 }
 
-/** A drain stops a job in the middle, and its next task begins again. A job on a node that is down may run on. */
+/** A job that goes down with its machine is retried if its restart policy says so. One on a node that is down may run on. */
 function withInterruptionWarning(view: ClusterView, step: Step): Step {
   const job = step.isJob && step.hasWritten ? view.services.get(step.objectId ?? '') : undefined;
   const cut = (job ? view.tasksOfService(job.id) : []).find(
     (task) =>
       task.revisionId === job?.revisionId &&
-      ((task.status.state === 'shutdown' && task.status.upMs !== undefined) ||
-        (!isWanted(task) && mayRunUnseen(view, task))),
+      (wasInterrupted(task) || hasLostLease(task) || (!isWanted(task) && mayRunUnseen(view, task))),
   );
   if (cut === undefined) return step;
   const node = view.nodes.get(cut.nodeId ?? '');
-  const why = node?.spec.Availability === 'drain' ? ' by a drain' : '';
   const place = node?.description.hostname ?? 'its node';
   const warning = mayRunUnseen(view, cut)
-    ? `it may still be running on ${place}, which is down. It is stopped when that node returns. Until then, another deployment could run it twice at once`
-    : `it was stopped in the middle of its run on ${place}${why}. What it had changed by then stays`;
+    ? `it may still be running on ${place}, which is down. It is stopped when that node returns, and no deployment runs it again until then`
+    : `it was stopped in the middle of its run on ${place}. What it had changed by then stays`;
   const isKnown = step.warnings?.some((each) => each.slice(0, 20) === warning.slice(0, 20));
   return isKnown ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
 }

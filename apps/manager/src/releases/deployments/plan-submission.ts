@@ -28,6 +28,7 @@ import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
 import { requireWholeData } from './data-undo.js';
+import { requireNoUnseenRun } from './awaited-jobs.js';
 import {
   historyOf,
   isOpen,
@@ -101,6 +102,7 @@ export function planSubmission(
   // A token's policy adds labels, so only the admitted spec shows whether a service changes.
   const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
   const steps = stepsFor(services);
+  for (const step of steps) requireNoUnseenRun(view, step);
   const stays = (kind: Step['kind'], name: string): boolean =>
     !steps.some((step) => step.kind === kind && step.name === name);
   const present = contentOf(view, stack);

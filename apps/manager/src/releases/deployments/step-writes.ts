@@ -27,6 +27,7 @@ import {
   rollbackTarget,
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
+import { requireNoUnseenRun } from './awaited-jobs.js';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import {
   hasCrashedSince,
@@ -97,6 +98,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     };
   if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live))
     return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
+  requireNoUnseenRun(transaction.view, step);
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
   const isNew = live === undefined || step.action === 'recreate' || isHalted(live) || isParked(live);
   const keeping = writeWithOldSites(transaction, deployment, service);

@@ -36,6 +36,7 @@ import {
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
+import { finishesOnItsNode, jobsAwaitedBy } from '../../releases/deployments/awaited-jobs.js';
 
 interface Input {
   view: ClusterView;
@@ -77,9 +78,11 @@ export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpe
       ? service.spec.Name
       : [],
   );
+  const awaited = jobsAwaitedBy(view, next).map((job) => job.spec.Name);
   const effects = [
     spec.Availability !== 'active' && `${name} gets no new tasks until it is activated.`,
     services.length === 0 && 'No task is moved or stopped.',
+    awaited.length > 0 && `A deployment's jobs finish on ${name} first: ${awaited.join(', ')}.`,
     moving.length > 0 && `Tasks move: ${moving.join(', ')}.`,
     stopping.length > 0 && `Global services stop on ${name}: ${stopping.join(', ')}.`,
     starting.length > 0 && `Global services start on ${name}: ${starting.join(', ')}.`,
@@ -130,7 +133,7 @@ function departuresOf({ view, nowMs, newId }: Input, node: Readonly<Node>): Depa
   const bySuccessor = new Map<TaskId, Departure>();
   for (const task of view.tasksOfNode(node.id).filter(isLive)) {
     const service = view.services.get(task.serviceId);
-    if (service === undefined) continue;
+    if (service === undefined || finishesOnItsNode(view, task)) continue;
     // The constraints do not apply to an old version's tasks, which wait for their turn in the rollout.
     const isBound = isGlobal(service) || templates.runsButForConstraints(task, service.revisionId);
     if (!isDrained && (!isBound || meetsConstraints(node, service))) continue;

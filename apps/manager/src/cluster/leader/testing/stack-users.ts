@@ -199,10 +199,17 @@ export class StackUsers {
 
   #checkJobs(before: ClusterView, after: ClusterView): void {
     const job = before.serviceByName('shop_migrate');
-    if (job === undefined || after.services.get(job.id)?.revisionId === job.revisionId) return;
+    if (job === undefined) return;
     const running = before
       .tasksOfService(job.id)
       .filter((task) => isWanted(task) && task.status.state === 'running');
+    for (const { id, nodeId = '' } of running)
+      if (
+        after.tasks.get(id)?.status.state === 'running' &&
+        after.nodes.get(nodeId)?.status.state === 'ready'
+      )
+        expect(isWanted(after.tasks.get(id)!), 'no running migration is stopped').to.equal(true);
+    if (after.services.get(job.id)?.revisionId === job.revisionId) return;
     expect(running, 'no running migration is replaced').to.deep.equal([]);
     if (after.services.get(job.id) !== undefined)
       expect(historyOf(after, 'shop').at(-1)?.kind, 'no undo runs a migration').to.equal('deploy');

@@ -64,7 +64,8 @@ export class TrueOutcomes {
     }
     const isByUser = / by root$|^scaling to 0|^its deployment stopped it$/.test(reason);
     // A job that may not restart fails with its machine, and one that no node takes is stopped by its deployment.
-    const isByNode = isJob(spec) && (failedTask?.error === machineRestarted || reason.includes('stopped it'));
+    const isByNode =
+      isJob(spec) && (failedTask?.error === machineRestarted || /stopped it|cut short/.test(reason));
     if ((state === 'failed' || state === 'rolled-back') && !isByUser && !isByNode && neverCrashes(spec))
       broken('a good version failed', rollout);
   }

@@ -236,6 +236,13 @@ export class Stage {
         return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
       case 'silence':
         return world.declareDown(first as NodeId);
+      case 'shut-down':
+        return world.patchNode(first as NodeId, {
+          status: { ...view.nodes.get(first)!.status, stopping: 'reboot' },
+        });
+      case 'cut-off':
+        world.agents.disconnect(view, first as NodeId);
+        return world.declareDown(first as NodeId);
       case 'revive':
         return world.reviveNode(first as NodeId);
       case 'drop':

@@ -1,0 +1,54 @@
+/** Finds the runs of jobs that a drain or a deployment must wait for. Pure. */
+import { EnxameError, isWanted, type ClusterView, type Node, type Service, type Task } from '#libs/model';
+import { mayBeRunning, mayRunUnseen } from '#libs/orchestrator';
+import { isDeployedJob, type Step } from './deployment-table.js';
+import { isRunningJob, needsAnotherTry } from './judge-service.js';
+import { runsOnce } from './stack-content.js';
+
+/** True for a started task of a deployment's job. A drain lets it finish. */
+export function finishesOnItsNode(view: ClusterView, task: Readonly<Task>): boolean {
+  const service = view.services.get(task.serviceId);
+  return service !== undefined && isWanted(task) && mayBeRunning(task) && isDeployedJob(view, service);
+}
+
+/** The jobs that a drained node still runs. */
+export function jobsAwaitedBy(view: ClusterView, { id, spec }: Readonly<Node>): Readonly<Service>[] {
+  if (spec.Availability !== 'drain') return [];
+  const tasks = view.tasksOfNode(id).filter((task) => finishesOnItsNode(view, task));
+  return [...new Set(tasks.map(({ serviceId }) => view.services.get(serviceId)!))];
+}
+
+/** True while the step must wait for an earlier run of its job, which includes one that is being stopped. */
+export function awaitsEarlierRun(view: ClusterView, step: Step): boolean {
+  const job = jobWrittenBy(view, step);
+  if (job === undefined) return false;
+  const isStopping = (task: Readonly<Task>): boolean =>
+    task.status.state === 'running' && view.nodes.get(task.nodeId ?? '')?.status.state === 'ready';
+  return (
+    (isRunningJob(view, job) && !unseenTaskOf(view, job)) || view.tasksOfService(job.id).some(isStopping)
+  );
+}
+
+/** Throws if the step would run a job beside an earlier run on a node that does not answer. */
+export function requireNoUnseenRun(view: ClusterView, step: Step): void {
+  const job = step.isJob ? jobWrittenBy(view, step) : undefined;
+  const task = job && unseenTaskOf(view, job);
+  if (task === undefined) return;
+  const { hostname } = view.nodes.get(task.nodeId!)!.description;
+  throw new EnxameError(
+    'failed-precondition',
+    `job ${step.name} may still be running on ${hostname}, which is down, and must not run twice at once. Wait for the node, or if its machine is off, run: docker node rm --force ${hostname}`,
+  );
+}
+
+function jobWrittenBy(view: ClusterView, { kind, name, action }: Step): Readonly<Service> | undefined {
+  const job = kind === 'service' ? view.serviceByName(name) : undefined;
+  return job && runsOnce(view, job.spec) && (action !== 'keep' || needsAnotherTry(view, job))
+    ? job
+    : undefined;
+}
+
+/** A global job is meant to run on several nodes at once. */
+function unseenTaskOf(view: ClusterView, { id, spec }: Readonly<Service>): Readonly<Task> | undefined {
+  return spec.Mode?.GlobalJob ? undefined : view.tasksOfService(id).find((task) => mayRunUnseen(view, task));
+}
