@@ -1,7 +1,7 @@
 import { ApiClient } from '#libs/api-client';
 import { expect } from 'chai';
 import { Readable } from 'node:stream';
-import { printSuccess } from './result.js';
+import { printSuccess, wayOutOfUndo } from './result.js';
 
 const route = {
   name: 'shop_web@enxame',
@@ -65,6 +65,25 @@ describe('the result of a deployment that succeeded', () => {
   it('does not mention the gateway for a stack without routes', async () => {
     expect(await printed(apiWith([{ noGateway: 'down' }], { problems }), 'blog')).to.deep.equal([
       'blog is up',
+    ]);
+  });
+});
+
+describe('an undo that has failed', () => {
+  it('names the version from before it, unless that is back already or the data was replaced', () => {
+    const advice = (...steps: object[]) =>
+      wayOutOfUndo({ stack: 'shop', number: 3, kind: 'undo', state: 'failed', steps } as never, [
+        { number: 2, state: 'succeeded' } as never,
+      ]);
+    const web = { kind: 'service', action: 'update', state: 'failed' };
+    expect([
+      advice(web),
+      advice({ ...web, state: 'rolled-back' }),
+      advice({ kind: 'volume' }, web),
+    ]).to.deep.equal([
+      ['To return to the version from before the undo, run: enxame stack undo shop --to 2'],
+      [],
+      [],
     ]);
   });
 });

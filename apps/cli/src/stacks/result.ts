@@ -117,6 +117,7 @@ export async function printFailure(
     ...group('Left as they were', ['skipped'], ['update', 'recreate']),
     ...group('Not created', ['skipped'], ['create']),
     ...group('Deployed', ['done'], ['create', 'update', 'recreate']),
+    ...wayOutOfUndo(deployment, items),
     ...notes,
     ...(canUndo ? [`To return to the last version that succeeded, run: enxame stack undo ${stack}`] : []),
     ...(canUndo ? dataAdvice(deployment, items) : []),
@@ -136,4 +137,17 @@ function withComposeAdvice(cause: Cause): Cause {
     command: command && inComposeTerms(command),
   }));
   return { ...cause, message: inComposeTerms(cause.message), suggestions };
+}
+
+/** Names the version that served before an undo that failed half way. It may not fit the data if that was replaced. */
+export function wayOutOfUndo(
+  { stack, number, kind, state, steps }: Deployment,
+  history: readonly Deployment[],
+): string[] {
+  const before = history.find((each) => each.number === number - 1);
+  if (kind !== 'undo' || state !== 'failed' || before?.state !== 'succeeded') return [];
+  if (steps.some((step) => step.kind === 'volume')) return [];
+  return steps.some((step) => step.action !== 'keep' && ['done', 'failed'].includes(step.state))
+    ? [`To return to the version from before the undo, run: enxame stack undo ${stack} --to ${before.number}`]
+    : [];
 }
