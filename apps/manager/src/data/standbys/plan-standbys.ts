@@ -28,7 +28,7 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
-import { jobsAwaitedBy } from '../../releases/deployments/awaited-jobs.js';
+import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { storePromotion } from './promotion-rules.js';
 import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';

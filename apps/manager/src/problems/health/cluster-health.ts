@@ -15,7 +15,7 @@ import { X509Certificate } from 'node:crypto';
 import type { ApiDependencies } from '../../api/edge/providers.js';
 import type { EngineClient } from '../../api/engine/engine-client.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
-import { jobsAwaitedBy } from '../../releases/deployments/awaited-jobs.js';
+import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
 import { serviceHealth } from './service-health.js';
 import { probeSilentNode } from './silent-node.js';
 import { addEvidence } from './task-evidence.js';

@@ -16,7 +16,7 @@ import { composeAdvice } from '#libs/status';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../../objects/services/service.presenter.js';
-import { finishesOnItsNode } from '../../releases/deployments/awaited-jobs.js';
+import { finishesOnItsNode } from '../../releases/deployments/deployment-table.js';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
 import { rolloutWaitCause } from './rollout-wait.js';

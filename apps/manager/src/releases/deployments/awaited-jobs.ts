@@ -1,22 +1,9 @@
-/** Finds the runs of jobs that a drain or a deployment must wait for. Pure. */
-import { EnxameError, isWanted, type ClusterView, type Node, type Service, type Task } from '#libs/model';
-import { mayBeRunning, mayRunUnseen } from '#libs/orchestrator';
-import { isDeployedJob, type Step } from './deployment-table.js';
+/** Keeps a deployment from running a job beside an earlier run. Pure. */
+import { EnxameError, type ClusterView, type Service, type Task } from '#libs/model';
+import { mayRunUnseen } from '#libs/orchestrator';
+import type { Step } from './deployment-table.js';
 import { isRunningJob, needsAnotherTry } from './judge-service.js';
 import { runsOnce } from './stack-content.js';
-
-/** True for a started task of a deployment's job. A drain lets it finish. */
-export function finishesOnItsNode(view: ClusterView, task: Readonly<Task>): boolean {
-  const service = view.services.get(task.serviceId);
-  return service !== undefined && isWanted(task) && mayBeRunning(task) && isDeployedJob(view, service);
-}
-
-/** The jobs that a drained node still runs. */
-export function jobsAwaitedBy(view: ClusterView, { id, spec }: Readonly<Node>): Readonly<Service>[] {
-  if (spec.Availability !== 'drain') return [];
-  const tasks = view.tasksOfNode(id).filter((task) => finishesOnItsNode(view, task));
-  return [...new Set(tasks.map(({ serviceId }) => view.services.get(serviceId)!))];
-}
 
 /** True while the step must wait for an earlier run of its job, which includes one that is being stopped. */
 export function awaitsEarlierRun(view: ClusterView, step: Step): boolean {

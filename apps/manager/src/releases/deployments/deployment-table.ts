@@ -3,18 +3,21 @@ import type { Difference } from '#libs/compose/changes';
 import {
   FeatureTable,
   isJob,
+  isWanted,
   memoized,
   stackLabel,
   type ClusterView,
   type Draft,
   type NetworkSpec,
+  type Node,
   type ObjectMeta,
   type RegistryAuth,
   type Service,
   type ServiceSpec,
+  type Task,
   type TaskImage,
 } from '#libs/model';
-import { withDigest, type NodeReference } from '#libs/orchestrator';
+import { mayBeRunning, withDigest, type NodeReference } from '#libs/orchestrator';
 import type { Access } from '../../api/routing/index.js';
 
 /** `waiting` means that only a promotion is missing. The last four states are final. */
@@ -256,6 +259,19 @@ export function isDeployedJob(view: ClusterView, { id, spec }: Readonly<Service>
   return steps.some(
     ({ isJob, objectId, state }) => isJob && objectId === id && ['running', 'failing'].includes(state),
   );
+}
+
+/** True for a started task of a deployment's job. A drain lets it finish. */
+export function finishesOnItsNode(view: ClusterView, task: Readonly<Task>): boolean {
+  const service = view.services.get(task.serviceId);
+  return service !== undefined && isWanted(task) && mayBeRunning(task) && isDeployedJob(view, service);
+}
+
+/** The jobs that a drained node still runs. */
+export function jobsAwaitedBy(view: ClusterView, { id, spec }: Readonly<Node>): Readonly<Service>[] {
+  if (spec.Availability !== 'drain') return [];
+  const tasks = view.tasksOfNode(id).filter((task) => finishesOnItsNode(view, task));
+  return [...new Set(tasks.map(({ serviceId }) => view.services.get(serviceId)!))];
 }
 
 /** True if an undo of the job's stack has succeeded since the job was written. An undo leaves a failed job as it is. */

@@ -36,7 +36,7 @@ import {
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
-import { finishesOnItsNode, jobsAwaitedBy } from '../../releases/deployments/awaited-jobs.js';
+import { finishesOnItsNode, jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
 
 interface Input {
   view: ClusterView;
