@@ -249,7 +249,7 @@ function keptNodeOf(view: ClusterView, { key: { volume }, own }: TaskVolume): No
     ({ spec }) => settingsOf(spec).standby.intervalMs !== undefined,
   );
   // Beside a service with a standby, a per-node service keeps its separate directories on the other nodes.
-  return !isWanted || (holder && isNode(view, own?.node, holder.id)) ? node : undefined;
+  return !isWanted || isNode(view, own?.node, node?.id) ? node : undefined;
 }
 
 function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie[]): DataPlacement {

@@ -185,7 +185,12 @@ export function judgeFailover(
   if (cluster !== undefined) return { reason: cluster };
   const lease = confirmedLeaseOf(view, group.volumes, home);
   const row = lease && standbys.rows(view).get(lease.standbyId);
-  if (row === undefined) return { reason: `node ${home.hostname} has no lease, so it may still be writing` };
+  if (row === undefined) {
+    // A copy that is too old also ends the lease, and its age is what the user can do something about.
+    const [newest] = completeStandbysOf(view, group.volumes[0]!);
+    const stale = newest && whyTooStale(group, newest, nowMs);
+    return { reason: stale ?? `node ${home.hostname} has no lease, so it may still be writing` };
+  }
   if (isRebooting(view, home)) return { reason: `node ${home.hostname} is rebooting, and has newer data` };
   const reason = whyStandbyCannot(view, group, row);
   if (reason !== undefined) return { reason };

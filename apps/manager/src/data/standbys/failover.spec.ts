@@ -369,6 +369,10 @@ describe('the automatic failover of a database on n1', () => {
     expect(held()).to.deep.equal(['n1 true']);
     await cluster.runFor(90_000);
     expect(held()).to.deep.equal([]);
+    expect(details()).to.match(/would not take over .*max-loss allows 5m/);
+    cluster.kill('n1');
+    expect(details()).to.match(/does not take over .*max-loss allows 5m/);
+    cluster.revive('n1');
     cluster.disturb = () => undefined;
     await cluster.runFor(120_000);
     expect(held()).to.deep.equal(['n1 true']);

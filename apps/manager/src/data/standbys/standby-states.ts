@@ -144,6 +144,13 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   // The standby's failure may also be that of a round, which the loss of the home has cut.
   const { error } = promotions.rows(view).get(standby?.id ?? '') ?? {};
   const attemptError = error === standby?.failure?.error ? error : undefined;
+  if (
+    (condition === 'failing' || condition === 'late') &&
+    age &&
+    failover?.reason &&
+    failover.reason !== reason
+  )
+    details.push(`It would not take over by itself, because ${failover.reason}.`);
   switch (condition) {
     case 'needed':
       if (failover?.isReady && attemptError) details.push(`The last attempt failed: ${attemptError}.`);

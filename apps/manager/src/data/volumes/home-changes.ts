@@ -4,9 +4,11 @@ import {
   homeOf,
   isActiveMove,
   isLostVolume,
+  isNode,
   isPerNode,
   locationsOfVolume,
   operationOn,
+  pinsVolumes,
   planFound,
   planStandbysKept,
   promotions,
@@ -59,13 +61,19 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
   // If the old home is given up, end its standbys but keep their data, which may be far newer than the chosen copy.
   const former = home?.node && resolveNode(view, home.node);
   const isAbandoned = former?.id !== node.id || recordedLossOf(view, [volume], node) !== undefined;
+  // A per-node service has its own directories, but if nobody pins the volume any more, the one on the home follows.
+  const isPinned = servicesMounting(view, volume).some(({ spec }) => pinsVolumes(spec));
+  const follows = (location: (typeof locations)[number]): boolean =>
+    home === undefined ||
+    !isPerNode(view.serviceByName(location.service)?.spec) ||
+    (!isPinned && isNode(view, location.node, former?.id ?? home.node?.id));
   return [
     ...forgetMove(view, volume),
     ...planFound(view, volume),
     ...(isAbandoned ? planStandbysKept(view, volume) : []),
     ...(home === undefined ? [] : [volumeHomes.patch(home, { node, hasData: true })]),
     ...locations
-      .filter(({ service }) => home === undefined || !isPerNode(view.serviceByName(service)?.spec))
+      .filter(follows)
       .map((location) =>
         volumeLocations.patch(location, { node, standIn: undefined, standInTask: undefined }),
       ),
