@@ -428,6 +428,13 @@ describe('the automatic failover of a database on n1', () => {
       expect(cluster.home).to.equal('n1');
     });
 
+  it('asks for another manager if two are left', () => {
+    cluster.setManagers(['n1', 'n3']);
+    expect(JSON.stringify(standbyFindings(view(), cluster.world.nowMs))).to.contain(
+      'docker node promote NODE',
+    );
+  });
+
   it('does not happen if the label is added while the node is down', async () => {
     cluster.deploy({ 'enxame.standby': '10s' });
     await cluster.runFor(10_000);

@@ -2,7 +2,13 @@
 import { formatSpan, serviceLabels, type ClusterView } from '#libs/model';
 import { isSameNode, leases, promotions, resolveNode, standbys, type Standby } from '#libs/orchestrator';
 import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
-import { chooseSuccessor, confirmedLeaseOf, failoverMs, judgeFailover } from './failover-rules.js';
+import {
+  chooseSuccessor,
+  confirmedLeaseOf,
+  failoverMs,
+  judgeFailover,
+  managersMin,
+} from './failover-rules.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { takesTasks, whyTooOld } from './standby-nodes.js';
 import {
@@ -200,7 +206,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
       if (failover?.reason)
         return problem(
           `The standby of ${subject} would not take over by itself, because ${failover.reason}.`,
-          isInactive ? activate : list,
+          view.managers().length < managersMin ? 'docker node promote NODE' : isInactive ? activate : list,
         );
       if (isInactive)
         return advice(
