@@ -1,6 +1,7 @@
 /** Ends rollouts, and handles failed updates. */
 import { isWanted, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
+import { givesUpUndo } from './careful-undo.js';
 import { amended, holdsEarlierPorts, latestOf, rolloutRules, type Failure } from './record.js';
 import { isOnTrial, taskFailure } from './status.js';
 
@@ -21,11 +22,13 @@ export function failureOf({ id, status }: Readonly<Task>): Failure {
  */
 export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = false): void {
   const { service, input } = board;
-  // A rollback is rolled back only if its ports are closed. A first version has nothing to go back to.
+  // A rollback is rolled back only if it left a version that works, or if its ports are closed. A first version has
+  // nothing to go back to.
   const goesBack =
-    (latestOf(service).kind !== 'rollback' || (mustGoBack && holdsEarlierPorts(service))) &&
     service.previousSpec !== undefined &&
-    (mustGoBack || isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
+    (latestOf(service).kind === 'rollback'
+      ? givesUpUndo(board) || (mustGoBack && holdsEarlierPorts(service))
+      : mustGoBack || isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
   const rollback = goesBack ? input.planRollback(service, failure) : undefined;
   if (rollback?.refusals.length === 0) board.writeSpec(rollback.changes);
   else {

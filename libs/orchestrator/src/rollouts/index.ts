@@ -31,6 +31,7 @@ export {
   type Failure,
 } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
+export { undoAction, undoesProven } from './record.js';
 export { restoredSpec } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
 export { rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';

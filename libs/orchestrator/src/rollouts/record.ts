@@ -38,6 +38,19 @@ export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): b
   return revisionId === stableRevisionId;
 }
 
+/** The verb with which the `cause` of an undo begins. */
+export const undoAction = 'undone';
+
+/**
+ * True while an undo leaves a version that is proven and has not failed since. The earlier version may no longer work,
+ * as on a migrated schema, so this is an update rather than a rescue.
+ */
+export function undoesProven({ rollouts = [], revisionId, stableRevisionId }: Readonly<Service>): boolean {
+  const { kind, cause, from } = rollouts.at(-1) ?? {};
+  if (kind !== 'rollback' || !cause?.startsWith(undoAction) || revisionId === stableRevisionId) return false;
+  return from?.revisionId === stableRevisionId && rollouts.at(-2)?.state !== 'failed';
+}
+
 const programOf = ({ TaskTemplate }: ServiceSpec): string =>
   canonical(shownTaskSpec(unconstrained(TaskTemplate)));
 
@@ -115,7 +128,11 @@ export const crashCause = 'a task has crashed';
 export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const { spec } = service;
   const { kind, order, replacingSinceMs } = latestOf(service);
-  if (kind === 'rollback') return updateRules({ ...spec.RollbackConfig, ...(order && { Order: order }) });
+  if (kind === 'rollback') {
+    const own = spec.RollbackConfig?.Monitor;
+    const Monitor = own || !undoesProven(service) ? own : spec.UpdateConfig?.Monitor;
+    return updateRules({ ...spec.RollbackConfig, Monitor, ...(order && { Order: order }) });
+  }
   const config: UpdateConfig = { ...spec.UpdateConfig };
   // The delay is the time between two replacements, so it does not apply if nothing is replaced.
   if (replacingSinceMs === undefined) config.Delay = 0;

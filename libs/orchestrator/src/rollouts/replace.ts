@@ -8,6 +8,7 @@ import type { UpdateRules } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
 import { holdsExclusiveVolumes } from '../volumes/pins.js';
+import { roomAmongServing } from './careful-undo.js';
 import { isOfRollout } from './proof.js';
 import { latestOf } from './record.js';
 import { mayHaveSlept } from './sleeping.js';
@@ -85,7 +86,10 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules): void {
     rules.order === 'stop-first' &&
     board.sortedSlots().filter(serves).length === 1 &&
     board.tasks().some((task) => isStartingReplica(board, task));
-  for (const slot of ordered.slice(0, room)) if (!sparesLast || !serves(slot)) beginSlot(board, slot, rules);
+  const successors = board.tasks().filter((task) => takesTurn(board, task));
+  const servingRoom = sparesLast ? 0 : roomAmongServing(board, rules, successors);
+  for (const [index, slot] of ordered.slice(0, room).entries())
+    if (index < servingRoom || !serves(slot)) beginSlot(board, slot, rules);
 }
 
 /**

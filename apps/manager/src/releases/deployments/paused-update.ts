@@ -39,7 +39,8 @@ export function endPausedUpdate(
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
-  const risksData = stable !== undefined && mayHaveUpgradedData(view, service, tasks);
+  const risksData =
+    stable !== undefined && !goesToOlder(view, deployment) && mayHaveUpgradedData(view, service, tasks);
   const canGoBack =
     service.previousSpec !== undefined &&
     service.previousRevisionId !== service.revisionId &&
@@ -49,8 +50,6 @@ export function endPausedUpdate(
     transaction.add(rollback.changes);
     return { ...rest, state: 'running', text: `rolling back: ${step.text}` };
   }
-  // The user has asked for an undo's version, so it may keep trying.
-  if (isUndo) return undefined;
   if (running.some(({ cause }) => cause !== 'restart') || oldServes) {
     const text =
       '; it cannot be rolled back safely and still serves, so its failed tasks keep being restarted';
@@ -68,6 +67,17 @@ function willBeUndone(view: ClusterView, deployment: Readonly<Deployment>, steps
     !steps.some(({ isOverridden }) => isOverridden) &&
     historyOf(view, deployment.stack).some(({ state }) => state === 'succeeded')
   );
+}
+
+/** True for an undo to a version that the data has already been through. An undo can also lead forward again. */
+function goesToOlder(view: ClusterView, { stack, restores }: Readonly<Deployment>): boolean {
+  const history = historyOf(view, stack);
+  const originOf = (number: number): number => {
+    const earlier = history.find((row) => row.number === number)?.restores;
+    return earlier === undefined ? number : originOf(earlier);
+  };
+  const serving = history.findLast(({ state }) => state === 'succeeded')?.number ?? 0;
+  return restores !== undefined && originOf(restores) < originOf(serving);
 }
 
 /** A new image, such as a database's, may have converted its files. Running the old one on them is the user's decision. */

@@ -35,6 +35,7 @@ import {
   withdraw,
 } from './step-writes.js';
 import { Transaction } from './transaction.js';
+import { awaitsProof } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
 
 /** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
@@ -254,6 +255,7 @@ function awaitedBy(
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
     if (other.state === 'ready' && handsOverSite(view, deployment, step.name, name)) return name;
+    if (other.state === 'ready' && isRequired && awaitsProof(view, deployment, step, other)) return name;
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
 }

@@ -2,7 +2,15 @@
  * Plans a deployment's steps for services, and writes them. The dry run at submission and the leader use the same
  * writes. Pure.
  */
-import { EnxameError, isEnxameError, type ClusterView, type ServiceId, type ServiceSpec } from '#libs/model';
+import {
+  EnxameError,
+  isEnxameError,
+  stackLabel,
+  type ClusterView,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
+import { undoAction } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { modeOf } from '../../objects/services/admission/defaults.js';
 import {
@@ -12,7 +20,8 @@ import {
   planUpdate,
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
-import type { DeployedService, Deployment, Step } from './deployment-table.js';
+import { undoOrder } from '../rollouts/rollout-commands.js';
+import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { differencesOf, fingerprintOf, isPartOf, runsOnce, withAutoscaledCount } from './stack-content.js';
 import { Transaction } from './transaction.js';
 
@@ -66,7 +75,8 @@ export function writeService(
       : kind === 'undo'
         ? planRestore(context, live, {
             spec: wanted,
-            action: 'undone',
+            // On restored data the newer version is no longer proven, so it is neither spared nor returned to.
+            action: isDataRestored(context.view, spec.Labels?.[stackLabel] ?? '') ? 'restored' : undoAction,
             auth,
             order: undoOrder(live.spec, wanted),
           })
@@ -76,13 +86,12 @@ export function writeService(
   return write;
 }
 
-/**
- * Returns `start-first` if both versions use it for updates and `wanted` sets no rollback order. Docker's rollbacks
- * default to stop-first, but an undo is a deployment, and should keep serving as an update would.
- */
-export function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
-  const startsFirst = [live, wanted].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
-  return startsFirst && !wanted.RollbackConfig?.Order ? 'start-first' : undefined;
+/** True if an undo has replaced data since the stack's last deployment that succeeded. */
+export function isDataRestored(view: ClusterView, stack: string): boolean {
+  const history = historyOf(view, stack);
+  return history
+    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .some(({ data }) => data?.volumes.some(({ swapId }) => swapId !== undefined));
 }
 
 /**

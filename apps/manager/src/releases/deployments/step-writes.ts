@@ -18,7 +18,7 @@ import {
 } from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
-import { abortTarget } from '../rollouts/rollout-commands.js';
+import { abortTarget, undoOrder } from '../rollouts/rollout-commands.js';
 import {
   planAutomaticRollback,
   planCheck,
@@ -28,7 +28,7 @@ import {
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
 import { requireNoUnseenRun } from './awaited-jobs.js';
-import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
+import type { DeployedService, Deployment, Step } from './deployment-table.js';
 import {
   hasCrashedSince,
   hasNeverStarted,
@@ -37,7 +37,7 @@ import {
   needsAnotherTry,
 } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
-import { plainly, undoOrder, writeService } from './service-steps.js';
+import { isDataRestored, plainly, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
 import { Transaction } from './transaction.js';
@@ -101,6 +101,10 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
   requireNoUnseenRun(transaction.view, step);
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
   const isNew = live === undefined || step.action === 'recreate' || isHalted(live) || isParked(live);
+  // A service that an undo brings back keeps trying only if the restored data needs it.
+  const comesBack =
+    (live === undefined || (isHalted(live) && step.action === 'keep')) &&
+    !isDataRestored(transaction.view, deployment.stack);
   const keeping = writeWithOldSites(transaction, deployment, service);
   const { spec, warnings, rolloutId } = keeping ?? writeService(transaction, kind, service);
   return {
@@ -110,7 +114,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     objectId: transaction.view.serviceByName(step.name)!.id,
     rolloutId,
     hasWritten: true,
-    ...(isNew && kind === 'deploy' && !step.isJob && { isNew }),
+    ...(isNew && !step.isJob && (kind === 'deploy' || comesBack) && { isNew }),
     ...(keeping && { keepsSites: true }),
     warnings: [...warnings, ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec))],
   };
@@ -359,12 +363,8 @@ export function mayGiveUpUndo(
   { stack }: Readonly<Deployment>,
   service: Readonly<Service>,
 ): boolean {
-  const history = historyOf(view, stack);
-  const isDataRestored = history
-    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
-    .some(({ data }) => data?.volumes.some(({ swapId }) => swapId !== undefined));
   const { revisionId = service.revisionId } = stableVersion(view, service) ?? {};
-  return revisionId !== service.revisionId && !isDataRestored;
+  return revisionId !== service.revisionId && !isDataRestored(view, stack);
 }
 
 /** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
@@ -384,8 +384,11 @@ export function withdraw(
     text: step.text + (result ? `; ${result}` : ''),
   });
   if (service === undefined || step.isOverridden) return ended();
-  if (kind === 'undo')
-    return state === 'failed' ? withdrawUndo(transaction, deployment, service, ended()) : ended();
+  if (kind === 'undo') {
+    if (state === 'failed') return withdrawUndo(transaction, deployment, service, ended());
+    const { isNew: _isNew, ...staying } = ended();
+    return staying;
+  }
   // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
   const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
   if (rollout === undefined) return ended();
@@ -415,8 +418,8 @@ export function withdraw(
 }
 
 /**
- * The user wants an undo's version, so it stays even if the undo is cancelled. It is given up only if it cannot start
- * and the version before it still runs, or has stopped only because no node meets the restored constraints.
+ * The user wants an undo's version, so it stays even if the undo is cancelled. It is given up if it cannot start,
+ * because it would otherwise go live whenever the obstacle is gone.
  */
 function withdrawUndo(
   transaction: Transaction,
@@ -426,13 +429,7 @@ function withdrawUndo(
 ): Step {
   const { view, context } = transaction;
   const { id, state, code } = latestRollout(view, service);
-  const oldServes = view
-    .tasksOfService(service.id)
-    .some(
-      (task) =>
-        task.revisionId === service.previousRevisionId && isWanted(task) && task.status.state === 'running',
-    );
-  const isStuck = code === 'no-node' || (state === 'running' && oldServes);
+  const isStuck = code === 'no-node' || state === 'running';
   if (!step.hasWritten || id !== step.rolloutId || !isStuck || !mayGiveUpUndo(view, deployment, service))
     return step;
   const { changes, refusals } = planAutomaticRollback(context, service, { reason: step.text });

@@ -5,7 +5,8 @@
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
 import type { ClusterView } from '#libs/model';
-import type { DeployedService, Dependency, Step } from './deployment-table.js';
+import { undoesProven } from '#libs/orchestrator';
+import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
 
@@ -53,8 +54,28 @@ export function withUndoOrder(
   order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
   // Recreate pruned services early: the old versions may need them without declaring a dependency.
   order((first, second) => missing.has(first) && !down.has(second), false);
-  order((first, second) => needs.get(first.name)!.has(second.name), false);
+  // If a service stays at its new version, so do its dependencies.
+  order((first, second) => needs.get(first.name)!.has(second.name), true);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
+}
+
+/**
+ * True if `step` must wait for the outcome of `other`, which runs but may still return to the version that it left. A
+ * service that takes over a port or data does not wait, because nobody serves them meanwhile.
+ */
+export function awaitsProof(
+  view: ClusterView,
+  { content }: Readonly<Deployment>,
+  step: Step,
+  other: Step,
+): boolean {
+  const first = view.serviceByName(other.name);
+  if (first === undefined || !undoesProven(first)) return false;
+  const after = content.services.find(({ spec }) => spec.Name === step.name)?.spec;
+  return !takesOver(
+    { before: view.serviceByName(step.name)?.spec, after },
+    { before: first.previousSpec, after: first.spec },
+  );
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   specHistory,
   restoredSpec,
   stableVersion,
+  undoAction,
   withEarlierImage,
   type HistoryEntry,
 } from '#libs/orchestrator';
@@ -71,12 +72,15 @@ function goingBack(
 
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
   const name = service.spec.Name;
+  const undoTo = (earlier: ServiceSpec): Restoration => ({
+    ...goingBack(view, service, earlier, undoAction),
+    order: undoOrder(service.spec, earlier),
+  });
   const stable = stableVersion(view, service);
   // An undo that follows an undo goes further back, even before the first has succeeded, but not if it has failed.
   const { kind, state } = latestRollout(view, service);
   const isUnproven = stable?.revisionId !== service.revisionId && (kind !== 'rollback' || state === 'failed');
-  if (to === undefined && stable !== undefined && isUnproven)
-    return goingBack(view, service, stable.spec, 'undone');
+  if (to === undefined && stable !== undefined && isUnproven) return undoTo(stable.spec);
   const history = specHistory(view, service);
   const entry =
     to === undefined ? lastGood(view, name, history) : history.find(({ number }) => number === to);
@@ -93,7 +97,16 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
     if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
       throw refusal(`revision ${entry.number} of service ${name} uses network ${Target}, which was removed`);
   }
-  return goingBack(view, service, entry.spec, 'undone');
+  return undoTo(entry.spec);
+}
+
+/**
+ * Returns `start-first` if both versions use it for updates and `wanted` sets no rollback order. Docker's rollbacks
+ * default to stop-first, but an undo should keep serving as an update would.
+ */
+export function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
+  const startsFirst = [live, wanted].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
+  return startsFirst && !wanted.RollbackConfig?.Order ? 'start-first' : undefined;
 }
 
 function lastGood(view: ClusterView, name: string, history: readonly HistoryEntry[]): HistoryEntry {

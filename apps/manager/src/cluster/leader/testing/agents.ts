@@ -129,7 +129,7 @@ export class Agents {
     nowMs: number,
   ): { afterMs: number; to: TaskState } | undefined {
     const { state } = task.status;
-    const behaviour = this.spoiled.get(imageOf(view, task).split(/[:@]/)[1]!) ?? behaviourOf(view, task);
+    const behaviour = this.#behaviourOf(view, task);
     const stops = task.desiredState === 'shutdown' || task.desiredState === 'remove';
     const lost = this.#lost.has(task.id);
     if (stops) {
@@ -157,9 +157,13 @@ export class Agents {
     }
   }
 
+  #behaviourOf(view: ClusterView, task: Readonly<Task>): Behaviour {
+    return this.spoiled.get(imageOf(view, task).split(/[:@]/)[1]!) ?? behaviourOf(view, task);
+  }
+
   /** Returns the container's exit or its next uptime report, whichever comes first. */
   #nextOfRunning(view: ClusterView, task: Readonly<Task>, nowMs: number) {
-    const behaviour = behaviourOf(view, task);
+    const behaviour = this.#behaviourOf(view, task);
     if (!this.#lives.has(task.id)) {
       const ends = behaviour === 'flaky' || behaviour === 'done';
       const lifeMs = fixedLifeMsOf(imageOf(view, task)) ?? (ends ? this.#times.lifeMs() : Infinity);
