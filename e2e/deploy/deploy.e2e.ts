@@ -290,9 +290,10 @@ secrets: {key: {file: key.txt}}
     const archive = join(project.path, 'image.tar');
     writeFileSync(archive, await busyboxArchive(gone, { Env: ['PATH=/bin', 'V=gone'] }));
     await cluster.docker(['load', '-q', '-i', archive]);
+    // The tasks stay on the manager, so that no other node gets a copy of the image.
     const release = (image: string) => {
       project.write({
-        'compose.yaml': `name: lost\nservices:\n  web: {image: '${image}', command: sleep 1d, stop_signal: SIGKILL, deploy: {update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`,
+        'compose.yaml': `name: lost\nservices:\n  web: {image: '${image}', command: sleep 1d, stop_signal: SIGKILL, deploy: {placement: {constraints: [node.role == manager]}, update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`,
       });
       return project.deploy('--yes', '--resolve-image', 'never');
     };
