@@ -157,12 +157,13 @@ export class VolumeBackupsController {
     summary: 'Get the state of a backup, drill or restore, until an hour after its end',
     response: VolumeOperationDto,
   })
-  getVolumeOperation(@Caller() access: Access, @Param('id') id: string): VolumeOperationDto {
+  async getVolumeOperation(@Caller() access: Access, @Param('id') id: string): Promise<VolumeOperationDto> {
     const view = this.store.view();
     const operation = backupOperations.rows(view).get(id);
     if (!operation?.volumes.every((name) => isVisible(view, access, name)))
       throw new EnxameError('not-found', `volume operation ${id} not found`);
-    return presentOperation(view, access, operation);
+    const silentNodes = await this.backups.silentNodesOf(operation);
+    return presentOperation(this.store.view(), access, operation, silentNodes);
   }
 
   @Delete('volumes/:name/operations')

@@ -19,6 +19,7 @@ import {
   servicesMounting,
   updateRules,
   volumeDataOf,
+  type NodeReference,
 } from '#libs/orchestrator';
 import { inScope, seesOutput, type Access } from '../../api/routing/index.js';
 import { obstacleOf, presentRestorable } from '../volumes/volumes.presenter.js';
@@ -94,10 +95,12 @@ export function presentState(view: ClusterView, access: Access, state: BackupSta
   };
 }
 
+/** The record of a task on one of `silentNodes` may be out of date, so that task does not count as running. */
 export function presentOperation(
   view: ClusterView,
   access: Access,
   operation: Readonly<BackupOperation>,
+  silentNodes: readonly NodeReference[] = [],
 ): VolumeOperationDto {
   const {
     id,
@@ -115,7 +118,7 @@ export function presentOperation(
     ...new Set(state === 'done' ? restore?.backups.flatMap(({ into }) => servicesMounting(view, into)) : []),
   ]
     .filter((service) => inScope(access, service.spec) && !isJob(service.spec) && !isScheduled(view, service))
-    .map((service) => comebackOf(view, service, operation.earlierTasks));
+    .map((service) => comebackOf(view, service, operation.earlierTasks, silentNodes));
   const tested = kind === 'drill' ? view.serviceByName(operation.service ?? '')?.spec : undefined;
   const waiting = restarted.flatMap((each) => each.waiting);
   const monitorTimes = restarted.flatMap(({ hasTasks, monitorMs }) => (hasTasks ? monitorMs : []));
@@ -158,6 +161,7 @@ function comebackOf(
   view: ClusterView,
   { id, spec }: Readonly<Service>,
   earlierTasks: readonly string[] | undefined,
+  silentNodes: readonly NodeReference[],
 ): {
   waiting: TaskTrouble[];
   failed: TaskTrouble[];
@@ -181,12 +185,19 @@ function comebackOf(
   const waiting = wanted
     .filter(({ status }) => status.state !== 'running' && status.state !== 'complete')
     .map(trouble);
+  const running: string[] = [];
+  for (const task of wanted.filter(({ status }) => status.state === 'running')) {
+    const silent = silentNodes.find((node) => node.id === task.nodeId);
+    if (silent === undefined) running.push(task.id);
+    else
+      waiting.push({ name: taskNameOf(spec.Name, task), error: `node ${silent.hostname} does not answer` });
+  }
   // If no task is wanted, nothing will restart the failed ones.
   const abandoned = wanted.length === 0 ? failed.map((each) => ({ ...each, needsUser: true })) : [];
   return {
     waiting: [...waiting, ...abandoned],
     failed,
-    running: wanted.flatMap((task) => (task.status.state === 'running' ? task.id : [])),
+    running,
     hasTasks: wanted.length > 0,
     monitorMs: updateRules(spec.UpdateConfig).monitorMs,
   };

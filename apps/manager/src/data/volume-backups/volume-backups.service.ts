@@ -14,6 +14,7 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
+  distinctNodes,
   failedDrillOf,
   knownBackup,
   laterDumperOf,
@@ -21,6 +22,7 @@ import {
   operationOn,
   referenceTo,
   restoreWarnings,
+  type NodeReference,
 } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
@@ -61,6 +63,7 @@ import type { RestorePlanDto, RestoreRequestDto } from './volume-backups.dto.js'
 import { presentBackup, presentPlan } from './volume-backups.presenter.js';
 
 const volumesPerRestoreMax = 128;
+const silenceMs = 5_000;
 
 @Injectable()
 export class VolumeBackupsService {
@@ -251,6 +254,22 @@ export class VolumeBackupsService {
       ];
     });
     return id;
+  }
+
+  /**
+   * Asks the nodes of a finished restore whether they are still there. A lost node counts as up for a while, and its tasks
+   * as running.
+   */
+  async silentNodesOf({ id, state, restore }: Readonly<BackupOperation>): Promise<NodeReference[]> {
+    if (state !== 'done' || restore === undefined) return [];
+    const [view, signal] = [this.store.view(), AbortSignal.timeout(silenceMs)];
+    const nodes = distinctNodes(
+      view,
+      restore.backups.flatMap(({ into }) => dataNodesOf(view, into)),
+    );
+    // The operation's ID names no volume, which saves measuring one.
+    const answers = await Promise.allSettled(nodes.map((node) => this.jobs.copiesOn(node, [id], signal)));
+    return nodes.filter((_node, index) => answers[index]!.status === 'rejected');
   }
 
   cancel(access: Access, volume: string): Promise<void> {
