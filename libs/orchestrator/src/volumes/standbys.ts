@@ -41,7 +41,7 @@ export interface Standby extends ObjectMeta {
   handedOver?: StandbyCopy | undefined;
   /** Set until an attempt succeeds. `isFull`: the standby's node has no room. */
   failure?: { atMs: number; error: string; code?: ErrorCode; isFull?: true } | undefined;
-  /** Why the node lacks an image of the services. */
+  /** Why the node lacks images. Read it with `missingImagesOf`, because the services may no longer use them. */
   imageError?: string | undefined;
   /** The standby would be promoted if the home node were drained, so a drain leaves the tasks running until then. */
   takesOver?: true | undefined;

@@ -26,21 +26,25 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
+import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
+import { beforeReplacement, replacedVolumesOf } from './replaced-volumes.js';
 import { whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 export const managersMin = 3;
 /** A copy ages by about this much between the loss of its home and the failover. */
 export const failoverMs = 60_000;
+/** No failover ends sooner after the home's last renewal. */
+const failoverMsMin = 35_000;
 
 export const whyNoLeases = ({ description }: Readonly<Node>): string | undefined =>
   description.features?.includes(failoverFeature)
     ? undefined
     : `node ${description.hostname} needs Enxame ${features[failoverFeature]} or newer`;
 
-function whyClusterCannot(view: ClusterView): string | undefined {
-  if (view.managers().length < managersMin) return 'the cluster has fewer than three managers';
+function whyClusterCannot(view: ClusterView, managersNeeded = managersMin): string | undefined {
+  if (view.managers().length < managersNeeded) return 'the cluster has fewer than three managers';
   const [old] = managersWithout(view, failoverFeature);
   return old && whyNoLeases(old);
 }
@@ -54,20 +58,25 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
-  if (row.imageError !== undefined) return `node ${hostname} lacks an image`;
+  const [missing] = missingImagesOf(row, group.services);
+  if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
   const unsuitable = whyUnsuitable(view, group.services, node);
   return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
 }
 
+/** `waitMs` is how long it will be until the standby can take over. */
 function whyTooStale(
+  view: ClusterView,
   { maxLossMs = 0 }: VolumeGroup,
   { copy }: Readonly<Standby>,
-  nowMs: number,
+  { nowMs, waitMs }: { nowMs: number; waitMs: number },
 ): string | undefined {
+  const [replaced] = replacedVolumesOf(view, copy!, nowMs);
+  if (replaced !== undefined) return `the copy ${beforeReplacement} ${replaced}`;
   const ageMs = nowMs - copy!.atMs;
-  return ageMs <= maxLossMs
-    ? undefined
-    : `the copy is ${formatSpan(ageMs)} old, and ${serviceLabels.standby.maxLossMs.name} allows ${formatDuration(maxLossMs)}`;
+  if (ageMs + waitMs <= maxLossMs) return undefined;
+  const wait = ageMs > maxLossMs ? '' : ` a takeover needs ${formatSpan(waitMs)} more,`;
+  return `the copy is ${formatSpan(ageMs)} old,${wait} and ${serviceLabels.standby.maxLossMs.name} allows ${formatDuration(maxLossMs)}`;
 }
 
 /** Returns the standby that could take over from a home that is up, or why there is none. */
@@ -83,7 +92,7 @@ export function chooseSuccessor(
     whyClusterCannot(view) ??
     whyNoLeases(home) ??
     whyStandbyCannot(view, group, row) ??
-    whyTooStale(group, row, nowMs);
+    whyTooStale(view, group, row, { nowMs, waitMs: failoverMsMin });
   return reason === undefined ? { standbyId: row.id } : { reason };
 }
 
@@ -172,6 +181,22 @@ export function planLeases(
   return [...updates, ...offers];
 }
 
+/** Whatever rules out a failover also ends the lease, and that cause is what the user can do something about. */
+function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, nowMs: number): string {
+  const [newest] = completeStandbysOf(view, group.volumes[0]!);
+  if (newest === undefined) return 'there is no complete copy';
+  const isOffered = [...leases.rows(view).all()].some(
+    (each) => each.holderId === home.id && overlap(each, group),
+  );
+  return (
+    whyStandbyCannot(view, group, newest) ??
+    whyTooStale(view, group, newest, { nowMs, waitMs: isOffered ? 0 : failoverMsMin }) ??
+    (isOffered
+      ? `node ${home.hostname} has not confirmed its lease since the failover last became possible`
+      : `node ${home.hostname} has no lease, so it may still be writing`)
+  );
+}
+
 type Verdict = { standbyId: string; to: NodeReference; reason?: undefined } | { reason: string };
 
 /** Says whether the standby may take over by itself from `home`, which is down. The promotion then waits for the lease to end. */
@@ -181,21 +206,17 @@ export function judgeFailover(
   { home, nowMs }: { home: NodeReference; nowMs: number },
 ): Verdict {
   if (group?.maxLossMs === undefined) return { reason: 'no service asks for an automatic failover' };
-  const cluster = whyClusterCannot(view);
-  if (cluster !== undefined) return { reason: cluster };
   const lease = confirmedLeaseOf(view, group.volumes, home);
+  // Demoting the lost home must not end its takeover. A forced or restored cluster has one manager, which does end it.
+  const cluster = whyClusterCannot(view, lease && isRevoked(view, lease) ? managersMin - 1 : managersMin);
+  if (cluster !== undefined) return { reason: cluster };
   const row = lease && standbys.rows(view).get(lease.standbyId);
-  if (row === undefined) {
-    // A copy that is too old also ends the lease, and its age is what the user can do something about.
-    const [newest] = completeStandbysOf(view, group.volumes[0]!);
-    const stale = newest && whyTooStale(group, newest, nowMs);
-    return { reason: stale ?? `node ${home.hostname} has no lease, so it may still be writing` };
-  }
+  if (row === undefined) return { reason: whyNoLease(view, group, home, nowMs) };
   if (isRebooting(view, home)) return { reason: `node ${home.hostname} is rebooting, and has newer data` };
   const reason = whyStandbyCannot(view, group, row);
   if (reason !== undefined) return { reason };
   const node = resolveNode(view, row.node!);
   if (!isUp(node)) return { reason: `node ${row.node!.hostname} is reconnecting` };
-  const stale = whyTooStale(group, row, nowMs);
+  const stale = whyTooStale(view, group, row, { nowMs, waitMs: 0 });
   return stale === undefined ? { standbyId: row.id, to: referenceTo(node) } : { reason: stale };
 }

@@ -14,7 +14,6 @@ import {
   type Node,
 } from '#libs/model';
 import {
-  homeOf,
   isAbandoned,
   isNode,
   isSameNode,
@@ -31,6 +30,7 @@ import {
 import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { storePromotion } from './promotion-rules.js';
+import { replacedVolumesOf } from './replaced-volumes.js';
 import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
@@ -317,13 +317,8 @@ function hasGivenUpFailover({ view, nowMs }: Input, { id, copy }: Readonly<Stand
   return cause === 'failover' && copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;
 }
 
-/** A restore, an import, an undo and a move write the home's record again. Promoting an older copy would take them back. */
-function isOfReplacedData({ view, nowMs }: Input, { volumes, copy }: Readonly<Standby>): boolean {
-  return volumes.some((name) => {
-    const { updatedAtMs = 0 } = homeOf(view, name) ?? {};
-    return copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;
-  });
-}
+const isOfReplacedData = ({ view, nowMs }: Input, { copy }: Readonly<Standby>): boolean =>
+  copy !== undefined && replacedVolumesOf(view, copy, nowMs).length > 0;
 
 function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {
   const verdict = judgeFailover(view, group, { home: from, nowMs });

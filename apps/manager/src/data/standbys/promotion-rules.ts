@@ -9,7 +9,6 @@ import {
   type Service,
 } from '#libs/model';
 import {
-  backupRecords,
   completeStandbysOf,
   dataMountsOf,
   dataNodesOf,
@@ -34,6 +33,8 @@ import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
+import { missingImagesOf } from './image-errors.js';
+import { beforeReplacement, replacedVolumesOf } from './replaced-volumes.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
 
@@ -128,12 +129,12 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
           ? `volume ${name} has a backup that is newer than this copy. To use that instead: ${backup.command}`
           : [];
       }),
-      ...volumes.flatMap((name) =>
-        (backupRecords.rows(view).get(name)?.lastRestore?.atMs ?? 0) > row.copy.atMs
-          ? `this copy is from before the last restore of volume ${name}, so promoting it undoes that restore`
-          : [],
+      ...replacedVolumesOf(view, row.copy).map(
+        (name) => `this copy ${beforeReplacement} ${name}, so promoting it brings back the earlier data`,
       ),
-      ...(row.imageError === undefined ? [] : [`${row.node.hostname} lacks an image: ${row.imageError}`]),
+      ...missingImagesOf(row, services).map(
+        ({ what, error }) => `${row.node.hostname} lacks ${what}: ${error}`,
+      ),
     ],
   };
 }

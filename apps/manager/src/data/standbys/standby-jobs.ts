@@ -32,6 +32,7 @@ import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { CopyAges } from './copy-ages.js';
 import { leaseToOutlast } from './failover-rules.js';
+import { imageErrorLine, imageOf } from './image-errors.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
@@ -68,6 +69,7 @@ const releaseRetryMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
 const imageRetryMs = 60_000;
+const silentRetryMs = 10_000;
 const pullMsMax = 600_000;
 /**
  * Extra time for which the source node keeps the hashes of the data that it has sent, so that they survive a short
@@ -201,18 +203,21 @@ export class StandbyJobs {
   }
 
   async #update(job: Round, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, nodes } = this.#deps;
     if (job.dueAtMs <= clock.nowMs()) {
       const copy = await this.#sendRound(job, false, signal);
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure: undefined })]);
     }
     if (this.#hasPulled(job)) return;
-    const imageError = await this.#pullImages(job.group, job.to, signal).then(() => undefined, describeError);
-    if (imageError !== this.#rowOf(job).imageError)
+    const imageError = await this.#pullImages(job.group, job.to, signal);
+    // A node that does not answer has said nothing about its images.
+    const isSilent =
+      imageError !== undefined && !(await nodes.facts(job.to, job.standbyId, signal).catch(() => undefined));
+    if (!isSilent && imageError !== this.#rowOf(job).imageError)
       await this.#write(job, signal, (row) => [standbys.patch(row, { imageError })]);
     this.#pulls.set(job.standbyId, {
       revisions: revisionsOf(job.group),
-      untilMs: clock.nowMs() + (imageError ? imageRetryMs : imageCheckMs),
+      untilMs: clock.nowMs() + (isSilent ? silentRetryMs : imageError ? imageRetryMs : imageCheckMs),
     });
   }
 
@@ -278,14 +283,24 @@ export class StandbyJobs {
     };
   }
 
-  async #pullImages({ services }: VolumeGroup, node: NodeReference, cancelled: AbortSignal): Promise<void> {
+  /** Returns the standby's `imageError`. */
+  async #pullImages(
+    { services }: VolumeGroup,
+    node: NodeReference,
+    cancelled: AbortSignal,
+  ): Promise<string | undefined> {
     const { store, nodes } = this.#deps;
     const signal = AbortSignal.any([cancelled, AbortSignal.timeout(pullMsMax)]);
-    for (const { revisionId, spec } of services) {
-      const auth = store.view().revisions.get(revisionId)?.registryAuth;
-      const body = { image: spec.TaskTemplate.ContainerSpec?.Image, auth };
-      await nodes.ask({ node, method: 'POST', path: '/standby/image', body, signal });
+    const errors = new Map<string, string>();
+    for (const service of services) {
+      const image = imageOf(service);
+      const body = { image, auth: store.view().revisions.get(service.revisionId)?.registryAuth };
+      await nodes
+        .ask({ node, method: 'POST', path: '/standby/image', body, signal })
+        .catch((error: unknown) => errors.set(image, imageErrorLine(image, describeError(error))));
+      cancelled.throwIfAborted();
     }
+    return [...errors.values()].join('\n') || undefined;
   }
 
   /**
@@ -300,7 +315,8 @@ export class StandbyJobs {
       for (const node of [from, to])
         for (const name of group.volumes)
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
-      await this.#pullImages(group, to, signal);
+      const imageError = await this.#pullImages(group, to, signal);
+      if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
       const copy = await this.#sendRound(job, false, signal);
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
       await lock.stopTasks([from, to]);

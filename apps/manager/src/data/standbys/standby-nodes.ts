@@ -1,5 +1,5 @@
 /** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
-import { features, isWanted, standbysFeature, type ClusterView, type Node } from '#libs/model';
+import { features, isTerminal, isWanted, standbysFeature, type ClusterView, type Node } from '#libs/model';
 import {
   hasTemplatedMounts,
   hostPathClaimsOf,
@@ -43,7 +43,11 @@ export function whyUnsuitable(
     if (needsSeveralNodes(spec)) continue;
     if (hasTemplatedMounts(spec.TaskTemplate))
       return `service ${spec.Name} also has a mount with a template in its name, which cannot have a standby`;
-    const refusal = whyNodeRefuses(view, { serviceId, revisionId }, ready);
+    // A task of the service that is already there makes way, with its host ports and reservations.
+    const own = view
+      .tasksOfService(serviceId)
+      .find(({ nodeId, status }) => nodeId === node.id && !isTerminal(status.state));
+    const refusal = whyNodeRefuses(view, { serviceId, revisionId, ...(own && { id: own.id }) }, ready);
     // Ignore `enxame.near`, because the service that it names may move to this node too.
     if (refusal !== undefined && refusal.filter !== 'near') return `${refusal.reason} (service ${spec.Name})`;
     const claim = view

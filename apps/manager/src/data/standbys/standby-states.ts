@@ -9,7 +9,9 @@ import {
   judgeFailover,
   managersMin,
 } from './failover-rules.js';
+import { missingImagesOf } from './image-errors.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
+import { beforeReplacement } from './replaced-volumes.js';
 import { takesTasks, whyTooOld } from './standby-nodes.js';
 import {
   groupsOf,
@@ -69,6 +71,22 @@ export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] 
   return [...ofGroups, ...unlabelled];
 }
 
+/** Gives the volumes that the copy lacks a state of their own, because the copy's age says nothing about them. */
+export function splitByCopy(state: StandbyState): StandbyState[] {
+  const { volumes, standby, condition } = state;
+  const copied = volumes.filter((name) => Object.hasOwn(standby?.copy?.volumes ?? {}, name));
+  if (standby === undefined || copied.length === 0 || copied.length === volumes.length) return [state];
+  return [
+    { ...state, volumes: copied },
+    {
+      ...state,
+      volumes: volumes.filter((name) => !copied.includes(name)),
+      standby: { ...standby, copy: undefined },
+      condition: condition === 'ready' ? 'copying' : condition === 'needed' ? 'failing' : condition,
+    },
+  ];
+}
+
 function failoverOf(
   view: ClusterView,
   { group, source, standby }: Pick<StandbyState, 'source' | 'standby'> & { group: VolumeGroup },
@@ -118,8 +136,8 @@ function judge(
   const intervalMs = stretchedIntervalMs(standby, group);
   if (nowMs - standby.copy.atMs > intervalMs + Math.max(intervalMs, graceMsMin))
     return { condition: 'late', reason: source.state === 'busy' ? source.reason : undefined };
-  if (standby.imageError)
-    return { condition: 'failing', reason: `an image is missing: ${standby.imageError}` };
+  const [missing] = missingImagesOf(standby, group.services);
+  if (missing) return { condition: 'failing', reason: `${missing.what} is missing: ${missing.error}` };
   return { condition: 'ready' };
 }
 
@@ -203,6 +221,12 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
     case 'ready': {
       const isInactive = isUp(node) && node.spec.Availability !== 'active';
       const activate = `docker node update --availability active ${hostname}`;
+      // This follows every restore, and ends with the round that is under way.
+      if (failover?.reason?.includes(beforeReplacement))
+        return advice(
+          `The standby of ${subject} would not take over by itself until it is updated, because ${failover.reason}.`,
+          list,
+        );
       if (failover?.reason)
         return problem(
           `The standby of ${subject} would not take over by itself, because ${failover.reason}.`,

@@ -19,7 +19,7 @@ import {
   repeatWarnings,
   type PromotionRequest,
 } from './promotion-rules.js';
-import { standbyStates, type StandbyState } from './standby-states.js';
+import { splitByCopy, standbyStates, type StandbyState } from './standby-states.js';
 import {
   PromotionDto,
   PromotionPlanDto,
@@ -57,6 +57,7 @@ export class StandbysController {
     return {
       standbys: standbyStates(view, nowMs)
         .filter(({ volumes }) => volumes.every(isShown))
+        .flatMap(splitByCopy)
         .map((state) => presentStandby(state, this.ages, nowMs)),
     };
   }

@@ -242,7 +242,7 @@ describe('the standby of a database on n1', () => {
     const lastRestore = { atMs: cluster.world.nowMs, node: { id: 'n1' as NodeId, hostname: 'n1' } };
     cluster.commit([backupRecords.put({ id: 'rows', target: '/backups', lastRestore })]);
     cluster.kill('n1');
-    expect(planPromotion(view(), 'rows').warnings.join()).to.contain('undoes that restore');
+    expect(planPromotion(view(), 'rows').warnings.join()).to.contain('brings back the earlier data');
   });
 
   it('reports the latest promotion, although the old node of an earlier one returns later', async () => {

@@ -1,0 +1,193 @@
+import type { NodeId, ServiceSpec } from '#libs/model';
+import { leases, standbys, volumeHomes } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { relocate } from '../volumes/move-rules.js';
+import { planStandbys } from './plan-standbys.js';
+import { planPromotion } from './promotion-rules.js';
+import { replacedVolumesOf } from './replaced-volumes.js';
+import { whyUnsuitable } from './standby-nodes.js';
+import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
+import { StandbyWorld } from './testing/standby-world.js';
+
+describe('what keeps the standby on n2 from taking over from n1', () => {
+  let cluster: StandbyWorld;
+  const labels = { 'enxame.standby': '10s', 'enxame.failover': 'auto' };
+  const view = () => cluster.world.view;
+  const status = () => JSON.stringify(standbyFindings(view(), cluster.world.nowMs));
+  const warnings = () => planPromotion(view(), 'rows').warnings.join();
+  const row = () => [...standbys.rows(view()).all()].find(({ isDiscarded }) => !isDiscarded)!;
+  const plan = () =>
+    cluster.commit(
+      planStandbys({ view: view(), nowMs: cluster.world.nowMs, newId: cluster.world.newId }).changes,
+    );
+  const failAt = (...steps: string[]) => {
+    cluster.disturb = (step) => {
+      if (steps.includes(step)) throw new Error('it is out of reach');
+    };
+  };
+  const update = (name: string, change: (spec: ServiceSpec) => Partial<ServiceSpec>) => {
+    const { id, spec } = view().serviceByName(name)!;
+    cluster.world.updateService(id, { ...spec, ...change(spec) });
+  };
+  const homeAfterLoss = async (): Promise<string> => {
+    cluster.kill('n1');
+    await cluster.runFor(90_000);
+    return cluster.home;
+  };
+
+  beforeEach(async () => {
+    cluster = new StandbyWorld(['n1', 'n2', 'n3', 'n4']);
+    cluster.setManagers(['n1', 'n3', 'n4']);
+    cluster.deploy(labels);
+    cluster.world.runFor(5_000);
+    cluster.commit([]);
+    await cluster.runFor(30_000);
+    expect([cluster.standby, cluster.findings]).to.deep.equal(['n2', []]);
+  });
+
+  describe('a restore, an import or an undo', () => {
+    const why = 'because the copy is from before the last restore, import, undo or move of volume uploads';
+    const replace = () => {
+      const node = { id: 'n1' as NodeId, hostname: 'n1' };
+      cluster.world.commit(
+        relocate(view(), { id: 'uploads', moveId: 'm', from: node, to: node, replace: true }),
+      );
+    };
+
+    it('does, if the home is lost at once', async () => {
+      replace();
+      expect(await homeAfterLoss()).to.equal('n1');
+      expect(status()).to.contain(`does not take over by itself, ${why}`);
+      expect(warnings()).to.contain('brings back the earlier data');
+    });
+
+    it('does while the rounds fail, and ends the lease', async () => {
+      failAt('before fetch');
+      replace();
+      await cluster.runFor(20_000);
+      expect(leases.rows(view()).size).to.equal(0);
+      expect(status()).to.contain(`would not take over by itself, ${why}`);
+      expect(await homeAfterLoss()).to.equal('n1');
+      expect(status()).to.contain(`does not take over by itself, ${why}`);
+    });
+
+    it('does not after the next round, and is no problem until then', async () => {
+      replace();
+      expect(cluster.findings.join()).to.match(/^advice: .* until it is updated/);
+      await cluster.runFor(30_000);
+      expect(await homeAfterLoss()).to.equal('n2');
+    });
+
+    it('is not mistaken for a new service that pins the volume', async () => {
+      const home = volumeHomes.rows(view()).get('rows')!;
+      cluster.world.commit([volumeHomes.patch(home, { pinnedBy: [...home.pinnedBy, 'other'] })]);
+      expect(await homeAfterLoss()).to.equal('n2');
+    });
+
+    it('is not mistaken for a handover', async () => {
+      cluster.promote();
+      await cluster.runFor(1);
+      expect([cluster.home, replacedVolumesOf(view(), row().handedOver!)]).to.deep.equal(['n2', []]);
+    });
+  });
+
+  describe('an image that cannot be pulled', () => {
+    const release = (Image: string) =>
+      update('db', ({ TaskTemplate }) => ({
+        TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...TaskTemplate.ContainerSpec, Image } },
+      }));
+
+    it('does only while a service uses it', async () => {
+      let pulls = 0;
+      cluster.disturb = (step) => {
+        if (step !== 'before image' || pulls++ > 0) return;
+        cluster.silence('n1');
+        throw new Error('no registry has it');
+      };
+      release('demo:2');
+      await cluster.runFor(1);
+      cluster.kill('n1');
+      await cluster.runFor(60_000);
+      expect(status()).to.contain('because node n2 lacks image demo:2');
+      expect(warnings()).to.equal('n2 lacks image demo:2: no registry has it');
+      release('demo:1');
+      expect(warnings()).to.equal('');
+      await cluster.runFor(60_000);
+      expect(cluster.home).to.equal('n2');
+    });
+
+    it('is named although it has ended the lease', async () => {
+      failAt('before image');
+      release('demo:2');
+      await cluster.runFor(20_000);
+      expect(await homeAfterLoss()).to.equal('n1');
+      expect(status()).to.contain('because node n2 lacks image demo:2');
+    });
+
+    it('is not inferred from a node that does not answer', async () => {
+      failAt('before image', 'before facts');
+      release('demo:2');
+      await cluster.runFor(20_000);
+      expect(row().imageError).to.equal(undefined);
+      failAt('before image');
+      await cluster.runFor(20_000);
+      expect(status()).to.contain('image demo:2 is missing');
+    });
+
+    it('does if an older leader has not recorded its name', async () => {
+      cluster.world.commit([standbys.patch(row(), { imageError: 'node n2: no such image' })]);
+      expect(await homeAfterLoss()).to.equal('n1');
+      expect(status()).to.contain('lacks an image');
+    });
+  });
+
+  it('a copy that would be too old by the takeover does, and ends the lease', async () => {
+    failAt('before fetch');
+    await cluster.runFor(row().copy!.atMs + 275_000 - cluster.world.nowMs);
+    expect(leases.rows(view()).size).to.equal(0);
+    cluster.kill('n1');
+    expect(status()).to.contain('a takeover needs 35 seconds more, and enxame.failover.max-loss allows 5m');
+  });
+
+  it('a volume without a copy does, and is not listed as ready to be promoted', async () => {
+    const copy = { ...row().copy!, volumes: { rows: row().copy!.volumes['rows']! } };
+    cluster.world.commit([standbys.patch(row(), { copy })]);
+    expect(await homeAfterLoss()).to.equal('n1');
+    const states = standbyStates(view(), cluster.world.nowMs).flatMap(splitByCopy);
+    expect(
+      states.map(({ volumes, condition, standby }) => [volumes, condition, standby!.copy]),
+    ).to.deep.equal([
+      [['rows'], 'needed', copy],
+      [['uploads'], 'failing', undefined],
+    ]);
+  });
+
+  describe('fewer managers during the takeover', () => {
+    beforeEach(() => (cluster.kill('n1'), plan()));
+
+    it('do not if the home is demoted and removed', async () => {
+      cluster.setManagers(['n3', 'n4']);
+      plan();
+      cluster.world.commit([{ op: 'delete', table: 'nodes', id: 'n1' as NodeId }]);
+      await cluster.runFor(25_000);
+      expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    });
+
+    it('do for good if one is left, as in a restored cluster', async () => {
+      cluster.setManagers(['n3']);
+      await cluster.runFor(10_000);
+      cluster.setManagers(['n2', 'n3', 'n4']);
+      await cluster.runFor(90_000);
+      expect(cluster.home).to.equal('n1');
+      expect(status()).to.contain('n1 has not confirmed its lease since');
+    });
+  });
+
+  it("the host port of the service's own task does not", () => {
+    const Ports = [{ Protocol: 'tcp', TargetPort: 1, PublishedPort: 5432, PublishMode: 'host' } as const];
+    update('db', () => ({ EndpointSpec: { Ports } }));
+    cluster.world.runFor(30_000);
+    expect(cluster.places).to.deep.equal(['n1', 'n1']);
+    expect(whyUnsuitable(view(), [view().serviceByName('db')!], view().nodes.get('n1')!)).to.equal(undefined);
+  });
+});
