@@ -57,6 +57,11 @@ export interface NodeHealth {
    * left out, and one that has so far stayed silent or hung up in every protocol is null. For `http`, which 0.9.0 ignores, `:HOST` may follow in the question. Absent before 0.9.0.
    */
   speaks?: Record<string, boolean | null>;
+  /**
+   * Each `PROTOCOL:PORT` that the container has ever been seen to speak. Absent up to 0.9.0, where `speaks` repeats the
+   * first success instead of testing again.
+   */
+  spoke?: string[];
 }
 
 export interface ListeningPort {

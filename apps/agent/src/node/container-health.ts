@@ -4,7 +4,7 @@ import { isConnected } from '#libs/network';
 import type { ContainerRuntime } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
-import { greet } from './protocol-greeting.js';
+import { greet, spokenBy } from './protocol-greeting.js';
 
 const containersPerTurn = 10;
 
@@ -30,7 +30,7 @@ export class ContainerHealth {
   async listeners(
     containerId: string,
     greetings: string[] = [],
-  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'isConnected'>> {
+  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'isConnected'>> {
     const container = this.#runtime.get(containerId as ContainerId);
     // The process may have exited.
     const listeners = container ? await listenersOf(this.#runtime, container).catch(() => []) : [];
@@ -41,7 +41,8 @@ export class ContainerHealth {
       isConnected: container?.pid ? await isConnected(container.pid).catch(() => false) : false,
     };
     if (container === undefined || greetings.length === 0) return seen;
-    return { ...seen, speaks: await greet(container, listeners, greetings, this.#source) };
+    const speaks = await greet(container, listeners, greetings, this.#source);
+    return { ...seen, speaks, spoke: spokenBy(container) };
   }
 
   async report(): Promise<Pick<NodeHealth, 'memoryKills' | 'pausedTasks'>> {

@@ -6,7 +6,7 @@ import { createServer as httpServer } from 'node:http';
 import { createServer as h2cServer } from 'node:http2';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { createServer as tlsServer } from 'node:tls';
-import { greet, speaks } from './protocol-greeting.js';
+import { greet, speaks, spokenBy } from './protocol-greeting.js';
 
 let identity: { key?: string; cert: string };
 const tls = (): Server => tlsServer(identity);
@@ -38,6 +38,13 @@ describe('a greeting', () => {
   });
 
   const hangsUp = (): Server => createServer((socket) => socket.destroy());
+  const greetsFirst = (): Server =>
+    createServer((socket) =>
+      socket
+        .on('error', () => undefined)
+        .resume()
+        .write('SSH-2.0-x\n'),
+    );
   const nginx = alsoTls(badRequest('The plain HTTP request was sent to HTTPS port'));
   const demandsHttps = (): Server =>
     httpServer().on('checkExpectation', (_, response) => response.writeHead(400).end('Use HTTPS'));
@@ -57,6 +64,7 @@ describe('a greeting', () => {
     ['TLS, and says so in HTTP/1.1', nginx, 'http', false],
     ['both TLS and HTTP/1.1', alsoTls(badRequest('No such method')), 'http', true],
     ['HTTP/1.1, and asks for HTTPS', demandsHttps, 'http', undefined],
+    ['SSH', greetsFirst, 'http', false],
     ['nothing', hangsUp, 'http', null],
     ['nothing', hangsUp, 'h2c', null],
     ['nothing', hangsUp, 'https', null],
@@ -134,7 +142,7 @@ describe('a greeting', () => {
     server.close();
   });
 
-  it("reaches a container once, with the route's host name", async () => {
+  it("names the route's host, and notices when a container stops answering", async () => {
     const hosts: unknown[] = [];
     const server = httpServer().on('checkExpectation', ({ headers }, response) => {
       hosts.push(headers.host);
@@ -145,9 +153,9 @@ describe('a greeting', () => {
     const ask = () => greet(container, [{ port, isLoopback: false }], [`http:${port}:a.test`, 'http:1'], '');
     // A loaded machine may miss the greeting's time limit.
     while (!(await ask())[`http:${port}`]) hosts.length = 0;
-    const { length } = hosts;
-    expect(await ask()).to.deep.equal({ [`http:${port}`]: true });
-    server.close();
-    expect([hosts.length, hosts[0]]).to.deep.equal([length, 'a.test']);
+    server.removeAllListeners('checkExpectation').on('checkExpectation', () => undefined);
+    expect(await ask()).to.deep.equal({ [`http:${port}`]: null });
+    server.close().closeAllConnections();
+    expect([spokenBy(container), hosts[0]]).to.deep.equal([[`http:${port}`], 'a.test']);
   });
 });

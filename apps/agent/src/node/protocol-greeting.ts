@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 
 const greetingsMax = 16;
-/** `question` is below the time that a manager waits for the answer. A greeting goes on after that. */
-const waitMsMax = { connection: 1_000, question: 2_500, request: 30_000, total: 60_000 };
+/** `opening` is added for a connection to open. `question` is below the time that a manager waits for the answer. A greeting goes on after that. */
+const waitMsMax = { connection: 1_000, opening: 1_500, question: 2_500, request: 30_000, total: 60_000 };
 const answerBytesMax = 2_048;
 
 /** The client's preface and an empty SETTINGS frame. The server's first frame must be SETTINGS too (RFC 9113, 3.4). */
@@ -37,8 +37,20 @@ const requestHead = (host: string, method: 'OPTIONS' | 'GET' = 'OPTIONS'): strin
 /** Null if the port has stayed silent or hung up in every protocol, and undefined if its answers leave it open. */
 type Answer = boolean | null | undefined;
 
-/** Each container's greetings that are under way or were accepted, so that its program does not get them again. */
-const sent = new WeakMap<ContainerState['config'], Map<string, Promise<Answer>>>();
+interface Greeted {
+  /** The greeting whose answer nobody has got yet. The next one starts afresh, because a program may stop answering. */
+  pending?: Promise<Answer>;
+  wasReached?: boolean;
+  hasSpoken?: boolean;
+}
+
+/** For each container, by `PROTOCOL:PORT`. */
+const greeted = new WeakMap<ContainerState['config'], Map<string, Greeted>>();
+
+/** As `NodeHealth.spoke`. */
+export function spokenBy({ config }: ContainerState): string[] {
+  return [...(greeted.get(config) ?? [])].flatMap(([key, { hasSpoken }]) => (hasSpoken ? key : []));
+}
 
 /**
  * As `NodeHealth.speaks`. Connects only to ports that the container listens on. `source` is the address from which the
@@ -51,8 +63,8 @@ export async function greet(
   source: string,
 ): Promise<NonNullable<NodeHealth['speaks']>> {
   const { mode, interfaces } = config.network;
-  const known = sent.get(config) ?? new Map<string, Promise<Answer>>();
-  sent.set(config, known);
+  const known = greeted.get(config) ?? new Map<string, Greeted>();
+  greeted.set(config, known);
   const answers: NonNullable<NodeHealth['speaks']> = {};
   const ask = async (greeting: string): Promise<void> => {
     const [, protocol, port, site] = /^(http|h2c|https):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
@@ -61,13 +73,23 @@ export async function greet(
     if (listener === undefined || host === undefined || host === onlyIpv6) return;
     const key = `${protocol}:${port}`;
     const to = { host, port: listener.port, localAddress: mode === 'host' ? undefined : source };
-    const limits = { waitMs: waitMsMax.connection, requestMs: waitMsMax.request };
-    const pending =
-      known.get(key) ??
-      speaks(protocol as Protocol, { ...to, ...limits, signal: AbortSignal.timeout(waitMsMax.total) }, site);
-    known.set(key, pending);
+    const state = known.get(key) ?? {};
+    known.set(key, state);
+    const limits = {
+      waitMs: waitMsMax.connection,
+      requestMs: waitMsMax.request,
+      wasReached: state.wasReached,
+    };
+    state.pending ??= speaks(
+      protocol as Protocol,
+      { ...to, ...limits, signal: AbortSignal.timeout(waitMsMax.total) },
+      site,
+    );
+    const { pending } = state;
     const answer = await Promise.race([pending, sleep(waitMsMax.question, 'late' as const, { ref: false })]);
-    if (!answer && known.get(key) === pending) known.delete(key);
+    if (answer !== 'late' && state.pending === pending) delete state.pending;
+    state.wasReached ||= answer !== 'late' && answer !== undefined;
+    state.hasSpoken ||= answer === true;
     if (answer !== undefined) answers[key] = answer === 'late' ? null : answer;
   };
   await Promise.all(greetings.slice(0, greetingsMax).map(ask));
@@ -76,7 +98,13 @@ export async function greet(
 
 type Protocol = 'http' | 'h2c' | 'https';
 /** `waitMs` limits each connection, `requestMs` the one with a `GET` request, and `signal` all of them. */
-type Address = TcpNetConnectOpts & { waitMs: number; requestMs?: number; signal: AbortSignal };
+type Address = TcpNetConnectOpts & {
+  waitMs: number;
+  requestMs?: number;
+  signal: AbortSignal;
+  /** An earlier connection was opened. If this one is not, the program has let its queue of connections fill up. */
+  wasReached?: boolean;
+};
 
 export async function speaks(protocol: Protocol, to: Address, site = 'localhost'): Promise<Answer> {
   if (protocol === 'http') return speaksHttp(to, site);
@@ -93,14 +121,19 @@ export async function speaks(protocol: Protocol, to: Address, site = 'localhost'
 
 /** False only if the port refuses plain HTTP and is seen to speak something else. */
 async function speaksHttp(to: Address, site: string): Promise<Answer> {
+  const isForeign = (text: string): boolean => !'HTTP/'.startsWith(text.trimStart().slice(0, 'HTTP/'.length));
   const isDecided = (text: string): boolean =>
-    wrongPortPage.test(text) || (text.length >= 'HTTP/1.1 400'.length && !/^HTTP\/1\.. 400/.test(text));
+    isForeign(text) ||
+    wrongPortPage.test(text) ||
+    (text.length >= 'HTTP/1.1 400'.length && !/^HTTP\/1\.. 400/.test(text));
   const first = await exchange(to, `${requestHead(site)}\r\n`, isDecided);
   // A program may ignore OPTIONS. One that listens before it has loaded, as gunicorn does, answers once it is ready.
   const patiently = { ...to, waitMs: to.requestMs ?? to.waitMs };
   const answer =
     first === 'silent' ? await exchange(patiently, `${requestHead(site, 'GET')}\r\n`, isDecided) : first;
   if (typeof answer !== 'object') return answer && null;
+  // Such as the first line of an SSH, MySQL or SMTP server.
+  if (isForeign(answer.text)) return false;
   if (answer.text.startsWith('HTTP/') && !wrongPortPage.test(answer.text)) return true;
   // A server may drop the requests that it dislikes, but then it waits for the end of their head.
   if (answer.text === '' && typeof (await exchange(to, requestHead(site), isDecided)) !== 'object')
@@ -153,7 +186,7 @@ function exchange(to: Address, greeting: string, isEnough: (answer: string) => b
 
 /** Undefined if the connection cannot be opened, or if the signal comes first. */
 function converse<T>(
-  { signal, waitMs, ...to }: Address,
+  { signal, waitMs, wasReached, ...to }: Address,
   talk: (socket: Socket, tell: (answer: T) => void) => void,
 ): Promise<T | 'silent' | undefined> {
   if (signal.aborted) return Promise.resolve(undefined);
@@ -162,7 +195,11 @@ function converse<T>(
     const giveUp = (): void => resolve(undefined);
     signal.addEventListener('abort', giveUp);
     socket.on('error', () => undefined).on('close', giveUp);
-    const connecting = setTimeout(giveUp, 2.5 * waitMs).unref();
+    const connecting = setTimeout(
+      resolve,
+      waitMs + waitMsMax.opening,
+      wasReached ? 'silent' : undefined,
+    ).unref();
     socket.once('connect', () => {
       clearTimeout(connecting);
       setTimeout(resolve, waitMs, 'silent').unref();

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { running, type Cluster, type Events, type Options } from './testing/listening-cluster.js';
+import { Cluster, running, type Events, type Options } from './testing/listening-cluster.js';
 
 /** Every service begins as `both`, which serves plain HTTP on ports 80 and 8080, with its clients sent to port 80. */
 type Change = [tag: string, Options & Events];
@@ -115,4 +115,84 @@ describe('every change of a port', () => {
           const outcome = await cluster.release(tag, more);
           expect([outcome === 'succeeded', cluster.isServing], outcome).to.deep.equal([works, works]);
         });
+});
+
+describe('a task that serves and then stops', () => {
+  const lapses = {
+    hangs: /a program that hangs: task web.\w+ has stopped answering on port 80/,
+    closes: /a closed port: task web.\w+ has stopped listening on port 80/,
+  };
+  for (const [how, reason] of Object.entries(lapses)) {
+    for (const [kind, service] of Object.entries(services)) {
+      it(`is rolled back within seconds if it ${how} in ${kind}`, async () => {
+        const cluster = await running('both', service);
+        if (service.canSleep) cluster.sleep();
+        expect(await cluster.release(`${how}3`, { monitorS: 600 }))
+          .to.match(reason)
+          .and.match(/^rolled-back/);
+        expect(cluster.tookS).to.be.below(45);
+        expect(cluster.isServing).to.equal(true);
+      });
+
+      it(`succeeds if it ${how} only to reload in ${kind}`, async () => {
+        const cluster = await running('both', service);
+        if (service.canSleep) cluster.sleep();
+        expect(await cluster.release(`${how}3-8`)).to.equal('succeeded');
+      });
+    }
+
+    it(`is rolled back if it ${how} just before the end of its monitor time, also under a new leader`, async () => {
+      for (const newLeaderAtS of [undefined, 16]) {
+        const cluster = await running('both', { order: 'start-first', monitorS: 15 });
+        expect(await cluster.release(`${how}14`, { newLeaderAtS }))
+          .to.match(reason)
+          .and.match(/^rolled-back/);
+      }
+    });
+
+    it(`fails a first version if it ${how}`, async () => {
+      const cluster = new Cluster({ replicas: 2 });
+      expect(await cluster.release(`${how}3`))
+        .to.match(reason)
+        .and.match(/^failed/);
+      expect(cluster.tookS).to.be.below(30);
+    });
+
+    for (const hasVolume of [undefined, true] as const)
+      it(`fails each repetition of a success if it ${how} later${hasVolume ? ', and writes data' : ''}`, async () => {
+        const cluster = await running(`${how}60`, { hasVolume });
+        cluster.wait(100);
+        for (const _ of ['first', 'again']) {
+          expect(await cluster.release(`${how}60`))
+            .to.match(reason)
+            .and.match(/^failed/);
+          expect(cluster.tookS).to.be.below(30);
+        }
+      });
+
+    it(`keeps a sole writer's hour if it ${how}, and is not rolled back`, async () => {
+      const cluster = await running('both', { hasVolume: true, hurries: true });
+      expect(await cluster.release(`${how}3-600`)).to.equal('succeeded');
+      expect(await cluster.release(`${how}3`))
+        .to.match(reason)
+        .and.match(/^failed/);
+    });
+  }
+
+  for (const options of [{ isPublished: true }, { hasOldAgents: true }] as const)
+    it(`is rolled back within seconds if it closes, with ${JSON.stringify(options)}`, async () => {
+      const cluster = await running('both', { ...options, replicas: 3 });
+      expect(await cluster.release('closes3'))
+        .to.match(lapses.closes)
+        .and.match(/^rolled-back/);
+      expect(cluster.tookS).to.be.below(45);
+    });
+});
+
+describe('a sole task that listens on a new port instead of the one that was served', () => {
+  it('is rolled back after half a minute', async () => {
+    const cluster = await running('good');
+    expect(await cluster.release('moved')).to.match(/^rolled-back: .* on 8080, but not on port 80/);
+    expect(cluster.downS).to.be.within(30, 35);
+  });
 });

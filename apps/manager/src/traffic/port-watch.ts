@@ -38,6 +38,8 @@ import { takesRequests } from './gateway/takes-requests.js';
 const questionsMax = 16;
 /** The pause before a closed port is asked about again grows with the time for which it has been closed. */
 const pauseMs = { min: 100, rolloutMax: 2_000, afterwardsMax: 15_000 };
+/** The same for an open port while its rollout runs. `perTask` limits the rate of questions about a large service. */
+const openPauseMs = { min: 2_000, max: 15_000, perTask: 100 };
 /** How long a rollout waits if no old task's node answers, as just after a change of leader. */
 const reconnectMs = 10_000;
 
@@ -46,7 +48,7 @@ export interface PortWatchOptions {
   portsOf(
     task: Readonly<Task>,
     greetings: readonly string[],
-  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'isConnected'>>;
+  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'isConnected'>>;
   /** Has the service planned again, after `delayMs`. */
   replan(serviceId: ServiceId, delayMs: number): void;
   nowMs(): number;
@@ -57,11 +59,14 @@ type Answer = readonly ListeningPort[] | 'hidden' | 'unanswered';
 interface Look {
   answer: Answer;
   speaks?: NodeHealth['speaks'];
+  spoke?: NodeHealth['spoke'];
   isConnected?: boolean;
+  /** Each `PORT` that the task has listened on and each `PROTOCOL:PORT` that it has spoken, and since when it no longer does. */
+  lapses: ReadonlyMap<string, number | undefined>;
   /** The task's status when it was asked about, and the greetings. */
   question: string;
   sinceMs: number;
-  againAtMs: number;
+  atMs: number;
 }
 
 interface Watch {
@@ -126,7 +131,7 @@ export class PortWatch {
           explained: [...usual, ...published, ...routed],
         });
       };
-      return { ...facts, findingOf };
+      return { ...facts, knowsOldPorts: answered.length > 0, findingOf };
     };
     const routes = targets.map((target) => {
       const serves = (model: Model): boolean => formerPortOf(view, service, target, model) !== undefined;
@@ -199,10 +204,10 @@ export class PortWatch {
     const isEarly = this.#options.nowMs() - watch.sinceMs < reconnectMs;
     if (isEarly && answers.every(({ answer }) => answer === 'unanswered'))
       return this.#options.replan(service.id, pauseMs.min);
-    watch.old = answers.map(({ answer, speaks = {} }, at) => ({
+    watch.old = answers.map(({ answer, ...facts }, at) => ({
       task: old[at]!,
       open: typeof answer === 'string' ? undefined : reachablePorts(answer),
-      answering: Object.keys(speaks).flatMap((key) => (speaks[key] ? Number(key.split(':')[1]) : [])),
+      answering: [...spokenIn(facts), ...(facts.spoke ?? [])].map((key) => Number(key.split(':')[1])),
       isEarlier: true,
     }));
     this.#options.replan(service.id, 0);
@@ -215,37 +220,45 @@ export class PortWatch {
     ports: Ports,
   ): PortFinding | undefined {
     const look = watch.looks.get(task.id);
-    // An open port is asked about again when the task has outlived its monitor time.
+    // A task that has outlived its monitor time has a new status, so an earlier answer cannot prove it.
     const finding = look?.question === questionOf(task, ports) ? findingIn(look, ports) : undefined;
-    if (finding?.is === 'open' || finding?.is === 'assumed') return finding;
-    const delayMs = finding === undefined ? 0 : look!.againAtMs - this.#options.nowMs();
+    const isOpen = finding?.is === 'open' || finding?.is === 'assumed';
+    const isRunning = service.rollouts!.at(-1)!.state === 'running';
+    if (isOpen && !isRunning) return finding;
+    const delayMs =
+      finding === undefined ? 0 : againAtMsOf(watch, look!, { isOpen, isRunning }) - this.#options.nowMs();
     if (delayMs > 0) this.#options.replan(service.id, delayMs);
     else if (!watch.asked.has(task.id) && watch.asked.size < questionsMax)
-      void this.#look(service, watch, task, ports);
+      void this.#look(service, watch, task, ports, isOpen);
     return finding;
   }
 
   async #look(
-    { id, rollouts }: Readonly<Service>,
+    { id }: Readonly<Service>,
     watch: Watch,
     task: Readonly<Task>,
     ports: Ports,
+    wasOpen: boolean,
   ): Promise<void> {
     watch.asked.add(task.id);
     const { answer, ...facts } = await this.#ask(task, ports.greetings);
     watch.asked.delete(task.id);
     const [before, nowMs] = [watch.looks.get(task.id), this.#options.nowMs()];
     const sinceMs = before && gistOf(before.answer) === gistOf(answer) ? before.sinceMs : nowMs;
-    const pauseMsMax = rollouts!.at(-1)!.state === 'running' ? pauseMs.rolloutMax : pauseMs.afterwardsMax;
-    const againAtMs = nowMs + Math.min(pauseMs.min + (nowMs - sinceMs) / 10, pauseMsMax);
-    watch.looks.set(task.id, { answer, ...facts, question: questionOf(task, ports), sinceMs, againAtMs });
+    const lapses = lapsesAfter(before?.lapses ?? new Map(), { answer, ...facts }, nowMs);
+    // A node that misses a repeated question has said nothing against its earlier answer.
+    const look =
+      wasOpen && answer === 'unanswered'
+        ? before!
+        : { answer, ...facts, lapses, question: questionOf(task, ports), sinceMs };
+    watch.looks.set(task.id, { ...look, atMs: nowMs });
     this.#options.replan(id, 0);
   }
 
   #ask(
     task: Readonly<Task>,
     greetings: readonly string[],
-  ): Promise<Pick<Look, 'answer' | 'speaks' | 'isConnected'>> {
+  ): Promise<Pick<Look, 'answer' | 'speaks' | 'spoke' | 'isConnected'>> {
     return this.#options.portsOf(task, greetings).then(
       ({ listeners, ...facts }) => ({ answer: listeners ?? 'hidden', ...facts }),
       () => ({ answer: 'unanswered' }),
@@ -262,22 +275,57 @@ interface Ports {
   explained: readonly number[];
 }
 
+function againAtMsOf(
+  { looks }: Watch,
+  { atMs, sinceMs }: Look,
+  { isOpen, isRunning }: { isOpen: boolean; isRunning: boolean },
+): number {
+  const grownMs = (atMs - sinceMs) / 10;
+  if (!isOpen)
+    return atMs + Math.min(pauseMs.min + grownMs, isRunning ? pauseMs.rolloutMax : pauseMs.afterwardsMax);
+  const { min, max, perTask } = openPauseMs;
+  return atMs + Math.max(Math.min(min + grownMs, max), perTask * looks.size);
+}
+
+const spokenIn = ({ speaks = {} }: Pick<Look, 'speaks'>): string[] =>
+  Object.keys(speaks).filter((key) => speaks[key]);
+
+/** The node's own memory, `spoke`, covers what happened before this leader's first question. */
+function lapsesAfter(
+  before: Look['lapses'],
+  { answer, speaks, spoke = [] }: Pick<Look, 'answer' | 'speaks' | 'spoke'>,
+  nowMs: number,
+): Look['lapses'] {
+  if (typeof answer === 'string') return before;
+  const served = [...reachablePorts(answer).map(String), ...spokenIn({ speaks })];
+  return new Map(
+    [...before.keys(), ...spoke, ...served].map((key) => [
+      key,
+      served.includes(key) ? undefined : (before.get(key) ?? nowMs),
+    ]),
+  );
+}
+
 function findingIn(
-  { answer, speaks, isConnected, sinceMs }: Look,
+  { answer, speaks, spoke, isConnected, lapses, sinceMs }: Look,
   { port, protocol, explained }: Ports,
 ): PortFinding {
   if (answer === 'unanswered') return { is: answer, sinceMs };
   if (answer === 'hidden')
     return { is: 'assumed', doubt: `may not listen on port ${port}: its runtime hides its sockets`, sinceMs };
   const others = strayPorts(answer, explained);
+  const muteAtMs = lapses.get(`${protocol}:${port}`);
   if (!reachablePorts(answer).includes(port)) {
     const local = answer.find((each) => each.port === port);
     const is = local ? 'loopback' : others.length > 0 ? 'elsewhere' : 'silent';
-    return { is, port, others, address: local?.address, isConnected, sinceMs };
+    const lapsedAtMs = muteAtMs ?? lapses.get(String(port));
+    return { is, port, others, address: local?.address, isConnected, lapsedAtMs, sinceMs };
   }
   const isSpoken = speaks?.[`${protocol}:${port}`];
   if (isSpoken === false) return { is: 'mismatch', port, others, protocol, sinceMs };
-  if (isSpoken === null) return { is: 'mute', port, others, protocol, isConnected, sinceMs };
+  // An older agent that has no clear answer may not have tried.
+  if (isSpoken === null || (muteAtMs !== undefined && spoke !== undefined))
+    return { is: 'mute', port, others, protocol, isConnected, lapsedAtMs: muteAtMs, sinceMs };
   if (!isSpoken && answer.every((each) => each.port !== port || each.isLoopback || each.mayRefuseIpv4))
     return {
       is: 'assumed',

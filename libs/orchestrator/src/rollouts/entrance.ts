@@ -12,6 +12,8 @@ export interface Entrance {
   servedBy: ServedBy | 'none' | 'unknown';
   /** One of them is known to have answered a test connection. */
   hasAnswered?: boolean;
+  /** The old tasks have said which other ports they had open, so a finding's `others` are new in this version. */
+  knowsOldPorts?: boolean;
   /** Undefined until the task's node has answered, or failed to. */
   findingOf(task: Readonly<Task>): PortFinding | undefined;
 }
@@ -40,4 +42,6 @@ export interface ClosedPort {
   protocol?: string;
   /** The task talks to another machine or container. */
   isConnected?: boolean;
+  /** Set if this task has listened or answered there before: when it was first seen not to. */
+  lapsedAtMs?: number;
 }

@@ -13,7 +13,7 @@ import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf } from './failure.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
-import { judgePorts } from './ports.js';
+import { judgePorts, watchPorts } from './ports.js';
 import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence } from './proof.js';
 import {
   amended,
@@ -150,6 +150,7 @@ function planWatching(board: ServiceBoard): void {
   else if (evidence.waiting === 0 && !isComplete(evidence) && hasNoNode(board))
     end(board, endingWithoutNode(service));
   else if (isComplete(evidence) || holdsEarlierPorts(service)) planWatchedPorts(board, isComplete(evidence));
+  else watchPorts(board);
 }
 
 function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {

@@ -55,6 +55,12 @@ export function closedReason(
   return `a ${kind}: ${nameOf(board, task)} ${factOf(closed)}${advice}`;
 }
 
+/** Worded to follow "due to". */
+export function lapseReason(board: ServiceBoard, task: Readonly<Task>, { is, port }: ClosedPort): string {
+  const [kind, verb] = is === 'mute' ? ['program that hangs', 'answering'] : ['closed port', 'listening'];
+  return `a ${kind}: ${nameOf(board, task)} has stopped ${verb} on port ${port}. See "enxame logs ${board.service.spec.Name}"`;
+}
+
 /** For `Rollout.unconfirmed`. */
 export function doubtOf(board: ServiceBoard, task: Readonly<Task>, finding: PortFinding): string[] {
   if (finding.is === 'open' || finding.is === 'portless') return [];

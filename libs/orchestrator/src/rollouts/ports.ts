@@ -3,7 +3,8 @@
  * nodes where the tasks listen, and passes the answers in as `PlanningInput.entrancesOf`.
  *
  * A task that listens in the wrong place is evidence against its version. A task that listens nowhere gets more time,
- * because it may be slow, wait for its predecessor's lock, or follow an elected replica.
+ * because it may be slow, wait for its predecessor's lock, or follow an elected replica. One that has served and
+ * then stops is none of these.
  */
 import { answeredKey, isWanted, waitingForPorts, type Rollout, type ServedBy, type Task } from '#libs/model';
 import { isGatewayAway } from '../handover.js';
@@ -12,7 +13,7 @@ import { isWriter } from '../task-data.js';
 import { hasEnded, isLost } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
-import { closedReason, doubtOf, noAnswer, portless } from './port-texts.js';
+import { closedReason, doubtOf, lapseReason, noAnswer, portless } from './port-texts.js';
 import {
   amended,
   holdsEarlierPorts,
@@ -48,6 +49,10 @@ const closedMsMax = {
 const followMs = 30_000;
 /** A task that has run for long may close its port for a moment. */
 const confirmMs = 10_000;
+/** How long a task that has served may stop doing so, as when its program reloads. */
+const lapseMsMax = 15_000;
+/** Replaces the limit for `elsewhere` if the task takes the requests that its predecessor served. */
+const movedMsMax = 30_000;
 const unansweredMsMax = 120_000;
 const noticeMs = 2_000;
 /** A server of plain HTTP may ignore the test requests. Unless its predecessor answered them, its silence is only noted. */
@@ -127,6 +132,14 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   return { is: 'open', unconfirmed, servedPorts: servedNow(board, entrances) };
 }
 
+/** Has the tasks asked before their verdict is due, so that one that stops serving is not taken for a slow starter. */
+export function watchPorts(board: ServiceBoard): void {
+  const { input, service } = board;
+  const entrances = board.isJob ? [] : (input.entrancesOf?.(input.view, service) ?? []);
+  const tasks = entrances.length === 0 ? [] : judgedTasks(board).slice(0, sampleSize);
+  for (const entrance of entrances) for (const task of tasks) entrance.findingOf(task);
+}
+
 /** What a successful version serves. Its next update may find no task to ask, as when the service sleeps. */
 function servedNow(board: ServiceBoard, entrances: readonly Entrance[]): Rollout['servedPorts'] {
   const tasks = entrances.length === 0 ? [] : judgedTasks(board).slice(0, sampleSize);
@@ -202,10 +215,22 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
       return [{ is: 'failed', action, failure: { reason: noAnswer(board, task) } }];
     }
     const mayFollow = servedBy === 'some' || (servedBy !== 'every' && finding.is !== 'loopback');
-    if (mayFollow && openSinceMs < Infinity && !isWaiting(task)) {
+    const lapsedAtMs = isWaiting(task) ? undefined : finding.lapsedAtMs;
+    // A replica that loses an election closes its port. It does not leave its clients waiting.
+    const hangs = lapsedAtMs !== undefined && finding.is === 'mute';
+    if (mayFollow && openSinceMs < Infinity && !isWaiting(task) && !hangs) {
       // Replicas that start together differ a little, so this one may still open its port.
       const isSettled = servedBy === 'some' || isProven(board.service);
       return isSettled || isPast(board, openSinceMs + followMs) ? [] : blocks;
+    }
+    if (lapsedAtMs !== undefined) {
+      // A sole writer of a new version may have closed its port to migrate its data.
+      const mayMigrate = isSoleWriter(board, task) && !isProven(board.service);
+      const endMs = mayMigrate ? startedAtMsOf(board, task) + limitMsOf(board, entrance, task, finding) : 0;
+      const isOver = isPast(board, Math.max(endMs, lapsedAtMs + lapseMsMax));
+      if (isOver) return fail(lapseReason(board, task, finding));
+      if (moment === 'end') announce(board, finding);
+      return blocks;
     }
     // A task that served before the change has finished starting, so waiting longer would not help.
     const wasServing = hasServed(entrance) && isKept(board, task);
@@ -219,8 +244,10 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     const isRefusing =
       finding.is === 'mismatch' && hasServed(entrance) && !isWaiting(task) && !isSoleWriter(board, task);
     const isDue =
-      wasServing || isRefusing ? isPast(board, finding.sinceMs + noticeMs) : isOverdue(board, task, finding);
-    const limitMs = wasServing ? undefined : limitMsOf(board, task, finding);
+      wasServing || isRefusing
+        ? isPast(board, finding.sinceMs + noticeMs)
+        : isOverdue(board, entrance, task, finding);
+    const limitMs = wasServing ? undefined : limitMsOf(board, entrance, task, finding);
     return isDue ? fail(closedReason(board, task, { ...finding, isPublished, limitMs })) : blocks;
   });
 }
@@ -246,13 +273,24 @@ function isSoleWriter(board: ServiceBoard, task: Readonly<Task>): boolean {
   return !startsFirst || board.isSingleWriter(task);
 }
 
-function limitMsOf(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort): number {
+function limitMsOf(
+  board: ServiceBoard,
+  entrance: Entrance,
+  task: Readonly<Task>,
+  closed: ClosedPort,
+): number {
   // Whether or not it has opened its port, a program that says nothing may be loading.
   const is = closed.is === 'mute' ? 'silent' : closed.is;
   const kind = isSoleWriter(board, task) ? 'writer' : isWaiting(task) ? 'waiting' : 'running';
   const { deadlineMs } = rolloutSettings(board.service.spec);
   const mayBeSlow = (is === 'silent' || is === 'elsewhere') && !isWaiting(task);
-  return (mayBeSlow ? deadlineMs : undefined) ?? closedMsMax[kind][is];
+  const hasMoved =
+    is === 'elsewhere' &&
+    kind === 'running' &&
+    entrance.knowsOldPorts &&
+    hasServed(entrance) &&
+    latestOf(board.service).kind === 'update';
+  return (mayBeSlow ? deadlineMs : undefined) ?? (hasMoved ? movedMsMax : closedMsMax[kind][is]);
 }
 
 /** A task can wait for another's lock only through a file that both write, or through a server. */
@@ -261,8 +299,13 @@ function mayAwaitLock(board: ServiceBoard, task: Readonly<Task>, { is, isConnect
 }
 
 /** Before it gives up on a task that may be waiting for its predecessor's lock, stops that predecessor. */
-function isOverdue(board: ServiceBoard, task: Readonly<Task>, closed: ClosedPort & PortFinding): boolean {
-  const endMs = startedAtMsOf(board, task) + limitMsOf(board, task, closed);
+function isOverdue(
+  board: ServiceBoard,
+  entrance: Entrance,
+  task: Readonly<Task>,
+  closed: ClosedPort & PortFinding,
+): boolean {
+  const endMs = startedAtMsOf(board, task) + limitMsOf(board, entrance, task, closed);
   if (!isPast(board, Math.max(endMs, closed.sinceMs + confirmMs))) return false;
   if (!mayAwaitLock(board, task, closed) || isOnTrial(board.service)) return true;
   const earlier = board.slotFor(task).tasks.filter((other) => !board.isCurrent(other));

@@ -45,6 +45,9 @@ export interface Options {
   /** The cluster has the nodes n1 and n2. */
   hasTwoNodes?: true;
   constraint?: string;
+  monitorS?: number;
+  /** The nodes run version 0.9.0, which does not test plain HTTP. */
+  hasOldAgents?: true;
   /** Long waits pass in large steps. */
   hurries?: true;
 }
@@ -81,6 +84,8 @@ export class Cluster {
   readonly published = new Set<string>();
   /** The `TAG PROTOCOL:PORT` to which clients were ever sent in vain, although that task had served them before. */
   readonly cut = new Set<string>();
+  /** What each task's node remembers. */
+  readonly #spoke = new Map<string, string[]>();
   readonly #hasServed = new Set<string>();
 
   constructor(options: Options) {
@@ -97,9 +102,15 @@ export class Cluster {
       portsOf: async (task, greetings) => {
         if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
         const tag = this.#tagOf(task);
-        const speaks = this.#speaks(task, greetings);
+        if (this.#options.hasOldAgents) return { listeners: this.#listeners(task), speaks: {} };
+        const speaks = this.#greet(task, greetings);
+        const spoke = this.#spoke.get(task.id);
         const isConnected = /^(lock|stuck)/.test(tag);
-        return { listeners: this.#listeners(task), isConnected, ...(tag !== 'onoldnode' && { speaks }) };
+        return {
+          listeners: this.#listeners(task),
+          isConnected,
+          ...(tag !== 'onoldnode' && { speaks, spoke }),
+        };
       },
       replan: () => undefined,
       nowMs: () => this.#world.leaderMs,
@@ -112,10 +123,27 @@ export class Cluster {
     return this.#world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image!.split(':')[1]!;
   }
 
+  #greet(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean | null> {
+    const reached = greetings.filter((each) => this.#serves(task, Number(each.split(':')[1])));
+    const speaks = this.#speaks(task, reached);
+    const spoken = Object.keys(speaks).filter((key) => speaks[key]);
+    this.#spoke.set(task.id, [...new Set([...(this.#spoke.get(task.id) ?? []), ...spoken])]);
+    return speaks;
+  }
+
+  /** The tag `hangs3` stops answering after 3 s, and `closes3-8` closes its port after 3 s and opens it 8 s later. */
+  #isLapsing(task: Readonly<Task>, how: 'hangs' | 'closes'): boolean {
+    const [, fromS, forS = Infinity] = new RegExp(`^${how}(\\d+)(?:-(\\d+))?`).exec(this.#tagOf(task)) ?? [];
+    const lateS =
+      (this.#world.nowMs - (this.#started.get(task.id)?.atMs ?? Infinity)) / 1_000 - Number(fromS);
+    return lateS >= 0 && lateS < Number(forS);
+  }
+
   #speaks(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean | null> {
     // The tag `grpc-loads20` listens at once, and answers after 20 s.
     const loadMs = Number(/loads(\d+)/.exec(this.#tagOf(task))?.[1] ?? 0) * 1_000;
-    const isMute = loadMs > 0 && this.#world.nowMs - this.#started.get(task.id)!.atMs < loadMs;
+    const isLoading = loadMs > 0 && this.#world.nowMs - this.#started.get(task.id)!.atMs < loadMs;
+    const isMute = isLoading || this.#isLapsing(task, 'hangs');
     const own = this.#tagOf(task).startsWith('grpc') ? 'h2c' : 'http';
     return Object.fromEntries(
       greetings.map((each) => [each.split(':', 2).join(':'), isMute ? null : each.startsWith(own)]),
@@ -153,7 +181,7 @@ export class Cluster {
       case 'lock':
         return at80(this.#alive().find(({ slot }) => slot === task.slot)?.id === task.id);
       default:
-        return at80(true);
+        return at80(!this.#isLapsing(task, 'closes'));
     }
   }
 
@@ -179,7 +207,7 @@ export class Cluster {
       const { atMs, ports } = this.#started.get(task.id)!;
       const givesUp = ports.failsAfterMs === 0 && world.nowMs - atMs >= 120_000;
       const isOpen = ports.entryPorts.some((port) => this.#serves(task, port));
-      const isReady = isOpen && Object.values(this.#speaks(task, ports.greetings)).every(Boolean);
+      const isReady = isOpen && Object.values(this.#greet(task, ports.greetings)).every(Boolean);
       const runs = task.cause === 'create' || ports.entryPorts.length === 0 || isReady || givesUp;
       const message = runs ? 'started' : `${waitingForPorts} port 80`;
       if (message === task.status.message) continue;
@@ -203,6 +231,7 @@ export class Cluster {
       strategy,
       isGlobal,
       constraint,
+      monitorS,
     } = { ...this.#options, ...more };
     const spec: ServiceSpec = {
       Name: web,
@@ -213,7 +242,12 @@ export class Cluster {
             ...(protocol && { 'enxame.http.protocol': protocol }),
           },
       Mode: isGlobal ? { Global: {} } : { Replicated: { Replicas: replicas } },
-      UpdateConfig: { Order: order, Parallelism: parallelism, FailureAction: failureAction },
+      UpdateConfig: {
+        Order: order,
+        Parallelism: parallelism,
+        FailureAction: failureAction,
+        Monitor: monitorS && monitorS * 1e9,
+      },
       EndpointSpec: {
         Ports: isPublished
           ? [port, this.#options.alsoPublishes ?? []]
@@ -349,6 +383,10 @@ export class Cluster {
         servedPorts ? { ...rest, message: 'the old tasks served port 80' } : rest,
       );
     this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { rollouts } }]);
+  }
+
+  wait(seconds: number): void {
+    this.#world.runFor(seconds * 1_000);
   }
 
   sleep(): void {
