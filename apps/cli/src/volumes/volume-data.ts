@@ -4,6 +4,7 @@ import { formatBytes } from '#libs/model';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printable } from '../output.js';
 import { age } from '../status/volume-backup-lines.js';
+import { readStandbys } from './standbys.js';
 
 export type VolumeData = Operations['getVolumeData']['response'];
 
@@ -57,10 +58,18 @@ export function backupLines({ backup, targetError }: VolumeData, nowMs: number):
   ];
 }
 
-export function standbyLines(name: string, { standby }: VolumeData): string[] {
-  if (standby === undefined) return [];
+export async function standbyLines(
+  client: ApiClient,
+  name: string,
+  { standby }: VolumeData,
+): Promise<string[]> {
+  // `VolumeData` leaves out a standby whose node is down.
+  const node =
+    standby?.node ??
+    (await readStandbys(client)).find(({ volumes, copiedAt }) => copiedAt && volumes.includes(name))?.node;
+  if (node === undefined) return [];
   return [
-    `To use its standby on ${standby.node} instead: ${standby.command}`,
+    `To use its standby on ${node} instead: ${standby?.command ?? `bring that node back, and run enxame volume promote ${name}`}`,
     `Otherwise the standby ends, and its data stays there as volume ${name}-standby-TIME.`,
   ];
 }

@@ -128,7 +128,7 @@ export async function useVolume(
     for (const copy of left)
       if (!copy.isReachable)
         console.log(`If ${copy.node} is only cut off, it still accepts writes. Switch it off first.`);
-    for (const line of standbyLines(name, data)) console.log(line);
+    for (const line of await standbyLines(client, name, data)) console.log(line);
     await askOnTerminal(yes);
   }
   await client.call('setVolumeHome', { params: { name }, body: { node } });
@@ -154,7 +154,7 @@ export async function forgetVolume(name: string, { yes }: { yes: boolean }): Pro
       );
     for (const copy of data.copies)
       if (copy.role === 'snapshot') console.log(`There is also ${describeCopy(copy)}.`);
-    console.log([...standbyLines(name, data), ...backupLines(data, Date.now())].join('\n'));
+    console.log([...(await standbyLines(client, name, data)), ...backupLines(data, Date.now())].join('\n'));
     await askOnTerminal(yes);
   }
   await client.call('forgetVolumeLocation', { params: { name } });

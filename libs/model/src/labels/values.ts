@@ -43,7 +43,9 @@ export function duration({ min = '0', max = '' } = {}): Parser<number> {
   return (text) => {
     const ms = parseDurationMs(/^\d+$/.test(text) ? `${text}s` : text);
     if (ms !== undefined && ms >= minMs && ms <= maxMs) return ms;
-    throw invalidArgument(`${quoted(text)} is not a duration${limits} such as 30s or 5m`);
+    throw invalidArgument(
+      `${quoted(text)} is not a duration${limits} such as ${minMs > 30_000 ? '' : '30s or '}5m`,
+    );
   };
 }
 

@@ -289,13 +289,14 @@ const isGone = (view: ClusterView, node: NodeReference): boolean =>
 function howToDoWithoutNode(view: ClusterView, { kind, name }: Pick<Tie, 'kind' | 'name'>): string {
   if (kind === 'host path')
     return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
-  const { backup, standby } = volumeDataOf(view, name);
+  const { backup, standby, downStandby } = volumeDataOf(view, name);
   if (standby !== undefined)
     return `Bring the node back, or promote the standby on ${standby.node.hostname}: ${standby.command}${newerBackupHint({ backup, standby })}`;
-  if (backup?.laterDumper) return `Bring the node back, or choose. ${filesOrDump(name, backup)}`;
+  const bringBack = `Bring the node back${downStandby ? ` (or ${downStandby.hostname}, which has its standby)` : ''}`;
+  if (backup?.laterDumper) return `${bringBack}, or choose. ${filesOrDump(name, backup)}`;
   return backup === undefined
-    ? `Bring the node back, or start without the data: enxame volume forget ${name}`
-    : `Bring the node back, or restore ${describeBackup(backup)}: ${backup.command}`;
+    ? `${bringBack}, or start without the data: enxame volume forget ${name}`
+    : `${bringBack}, or restore ${describeBackup(backup)}: ${backup.command}`;
 }
 
 function filesOrDump(volume: string, backup: NonNullable<VolumeData['backup']>): string {

@@ -38,6 +38,8 @@ export interface VolumeData {
   copies: VolumeCopy[];
   /** The standby that can be promoted, and the command that does it. It is usually newer than any backup. */
   standby?: { node: NodeReference; atMs: number; command: string };
+  /** Without `standby`: a node that is down, and whose standby could be promoted if it came back. */
+  downStandby?: NodeReference;
   /** The newest backup that is not in doubt (or the latest, if the target lacks that one), and the command that restores it. */
   backup?: KnownBackup & {
     command: string;
@@ -70,9 +72,10 @@ export function volumeDataOf(
   const backup =
     doubt === undefined || doubt.kind === 'vanished' || doubt.good.id === '' ? latest : doubt.good;
   const laterDumper = backup && laterDumperOf(view, volume, backup);
-  const standby = completeStandbysOf(view, volume).find(
-    ({ node }) => copy('current', node).isReachable && !current.some((home) => isSameNode(view, home, node)),
+  const standbys = completeStandbysOf(view, volume).filter(
+    ({ node }) => resolveNode(view, node) && !current.some((home) => isSameNode(view, home, node)),
   );
+  const standby = standbys.find(({ node }) => copy('current', node).isReachable);
   const commandFor = (chosen: KnownBackup): string => {
     // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
     const namesBackup = chosen === doubt?.good;
@@ -89,6 +92,7 @@ export function volumeDataOf(
         command: `enxame volume promote ${volume}`,
       },
     }),
+    ...(!standby && standbys[0] && { downStandby: standbys[0].node }),
     copies: [
       ...current.map((node) => copy('current', node)),
       ...standIns.map((node) => copy('stand-in', node)),

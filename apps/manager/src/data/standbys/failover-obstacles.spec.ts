@@ -1,6 +1,7 @@
 import type { NodeId, ServiceSpec } from '#libs/model';
 import { leases, standbys, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
+import { checkRestore } from '../volume-backups/restore-rules.js';
 import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
@@ -160,6 +161,22 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       [['rows'], 'needed', copy],
       [['uploads'], 'failing', undefined],
     ]);
+  });
+
+  const restoreOn = (node: string) =>
+    checkRestore(view(), ['rows', 'uploads'], view().nodes.get(node)!).join();
+
+  it('a restore on another node does, and its plan says so', () => {
+    expect(restoreOn('n1')).to.equal('');
+    expect(restoreOn('n3')).to.contain('If n1 is lost, use that instead: enxame volume promote rows');
+  });
+
+  it('its own loss does, and the advice names its node without offering a promotion', async () => {
+    cluster.kill('n2');
+    expect(await homeAfterLoss()).to.equal('n1');
+    expect(status()).to.contain("the standby's node n2 cannot be reached").and.not.contain('volume promote');
+    expect(cluster.places.join()).to.contain('Bring the node back (or n2, which has its standby)');
+    expect(restoreOn('n3')).to.contain('bring n2 back, and run enxame volume promote rows');
   });
 
   describe('fewer managers during the takeover', () => {

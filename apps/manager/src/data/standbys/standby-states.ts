@@ -1,6 +1,14 @@
 /** How well each group of volumes is protected, for `enxame volume ls`, the status and the alerts. Pure. */
 import { formatSpan, serviceLabels, type ClusterView } from '#libs/model';
-import { isSameNode, leases, promotions, resolveNode, standbys, type Standby } from '#libs/orchestrator';
+import {
+  isSameNode,
+  leases,
+  promotions,
+  resolveNode,
+  standbys,
+  volumeDataOf,
+  type Standby,
+} from '#libs/orchestrator';
 import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
 import {
   chooseSuccessor,
@@ -66,7 +74,7 @@ export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] 
     .flatMap((standby): StandbyState[] => {
       const source = sourceOf(view, standby.volumes);
       if (source.state !== 'down' && source.state !== 'missing') return [];
-      return [{ volumes: standby.volumes, source, standby, condition: 'needed', reason: source.reason }];
+      return [{ volumes: standby.volumes, source, standby, ...judgeLoss(view, standby, source.reason) }];
     });
   return [...ofGroups, ...unlabelled];
 }
@@ -111,6 +119,21 @@ function failoverOf(
   return not(isOverdue ? `node ${source.home.hostname} has not confirmed its lease` : undefined);
 }
 
+/** A standby is offered only if its promotion would be accepted. */
+function judgeLoss(
+  view: ClusterView,
+  standby: Readonly<Standby> | undefined,
+  reason: string,
+): Pick<StandbyState, 'condition' | 'reason'> {
+  if (standby?.copy === undefined) return { condition: 'failing', reason };
+  return standby.volumes.some((name) => volumeDataOf(view, name).standby)
+    ? { condition: 'needed', reason }
+    : {
+        condition: 'failing',
+        reason: `${reason}, and the standby's node ${standby.node?.hostname} cannot be reached`,
+      };
+}
+
 function judge(
   view: ClusterView,
   facts: Pick<StandbyState, 'source' | 'standby'> & {
@@ -120,8 +143,7 @@ function judge(
   nowMs: number,
 ): Pick<StandbyState, 'condition' | 'reason'> {
   const { group, source, standby, unplaced } = facts;
-  if (source.state === 'down' || source.state === 'missing')
-    return { condition: standby?.copy ? 'needed' : 'failing', reason: source.reason };
+  if (source.state === 'down' || source.state === 'missing') return judgeLoss(view, standby, source.reason);
   if (source.state === 'unclear') return { condition: 'failing', reason: source.reason };
   const tooOld = source.state === 'usable' && whyTooOld(source.node);
   if (tooOld)

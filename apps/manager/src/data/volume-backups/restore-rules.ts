@@ -16,7 +16,7 @@ import {
   describeBackup,
   hasLostOriginal,
   isLostVolume,
-  leases,
+  leaseOn,
   lostVolumes,
   isWrittenAfter,
   referenceTo,
@@ -136,18 +136,25 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
             `the copy of ${name} on ${hostname} will no longer be used, although it may have newer data`,
         ),
     ),
-    ...volumes.flatMap((name) => {
-      const { standby } = volumeDataOf(view, name);
-      const endsLease =
-        holdersOf(view, [name]).length === 0 &&
-        [...leases.rows(view).all()].some((lease) => lease.volumes.includes(name));
-      if (standby !== undefined && (endsLease || hasLostOriginal(view, name)))
-        return `the standby of ${name} on ${standby.node.hostname} may have newer data, and will be kept as ${name}-standby-TIME. To use that instead: ${standby.command}`;
-      return standby === undefined || (holdersOf(view, [name]).length > 0 && !isLostVolume(view, name))
-        ? []
-        : `the restore overwrites the standby of ${name} on ${standby.node.hostname}, which may have newer data. To use that instead: ${standby.command}`;
-    }),
+    ...volumes.flatMap((name) => standbyWarning(view, name, node) ?? []),
   ];
+}
+
+/** A restore on the home sets the present data aside there. In every other case, the standby may be its last copy. */
+function standbyWarning(view: ClusterView, name: string, node: Readonly<Node>): string | undefined {
+  const { standby, downStandby } = volumeDataOf(view, name);
+  const hostname = (standby?.node ?? downStandby)?.hostname;
+  if (hostname === undefined) return undefined;
+  const [holder] = holdersOf(view, [name]);
+  const way = standby?.command ?? `bring ${hostname} back, and run enxame volume promote ${name}`;
+  if ((holder === undefined && leaseOn(view, name) !== undefined) || hasLostOriginal(view, name))
+    return `the standby of ${name} on ${hostname} may have newer data, and will be kept as ${name}-standby-TIME. To use that instead: ${way}`;
+  if (holder === undefined || isLostVolume(view, name))
+    return `the restore overwrites the standby of ${name} on ${hostname}, which may have newer data. To use that instead: ${way}`;
+  // A node counts as up for a while after it is lost.
+  return holder.id === node.id
+    ? undefined
+    : `the standby of ${name} on ${hostname} may have newer data too, and can no longer take over with it. If ${holder.description.hostname} is lost, use that instead: ${way}`;
 }
 
 /** The backups that these IDs name. An ID may be shortened, as in the list of backups. */
