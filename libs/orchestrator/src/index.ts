@@ -4,7 +4,7 @@ export { isHalted } from './job.js';
 export { rebalancePatienceMs } from './moves.js';
 export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput, Term } from './planning.js';
-export { updateRules } from './policy.js';
+export { exitsOnPurpose, updateRules } from './policy.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWriter } from './task-data.js';
@@ -13,4 +13,10 @@ export { beginTerm } from './term.js';
 export { dependenciesOf, dependencyRule, findDependency } from './dependencies/label.js';
 export * from './scaling/index.js';
 export * from './volumes/index.js';
-export { hasLostLease, mayBeRunning, mayRunUnseen, wasInterrupted } from './task-predicates.js';
+export {
+  endedByItself,
+  hasLostLease,
+  mayBeRunning,
+  mayRunUnseen,
+  wasInterrupted,
+} from './task-predicates.js';

@@ -39,6 +39,15 @@ export function restartRules(template: TaskSpec | undefined): RestartRules {
   };
 }
 
+/** A program that exits with 0 and has a restart delay at least this long is assumed to exit on purpose. */
+const periodicDelayMsMin = 60_000;
+
+/** True if exit code 0 means that the program has done its work, rather than that it has stopped working. */
+export function exitsOnPurpose(template: TaskSpec | undefined): boolean {
+  const { condition, delayMs } = restartRules(template);
+  return condition !== 'any' || delayMs >= periodicDelayMsMin;
+}
+
 export function updateRules(config: UpdateConfig | undefined): UpdateRules {
   const parallelism = config?.Parallelism ?? updateDefaults.Parallelism;
   return {

@@ -22,10 +22,10 @@ function apiWith(states: object[], gateway: object = {}): ApiClient {
   });
 }
 
-async function printed(api: ApiClient, stack = 'shop'): Promise<string[]> {
+async function printed(api: ApiClient, stack = 'shop', since?: string[]): Promise<string[]> {
   const lines: string[] = [];
   const add = (...more: string[]): void => void lines.push(...more);
-  const deployment = { stack, kind: 'deploy', state: 'succeeded', steps: [], notes: [] };
+  const deployment = { stack, number: 4, kind: 'deploy', state: 'succeeded', steps: [], notes: [], since };
   await printSuccess(api, deployment as never, String, { print: add, warn: add } as never).catch(
     ({ message }: Error) => add(`error: ${message.split('\n').at(-1)!.trim()}`),
   );
@@ -45,6 +45,14 @@ describe('the result of a deployment that succeeded', () => {
     expect(await printed(apiWith([{}], { hasHiddenProblems: true }))).to.deep.equal([
       'the gateway has a problem. Ask an admin to run "enxame status"',
       up,
+    ]);
+  });
+
+  it('does not call a stack up that has lost tasks since', async () => {
+    const since = ['Service shop_db now has 0/1 running.'];
+    expect(await printed(apiWith([{}]), 'shop', since)).to.deep.equal([
+      ...since,
+      'shop was up when deployment 4 ended: https://a.test',
     ]);
   });
 

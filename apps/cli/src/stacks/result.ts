@@ -13,7 +13,7 @@ type NameOf = (name: string) => string;
 
 export async function printSuccess(
   api: ApiClient,
-  { stack: name, state, steps, restores, kind, notes, since = [], unconfirmed = [] }: Deployment,
+  { stack: name, number, state, steps, restores, kind, notes, since = [], unconfirmed = [] }: Deployment,
   nameOf: NameOf,
   terminal: Terminal,
 ): Promise<void> {
@@ -35,11 +35,13 @@ export async function printSuccess(
   const result =
     state === 'waiting'
       ? `waits for the promotion of ${waiting.join(', ')}`
-      : restores === undefined
-        ? unconfirmed.length > 0
-          ? 'is running, but not all its ports are confirmed'
-          : 'is up'
-        : undoResult({ restores, notes });
+      : since.length > 0
+        ? `was up when deployment ${number} ended`
+        : restores === undefined
+          ? unconfirmed.length > 0
+            ? 'is running, but not all its ports are confirmed'
+            : 'is up'
+          : undoResult({ restores, notes });
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
   terminal.print(`${name} ${result}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);

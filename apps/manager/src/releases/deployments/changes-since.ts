@@ -1,8 +1,7 @@
 /** A deployment's record never changes, so this says where the stack no longer is what the record shows. Pure. */
-import { isWanted, wantedReplicas, type ClusterView } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import { type ClusterView } from '#libs/model';
 import { historyOf, type Deployment } from './deployment-table.js';
-import { hasCompletedTask } from './judge-service.js';
+import { doubtAbout, replicasOf } from './final-verdict.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
 /** Empty unless the deployment is the stack's latest, and has succeeded. */
@@ -14,13 +13,10 @@ export function changesSince(view: ClusterView, row: Readonly<Deployment>): stri
       return [];
     const live = view.serviceByName(name);
     if (live === undefined) return `Service ${name} has been removed.`;
-    const tasks = view.tasksOfService(live.id).filter(isWanted);
-    const running = tasks.filter(({ status }) => status.state === 'running').length;
-    const wanted = wantedReplicas(live) ?? new Set(tasks.map(({ nodeId }) => nodeId)).size;
-    const isAtRest = isScheduled(view, live) || (tasks.length === 0 && hasCompletedTask(view, live));
+    const { running, wanted } = replicasOf(view, live);
     return [
       ...(isSameSpec(view, live.spec, spec) ? [] : [`Service ${name} has been changed by other means.`]),
-      ...(running >= wanted || isAtRest
+      ...(doubtAbout(view, live, Infinity) === undefined
         ? []
         : [`Service ${name} now has ${running}/${wanted} running. See "enxame why ${name}".`]),
     ];

@@ -91,8 +91,8 @@ export interface Step {
    */
   arrivedBefore?: number;
   /**
-   * The store's index when the step began, or when its last check after a crash was done. If a task crashes after that,
-   * the service is checked again at the end.
+   * The store's index when the deployment began, or when the step's last check after a crash was done. If a task crashes
+   * after that, the service is checked again at the end.
    */
   doneAtIndex?: number;
   /**

@@ -73,6 +73,9 @@ export function addRecord(
     caller: { token: access.token, role: access.role, stacks: access.stacks },
     requestId,
     ...fields,
+    steps: fields.steps.map((step) =>
+      step.stage === 'services' ? { ...step, doneAtIndex: view.index } : step,
+    ),
     ...dataFields(isAfresh ? [] : history, keptSnapshots(view, stack), fields),
   };
   const kept = new Set(isAfresh ? [] : worthKeeping(view, history, record));

@@ -15,9 +15,7 @@ import {
   type Task,
 } from '#libs/model';
 import {
-  crashCause,
   findRollout,
-  hasLostLease,
   holdOn,
   isHalted,
   isScheduled,
@@ -28,10 +26,10 @@ import {
   rolloutWaitOf,
   stableVersion,
   TemplateComparison,
-  wasInterrupted,
 } from '#libs/orchestrator';
 import { takesRequests } from '../../traffic/gateway/takes-requests.js';
 import type { Step } from './deployment-table.js';
+import { hasCrashedSince, replicasOf } from './final-verdict.js';
 import { runsOnce } from './stack-content.js';
 
 export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
@@ -116,9 +114,12 @@ function judgeRollback(view: ClusterView, service: Readonly<Service>, rollout: R
   };
 }
 
+/** True if a replica that takes requests has exited with code 0, and will not be restarted. */
 function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boolean {
-  const isDown = wantedReplicas(service) !== 0 && !view.tasksOfService(service.id).some(isWanted);
-  return isDown && hasCompletedTask(view, service) && takesRequests(view, service);
+  if (wantedReplicas(service) === 0 || !hasCompletedTask(view, service)) return false;
+  const { wanted, resting } = replicasOf(view, service);
+  const left = view.tasksOfService(service.id).filter(isWanted).length;
+  return (left === 0 || (resting > 0 && left < wanted)) && takesRequests(view, service);
 }
 
 /** Judges a global service or job if none of its nodes can take a task. Its rollout would wait for them forever. */
@@ -248,34 +249,6 @@ export function isRunningJob(view: ClusterView, service: Readonly<Service> | und
 /** True while a job has a task that runs, or that its restart policy may still replace. */
 export function mayRunAgain(view: ClusterView, { id }: Readonly<Service>): boolean {
   return view.tasksOfService(id).some((task) => isWanted(task) && task.status.state !== 'complete');
-}
-
-/** True if a task of the service's version has crashed after the store had the given index. */
-export function hasCrashedSince(
-  view: ClusterView,
-  { id, revisionId }: Readonly<Service>,
-  index: number,
-): boolean {
-  return view
-    .tasksOfService(id)
-    .some(
-      (task) =>
-        task.revisionId === revisionId &&
-        task.version > index &&
-        !wasInterrupted(task) &&
-        !hasLostLease(task) &&
-        (task.status.state === 'failed' || task.status.state === 'rejected'),
-    );
-}
-
-/** For a step that is done: its next `doneAtIndex`. Only a check that followed a crash has judged the crashes so far. */
-export function crashesJudgedUntil(
-  view: ClusterView,
-  { objectId = '', rolloutId = '', doneAtIndex }: Step,
-): number {
-  const hasJudged = findRollout(view, rolloutId)?.cause === crashCause;
-  // The check's end was written to the service, perhaps under an earlier leader.
-  return hasJudged || doneAtIndex === undefined ? view.services.get(objectId)!.version : doneAtIndex;
 }
 
 /** True if no task of the current spec has started a container. */

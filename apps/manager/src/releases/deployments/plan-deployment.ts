@@ -11,14 +11,9 @@ import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { awaitsEarlierRun } from './awaited-jobs.js';
 import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
+import { crashesJudgedUntil } from './final-verdict.js';
 import { closed } from './history.js';
-import {
-  crashesJudgedUntil,
-  hasCompletedTask,
-  isRunningJob,
-  judgeService,
-  mayRunAgain,
-} from './judge-service.js';
+import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { failureBeforePruning, routeFailure } from './route-outcome.js';
@@ -146,9 +141,9 @@ const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 
 const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
 const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
 const hasFailed = ({ state }: Step): boolean => ['failed', 'rolled-back', 'refused'].includes(state);
-/** For `steps.every`: true for all steps once every service is up and pruning has not begun. */
-const isBeforePruning = ({ stage, state }: Step): boolean =>
-  stage === 'prune' ? state === 'queued' : state === 'done' || state === 'waiting';
+/** For `steps.every`: true for all steps once every service is up or waits for its promotion. */
+const hasArrived = ({ stage, state }: Step): boolean =>
+  stage === 'prune' || state === 'done' || state === 'waiting';
 
 /** How many changed services have come up. */
 function countArrived(steps: readonly Step[]): number {
@@ -167,7 +162,7 @@ function advance(
   const steps = [...judged];
   const arrived = countArrived(steps);
   const areAllUp = steps.every(({ stage, state }) => stage === 'prune' || state === 'done');
-  if ((deployment.state === 'running' || areAllUp) && steps.every(isBeforePruning))
+  if ((deployment.state === 'running' || areAllUp) && steps.every(hasArrived))
     for (const [index, step] of steps.entries()) {
       const open = reopened(transaction, step);
       if (open !== undefined) return steps.with(index, { ...open, arrivedBefore: arrived });

@@ -29,13 +29,8 @@ import {
 } from '../../objects/services/service-changes.js';
 import { requireNoUnseenRun } from './awaited-jobs.js';
 import type { DeployedService, Deployment, Step } from './deployment-table.js';
-import {
-  hasCrashedSince,
-  hasNeverStarted,
-  isRunningJob,
-  mayRunAgain,
-  needsAnotherTry,
-} from './judge-service.js';
+import { doubtAbout } from './final-verdict.js';
+import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
 import { isDataRestored, plainly, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
@@ -48,7 +43,7 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
     (draft) =>
       step.action === 'remove'
         ? remove(draft, deployment, step)
-        : startService(draft, deployment, { ...step, doneAtIndex: draft.view.index }),
+        : startService(draft, deployment, { doneAtIndex: draft.view.index, ...step }),
     (error) => {
       const verb = {
         create: 'create',
@@ -228,8 +223,8 @@ export function checkAgain(transaction: Transaction, step: Step): Step {
 }
 
 /**
- * Reopens a step that is done if its service has since been removed or changed, or has crashed since the step began. A
- * rollout overlooks a crash after the monitor time. Otherwise returns undefined.
+ * Reopens a step that is done if its service has since been removed or changed, or must prove itself again. Otherwise
+ * returns undefined.
  */
 export function reopened(transaction: Transaction, step: Step): Step | undefined {
   const { view } = transaction;
@@ -243,20 +238,20 @@ export function reopened(transaction: Transaction, step: Step): Step | undefined
     if (step.keepsSites || rolloutId === step.rolloutId) return undefined;
     return { ...step, state: 'running', text: 'checking', rolloutId, isOverridden: true };
   }
-  if (rollout.state !== 'succeeded') return undefined;
-  if (!hasCrashedSince(view, service, step.doneAtIndex ?? Infinity)) return undefined;
+  const doubt = doubtAbout(view, service, step.doneAtIndex ?? Infinity);
+  if (doubt === undefined) return undefined;
   return attempt(
     transaction,
     (draft) => ({
       ...step,
       state: 'running',
       text: 'checking',
-      rolloutId: check(draft, service, { followsCrash: true }),
+      rolloutId: check(draft, service, { followsCrash: doubt === 'crashed' }),
     }),
     (error) => ({
       ...step,
       state: 'failed',
-      text: `it has crashed, and cannot be checked: ${plainly(error)}`,
+      text: `${doubt === 'crashed' ? 'it has crashed' : 'not all its tasks run'}, and it cannot be checked: ${plainly(error)}`,
     }),
   );
 }

@@ -207,7 +207,7 @@ export function containerOf(
 
 /** `demo:lives7s` crashes after 7 seconds, every time. */
 export function fixedLifeMsOf(image: string): number | undefined {
-  const seconds = /:lives([\d.]+)s/.exec(image)?.[1];
+  const seconds = /[:-]lives([\d.]+)s/.exec(image)?.[1];
   return seconds === undefined ? undefined : Number(seconds) * 1000;
 }
 

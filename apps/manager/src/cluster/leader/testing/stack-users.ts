@@ -2,7 +2,7 @@
  * Users who deploy, undo, cancel and change one stack at random. The checks know from an image's tag whether it works.
  * No client drives a deployment, so a killed client is one that never looks again, or that repeats its command.
  */
-import { isWanted, machineRestarted, type ClusterView, type ServiceSpec } from '#libs/model';
+import { isWanted, machineRestarted, wantedReplicas, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import {
@@ -168,6 +168,13 @@ export class StackUsers {
       expect(this.#crashed.get(`${number} ${spec.Name}`), `a crash during ${title}`).to.not.equal(
         imageOf(spec),
       );
+    for (const { Name } of specs.filter(({ Mode }) => Mode?.Replicated)) {
+      const service = view.serviceByName(Name)!;
+      const running = view
+        .tasksOfService(service.id)
+        .filter((task) => isWanted(task) && task.status.state === 'running');
+      expect(running.length, `tasks of ${Name} after ${title}`).to.be.at.least(wantedReplicas(service)!);
+    }
     this.#succeeded.set(number, imagesOf(row));
     if (restores !== undefined) expect(imagesOf(row), title).to.deep.equal(this.#succeeded.get(restores));
     if (isExcused) return;
@@ -184,9 +191,7 @@ export class StackUsers {
 
   #noteCrashes(before: ClusterView, after: ClusterView): void {
     const row = historyOf(after, 'shop').find(isOpen);
-    // Pruning cannot be taken back, so the verdict on the services falls before it.
-    if (row === undefined || row.steps.some(({ stage, state }) => stage === 'prune' && state !== 'queued'))
-      return;
+    if (row === undefined) return;
     for (const { name, rolloutId } of row.steps) {
       const service = rolloutId === undefined ? undefined : after.serviceByName(name);
       for (const { id, revisionId, status } of service ? after.tasksOfService(service.id) : []) {

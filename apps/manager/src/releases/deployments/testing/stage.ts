@@ -330,7 +330,11 @@ export class Stage {
         return this.#commit(tasks.map(({ id }) => ({ op: 'patch', table: 'tasks', id, fields })));
       }
       case 'exit':
-        for (const task of view.tasksOfService(service().id)) world.completeTask(task);
+        for (const task of view
+          .tasksOfService(service().id)
+          .filter(isWanted)
+          .slice(0, Number(words[1] ?? Infinity)))
+          world.completeTask(task);
         return this.#commit([]);
       case 'new-leader':
         this.#watches = new Map();

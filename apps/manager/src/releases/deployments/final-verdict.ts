@@ -1,0 +1,124 @@
+/**
+ * The one rule by which a stack is up: every service, changed or not, runs its tasks, and none of them has ended by
+ * itself since the deployment began without a later proof. A rollout cannot tell, because it stops looking when it ends.
+ * Pure.
+ */
+import {
+  isWanted,
+  scaleRangeOf,
+  wantedReplicas,
+  type ClusterView,
+  type Service,
+  type Task,
+} from '#libs/model';
+import {
+  crashCause,
+  endedByItself,
+  exitsOnPurpose,
+  findRollout,
+  hasLostLease,
+  isScheduled,
+  latestRollout,
+  mayRunUnseen,
+  nodesMeantFor,
+  TemplateComparison,
+  updateRules,
+} from '#libs/orchestrator';
+import { takesRequests } from '../../traffic/gateway/takes-requests.js';
+import type { Step } from './deployment-table.js';
+
+export interface Replicas {
+  wanted: number;
+  running: number;
+  /** Those that do not run because their program has done its work. */
+  resting: number;
+  /** Those that do not run because their last task failed. */
+  failed: number;
+}
+
+/** Why a service must prove itself again, if it must. `index` is the store's index up to which crashes are judged. */
+export function doubtAbout(
+  view: ClusterView,
+  service: Readonly<Service>,
+  index: number,
+): 'crashed' | 'incomplete' | undefined {
+  if (isScheduled(view, service)) return undefined;
+  if (hasCrashedSince(view, service, index)) return 'crashed';
+  // A service that has lost its schedule stays stopped, whatever its number of replicas.
+  if (latestRollout(view, service).state === 'untried' && !tasksOf(view, service).some(isWanted))
+    return undefined;
+  const { wanted, running, resting, failed } = replicasOf(view, service);
+  // What the autoscaler adds follows the load, and may be starting at any moment.
+  const needed = Math.min(wanted, Math.max(1, scaleRangeOf(service.spec)?.min ?? wanted));
+  const { maxFailureRatio } = updateRules(service.spec.UpdateConfig);
+  const tolerated =
+    running + resting === 0 ? 0 : Math.min(failed, Math.floor(maxFailureRatio * wanted + 1e-9));
+  return running + resting + tolerated < needed ? 'incomplete' : undefined;
+}
+
+/** A global service wants a task on each node that has one and is not down, and at least one if any node is meant. */
+export function replicasOf(view: ClusterView, service: Readonly<Service>): Replicas {
+  const isGlobal = service.spec.Mode?.Global !== undefined;
+  const slots = new Map<unknown, Readonly<Task>[]>();
+  for (const task of tasksOf(view, service)) {
+    const key = isGlobal ? task.nodeId : task.slot;
+    slots.set(key, [...(slots.get(key) ?? []), task]);
+  }
+  const mayRest = exitsOnPurpose(service.spec.TaskTemplate);
+  const isCurrent = currentIn(view, service);
+  const counts = { running: 0, resting: 0, failed: 0 };
+  let occupied = 0;
+  for (const tasks of slots.values()) {
+    const wanted = tasks.filter((task) => isWanted(task) && !mayRunUnseen(view, task));
+    const last = tasks
+      .filter((task) => endedByItself(task) && isCurrent(task))
+      .toSorted((a, b) => a.createdAtMs - b.createdAtMs)
+      .at(-1);
+    const rests = mayRest && last?.status.state === 'complete';
+    if (wanted.length > 0 || rests) occupied++;
+    if (wanted.some(({ status }) => status.state === 'running')) counts.running++;
+    else if (rests) counts.resting++;
+    else if (last !== undefined) counts.failed++;
+  }
+  const wanted =
+    wantedReplicas(service) ?? Math.max(occupied, Math.min(1, nodesMeantFor(view, service).length));
+  return { wanted, ...counts };
+}
+
+/**
+ * True if a task of the service's version has ended by itself after the store had the given index. Exit code 0 counts
+ * too, unless ending is the program's purpose.
+ */
+export function hasCrashedSince(view: ClusterView, service: Readonly<Service>, index: number): boolean {
+  const isCurrent = currentIn(view, service);
+  const mayExit = (): boolean => exitsOnPurpose(service.spec.TaskTemplate) && !takesRequests(view, service);
+  return tasksOf(view, service).some(
+    (task) =>
+      task.version > index &&
+      endedByItself(task) &&
+      !hasLostLease(task) &&
+      isCurrent(task) &&
+      !(task.status.state === 'complete' && mayExit()),
+  );
+}
+
+/** For a step that is done: its next `doneAtIndex`. Only a check that followed a crash has judged the crashes so far. */
+export function crashesJudgedUntil(
+  view: ClusterView,
+  { objectId = '', rolloutId = '', doneAtIndex }: Step,
+): number {
+  const hasJudged = findRollout(view, rolloutId)?.cause === crashCause;
+  // The check's end was written to the service, perhaps under an earlier leader.
+  return hasJudged || doneAtIndex === undefined ? view.services.get(objectId)!.version : doneAtIndex;
+}
+
+function tasksOf(view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] {
+  return view
+    .tasksOfService(id)
+    .filter(({ run, desiredState }) => run === undefined && desiredState !== 'remove');
+}
+
+function currentIn(view: ClusterView, { revisionId }: Readonly<Service>): (task: Readonly<Task>) => boolean {
+  const templates = new TemplateComparison(view);
+  return (task) => task.revisionId === revisionId || templates.runsButForConstraints(task, revisionId);
+}
