@@ -78,20 +78,30 @@ describe('the result of a deployment that succeeded', () => {
 });
 
 describe('an undo that has failed', () => {
-  it('names the version from before it, unless that is back already or the data was replaced', () => {
-    const advice = (...steps: object[]) =>
-      wayOutOfUndo({ stack: 'shop', number: 3, kind: 'undo', state: 'failed', steps } as never, [
-        { number: 2, state: 'succeeded' } as never,
-      ]);
-    const web = { kind: 'service', action: 'update', state: 'failed' };
-    expect([
-      advice(web),
-      advice({ ...web, state: 'rolled-back' }),
-      advice({ kind: 'volume' }, web),
-    ]).to.deep.equal([
-      ['To return to the version from before the undo, run: enxame stack undo shop --to 2'],
-      [],
-      [],
-    ]);
+  const web = { kind: 'service', action: 'update', state: 'failed' };
+  const undo = (number: number, ...steps: object[]) => ({
+    stack: 'shop',
+    number,
+    kind: 'undo',
+    state: 'failed',
+    restores: 1,
+    steps,
   });
+  const served = { number: 2, kind: 'deploy', state: 'succeeded', steps: [] };
+  const back = [
+    'To return the whole stack to the version from before the undo, run: enxame stack undo shop --to 2',
+  ];
+  const other = [
+    'To try another version from "enxame stack history shop", run: enxame stack undo shop --to NUMBER',
+  ];
+  const cases: [string, object, object[], string[]][] = [
+    ['names the version from before it', undo(3, web), [served], back],
+    ['names it if a service is back already', undo(3, { ...web, state: 'rolled-back' }), [served], back],
+    ['names it when repeated', undo(4, { ...web, action: 'keep' }), [undo(3, web), served], back],
+    ['does not name its own target', undo(3, web), [{ ...served, number: 1 }], other],
+    ['names none on replaced data', undo(3, { kind: 'volume' }, web), [served], []],
+    ['names none when repeated on replaced data', undo(4, web), [undo(3, { kind: 'volume' }), served], []],
+  ];
+  for (const [title, failed, history, advice] of cases)
+    it(title, () => expect(wayOutOfUndo(failed as never, history as never)).to.deep.equal(advice));
 });

@@ -141,15 +141,21 @@ function withComposeAdvice(cause: Cause): Cause {
   return { ...cause, message: inComposeTerms(cause.message), suggestions };
 }
 
-/** Names the version that served before an undo that failed half way. It may not fit the data if that was replaced. */
-export function wayOutOfUndo(
-  { stack, number, kind, state, steps }: Deployment,
-  history: readonly Deployment[],
-): string[] {
-  const before = history.find((each) => each.number === number - 1);
-  if (kind !== 'undo' || state !== 'failed' || before?.state !== 'succeeded') return [];
-  if (steps.some((step) => step.kind === 'volume')) return [];
-  return steps.some((step) => step.action !== 'keep' && ['done', 'failed'].includes(step.state))
-    ? [`To return to the version from before the undo, run: enxame stack undo ${stack} --to ${before.number}`]
-    : [];
+/** Names the version that served before an undo that failed. It may not fit the data if that was replaced since. */
+export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): string[] {
+  const { stack, number, kind, state, restores } = undo;
+  if (kind !== 'undo' || state !== 'failed') return [];
+  const earlier = history.filter((each) => each.number < number);
+  const served = Math.max(0, ...earlier.flatMap((each) => (each.state === 'succeeded' ? each.number : [])));
+  const hasData = [undo, ...earlier.filter((each) => each.number > served)].some(
+    (each) => each.kind === 'undo' && each.steps.some((step) => step.kind === 'volume'),
+  );
+  if (served === 0 || hasData) return [];
+  return served === restores
+    ? [
+        `To try another version from "enxame stack history ${stack}", run: enxame stack undo ${stack} --to NUMBER`,
+      ]
+    : [
+        `To return the whole stack to the version from before the undo, run: enxame stack undo ${stack} --to ${served}`,
+      ];
 }

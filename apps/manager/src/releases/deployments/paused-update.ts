@@ -7,17 +7,24 @@ import {
   failureOf,
   isWanted,
   withoutExitCode,
+  type Change,
   type ClusterView,
+  type RevisionId,
   type Service,
   type Task,
 } from '#libs/model';
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { halt, mayGiveUpUndo } from './step-writes.js';
+import { servedBefore } from './served-before.js';
+import { isDataRestored } from './service-steps.js';
+import { halt } from './step-writes.js';
 import type { Transaction } from './transaction.js';
 
-/** Rolls back the paused update of a failed step, or else stops the service. Returns undefined if there is nothing to do. */
+/**
+ * Rolls back the paused update of a failed step, or else stops the service. An undo is taken back whichever check has
+ * failed it. Returns undefined if there is nothing to do.
+ */
 export function endPausedUpdate(
   transaction: Transaction,
   deployment: Readonly<Deployment>,
@@ -29,27 +36,30 @@ export function endPausedUpdate(
   if (step.state !== 'failed' || !step.hasWritten || step.isOverridden) return undefined;
   if (service === undefined || isHalted(service) || willBeUndone(view, deployment, steps)) return undefined;
   const { id, stage, reason = step.text, failedTask } = latestRollout(view, service);
-  if (id !== step.rolloutId || stage !== 'paused') return undefined;
   const isUndo = deployment.kind === 'undo';
-  if (isUndo && !mayGiveUpUndo(view, deployment, service)) return undefined;
-  const stable = stableVersion(view, service);
+  const isPaused = stage === 'paused';
+  const continues = service.spec.RollbackConfig?.FailureAction === 'continue';
+  if (id !== step.rolloutId || !(isPaused || (isUndo && !step.isNew && !continues))) return undefined;
+  const proven = isUndo ? servedBefore(view, service) : stableVersion(view, service)?.revisionId;
+  if (isUndo && (proven === undefined || isDataRestored(view, deployment.stack))) return undefined;
   // After a rollback that paused, the version that failed here is the last one that worked.
-  if (stable?.revisionId === service.revisionId) return undefined;
+  if (proven === service.revisionId) return undefined;
   const { isNew: _isNew, ...rest } = step;
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
   const risksData =
-    stable !== undefined && !goesToOlder(view, deployment) && mayHaveUpgradedData(view, service, tasks);
+    proven !== undefined && !goesToOlder(view, deployment) && mayHaveUpgradedData(view, service, tasks);
   const canGoBack =
     service.previousSpec !== undefined &&
     service.previousRevisionId !== service.revisionId &&
-    (oldServes || (stable !== undefined && !risksData));
+    (oldServes || (proven !== undefined && !risksData));
   const rollback = canGoBack ? planAutomaticRollback(context, service, { reason, failedTask }) : undefined;
   if (rollback?.refusals.length === 0) {
-    transaction.add(rollback.changes);
+    transaction.add(rollback.changes.map((change) => withStableVersion(change, proven)));
     return { ...rest, state: 'running', text: `rolling back: ${step.text}` };
   }
+  if (!isPaused) return undefined;
   if (running.some(({ cause }) => cause !== 'restart') || oldServes) {
     const text =
       '; it cannot be rolled back safely and still serves, so its failed tasks keep being restarted';
@@ -58,6 +68,13 @@ export function endPausedUpdate(
   transaction.add([halt(service)]);
   const why = risksData ? ', because its new image may have changed its data' : '';
   return { ...rest, text: `${step.text}; it is stopped until the next deployment or undo${why}` };
+}
+
+/** The version that failed may have become the stable one meanwhile. The one that returns takes that role back. */
+function withStableVersion(change: Change, proven: RevisionId | undefined): Change {
+  if (change.op !== 'patch' || change.table !== 'services') return change;
+  const isReturn = proven !== undefined && change.fields.revisionId === proven;
+  return isReturn ? { ...change, fields: { ...change.fields, stableRevisionId: proven } } : change;
 }
 
 function willBeUndone(view: ClusterView, deployment: Readonly<Deployment>, steps: readonly Step[]): boolean {

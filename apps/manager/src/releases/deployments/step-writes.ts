@@ -353,7 +353,7 @@ export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
  * Whether a service may return to the version that a failed undo was taking back. That version must be proven, and the
  * data must not have been set back under it.
  */
-export function mayGiveUpUndo(
+function mayGiveUpUndo(
   view: ClusterView,
   { stack }: Readonly<Deployment>,
   service: Readonly<Service>,

@@ -162,6 +162,7 @@ export class StackUsers {
     const isExcused = this.#excused.has(number);
     if (!isExcused && specs.every(neverCrashes)) expect(state, title).to.equal('succeeded');
     if (!isExcused) this.outcomes.push(`${kind} ${state}`);
+    if (kind === 'undo' && state === 'failed' && !isExcused) this.#checkWayBack(view, row);
     if (state !== 'succeeded') return;
     // A version that crashes does so every time, so nothing can have shown since that it is sound.
     for (const spec of specs.filter((each) => !neverCrashes(each)))
@@ -187,6 +188,17 @@ export class StackUsers {
     }
     for (const { name, action } of steps)
       if (action === 'remove') expect(view.serviceByName(name), name).to.equal(undefined);
+  }
+
+  /** A service that fails an undo must not stay on that version if a sound one served before. */
+  #checkWayBack(view: ClusterView, { number, steps }: Readonly<Deployment>): void {
+    for (const { name } of steps.filter(({ state, action }) => state === 'failed' && action === 'update')) {
+      const { previousSpec: left } = view.serviceByName(name)!;
+      if (left !== undefined && neverCrashes(left))
+        expect(this.#succeeded.get(number - 1) ?? [], `the way back from undo ${number}`).to.not.include(
+          `${name} ${imageOf(left)}`,
+        );
+    }
   }
 
   #noteCrashes(before: ClusterView, after: ClusterView): void {
