@@ -15,7 +15,7 @@ export function planGlobal(board: ServiceBoard): void {
       // The restart planner handles tasks whose node is down or removed.
       if (node === undefined || nodeAvailability(view, node.id) === 'down') continue;
       const outOfPlace =
-        nodeAvailability(view, node.id) === 'drained' ||
+        (nodeAvailability(view, node.id) === 'drained' && !board.staysForJob(task)) ||
         (node.status.state === 'ready' && !board.allowsNode(node)) ||
         board.isCutOff(task) ||
         mustFollowVolume(view, task);

@@ -222,19 +222,33 @@ export class ServiceBoard {
 
   /**
    * True if the task's node is up but the task must move: the node is drained or no longer satisfies the constraints,
-   * the task is cut off, or it must follow a volume. On a drained node, it stays while a standby catches up.
+   * the task is cut off, or it must follow a volume. On a drained node, it stays while a standby catches up or
+   * a job needs it.
    */
   mustLeave(task: Readonly<Task>): boolean {
     if (task.nodeId === undefined) return false;
     const availability = nodeAvailability(this.input.view, task.nodeId);
     if (availability === 'drained')
-      return !awaitsHandover(this.input.view, task) || mustFollowVolume(this.input.view, task);
+      return (
+        !(awaitsHandover(this.input.view, task) || this.staysForJob(task)) ||
+        mustFollowVolume(this.input.view, task)
+      );
     if (availability !== 'usable') return false;
     if (this.isCutOff(task) || mustFollowVolume(this.input.view, task)) return true;
     if (!this.isCurrent(task)) return false;
     const node = this.input.view.nodes.get(task.nodeId);
     // Check constraints only on ready nodes, because facts about other nodes may be stale.
     return node?.status.state === 'ready' && !this.allowsNode(node);
+  }
+
+  /** True while a drain must spare the task, as a database under its migration. A machine that shuts down cannot wait. */
+  staysForJob(task: Readonly<Task>): boolean {
+    const { view, isNeededByJob } = this.input;
+    if (!this.isRunning(task) || view.nodes.get(task.nodeId ?? '')?.status.stopping !== undefined)
+      return false;
+    const stays = isNeededByJob?.(view, this.#service) === true;
+    this.waitsForOtherService ||= stays;
+    return stays;
   }
 
   /**

@@ -29,7 +29,7 @@ import {
 } from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
-import { comingSpecs, isDeployedJob } from '../../releases/deployments/deployment-table.js';
+import { comingSpecs, isDeployedJob, isNeededByJob } from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
   view: ClusterView;
@@ -76,6 +76,7 @@ export const leaderLoops: readonly Planner[] = [
           planRollback: (service, failure) => planAutomaticRollback(input, service, failure),
           stoppingWriters,
           isDeployedJob,
+          isNeededByJob,
         },
         services,
       );

@@ -17,7 +17,13 @@ import {
   type Task,
   type TaskImage,
 } from '#libs/model';
-import { mayBeRunning, withDigest, type NodeReference } from '#libs/orchestrator';
+import {
+  dependenciesOf,
+  findDependency,
+  mayBeRunning,
+  withDigest,
+  type NodeReference,
+} from '#libs/orchestrator';
 import type { Access } from '../../api/routing/index.js';
 
 /** `waiting` means that only a promotion is missing. The last four states are final. */
@@ -267,11 +273,38 @@ export function finishesOnItsNode(view: ClusterView, task: Readonly<Task>): bool
   return service !== undefined && isWanted(task) && mayBeRunning(task) && isDeployedJob(view, service);
 }
 
-/** The jobs that a drained node still runs. */
+/** The running jobs of the stack's deployment that depend on the service, directly or through other services. */
+function jobsNeeding(view: ClusterView, { spec }: Readonly<Service>): Readonly<Service>[] {
+  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
+  return steps.flatMap(({ isJob, objectId = '' }) => {
+    const job = isJob ? view.services.get(objectId) : undefined;
+    if (!job || !view.tasksOfService(job.id).some((task) => finishesOnItsNode(view, task))) return [];
+    const needed = new Set([job.spec.Name]);
+    for (const user of needed) {
+      for (const { name } of steps.find((step) => step.stage === 'services' && step.name === user)?.after ??
+        [])
+        needed.add(name);
+      const own = view.serviceByName(user)?.spec;
+      for (const { name } of own ? dependenciesOf(own) : [])
+        needed.add(findDependency(view, own!, name)?.spec.Name ?? name);
+    }
+    return spec.Name !== job.spec.Name && needed.has(spec.Name) ? job : [];
+  });
+}
+
+export const isNeededByJob = (view: ClusterView, service: Readonly<Service>): boolean =>
+  jobsNeeding(view, service).length > 0;
+
+/** The jobs that a drained node still runs, or still runs a dependency of. */
 export function jobsAwaitedBy(view: ClusterView, { id, spec }: Readonly<Node>): Readonly<Service>[] {
   if (spec.Availability !== 'drain') return [];
-  const tasks = view.tasksOfNode(id).filter((task) => finishesOnItsNode(view, task));
-  return [...new Set(tasks.map(({ serviceId }) => view.services.get(serviceId)!))];
+  const jobs = view.tasksOfNode(id).flatMap((task) => {
+    const service = view.services.get(task.serviceId);
+    if (service === undefined) return [];
+    if (finishesOnItsNode(view, task)) return service;
+    return isWanted(task) && task.status.state === 'running' ? jobsNeeding(view, service) : [];
+  });
+  return [...new Set(jobs)];
 }
 
 /** True if an undo of the job's stack has succeeded since the job was written. An undo leaves a failed job as it is. */

@@ -28,7 +28,7 @@ import {
   TemplateComparison,
 } from '#libs/orchestrator';
 import { takesRequests } from '../../traffic/gateway/takes-requests.js';
-import type { Step } from './deployment-table.js';
+import { jobsAwaitedBy, type Step } from './deployment-table.js';
 import { hasCrashedSince, replicasOf } from './final-verdict.js';
 import { runsOnce } from './stack-content.js';
 
@@ -193,9 +193,9 @@ function leftBehind(view: ClusterView, service: Readonly<Service>): string {
 }
 
 function drainWaitOf(view: ClusterView, job: Readonly<Service>): string {
-  const drained = liveTasks(view, job)
-    .map(({ nodeId = '' }) => view.nodes.get(nodeId))
-    .find((node) => node?.spec.Availability === 'drain');
+  const drained = [...view.nodes.all()].find((node) =>
+    jobsAwaitedBy(view, node).some(({ id }) => id === job.id),
+  );
   return drained === undefined ? '' : `; the drain of ${drained.description.hostname} waits for it`;
 }
 

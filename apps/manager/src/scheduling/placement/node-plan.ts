@@ -82,7 +82,8 @@ export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpe
   const effects = [
     spec.Availability !== 'active' && `${name} gets no new tasks until it is activated.`,
     services.length === 0 && 'No task is moved or stopped.',
-    awaited.length > 0 && `A deployment's jobs finish on ${name} first: ${awaited.join(', ')}.`,
+    awaited.length > 0 &&
+      `A deployment's jobs finish first, and what they depend on stays until then: ${awaited.join(', ')}.`,
     moving.length > 0 && `Tasks move: ${moving.join(', ')}.`,
     stopping.length > 0 && `Global services stop on ${name}: ${stopping.join(', ')}.`,
     starting.length > 0 && `Global services start on ${name}: ${starting.join(', ')}.`,
