@@ -1,7 +1,17 @@
-import { answeredKey, type AwaitedPorts, type NodeId, type RevisionId, type Task } from '#libs/model';
+import {
+  answeredKey,
+  type AwaitedPorts,
+  type NodeId,
+  type RevisionId,
+  type ServiceId,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
+import { World } from '../cluster/leader/testing/world.js';
 import { exampleObjects, plainTask } from '../cluster/sessions/testing/example-cluster.js';
+import { planAutomaticRollback } from '../objects/services/service-changes.js';
 import { PortAdviser } from './awaited-ports.js';
 
 describe('the ports that a starting task waits for', () => {
@@ -117,4 +127,45 @@ describe('the ports that a starting task waits for', () => {
         failsAfterMs: mayFail ? 900_000 : 0,
       }),
     );
+});
+
+describe('the ports that the task of an automatic rollback waits for', () => {
+  const specOf = (tag: string, targets: number[]): ServiceSpec => ({
+    Name: 'web',
+    Mode: { Replicated: { Replicas: 2 } },
+    UpdateConfig: { Order: 'start-first', Parallelism: 2 },
+    EndpointSpec: { Ports: targets.map((TargetPort, at) => ({ TargetPort, PublishedPort: 8100 + at })) },
+    TaskTemplate: { ContainerSpec: { Image: `demo:${tag}` } },
+  });
+  const table: [failedVersion: string, targets: number[], open: number[]][] = [
+    ['moved the target of a published port', [9090], [9090]],
+    ['published another port', [8080, 9090], [8080, 9090]],
+    ['opened a port for other containers', [8080], [8080, 9090]],
+  ];
+  for (const [failedVersion, targets, open] of table)
+    it(`are its own if the version that failed ${failedVersion}`, async () => {
+      const world = new World({ prepareMs: () => 0, startMs: () => 500, stopMs: () => 0, lifeMs: () => 0 });
+      const web = 'web' as ServiceId;
+      world.addNode('n1');
+      world.createService(specOf('1', [8080]));
+      world.runFor(10_000);
+      world.updateService(web, specOf('2', targets));
+      world.runFor(2_000);
+      const context = { view: world.view, nowMs: world.nowMs, newId: world.newId };
+      world.commit(planAutomaticRollback(context, world.service(web), { reason: 'a crash' }).changes);
+      world.settle();
+      const { view } = world;
+      const task = view
+        .tasksOfService(web)
+        .findLast(({ rolloutId }) => rolloutId === world.service(web).rollouts!.at(-1)!.id)!;
+      const adviser = new PortAdviser({
+        view: () => view,
+        listenersOf: async () => open.map((port) => ({ port, isLoopback: false })),
+        oldVersionOf: () => undefined,
+      });
+      expect(await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 })).to.deep.include({
+        entryPorts: [8080],
+        otherPorts: [],
+      });
+    });
 });

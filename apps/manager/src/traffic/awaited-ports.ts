@@ -84,9 +84,11 @@ export class PortAdviser {
       const mustAnswer = protocol !== 'http' || answeredKey(named ?? 'exposed') in served;
       return mayGreet && mustAnswer && entryPorts.includes(port) ? port : undefined;
     });
+    // A version that has failed may have opened ports that the one before it never had.
+    const followsFailure = isUpdate && kind === 'rollback' && service.previousSpec === undefined;
     return {
       entryPorts,
-      otherPorts: others,
+      otherPorts: followsFailure && entryPorts.length > 0 ? [] : others,
       requiredPorts: entryPorts,
       greetings,
       failsAfterMs: mayFail ? failsAfterMs[isWriter(view, task) ? 'writer' : 'usual'] : 0,

@@ -10,7 +10,7 @@ import {
   type Target,
 } from '#libs/gateway';
 import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
-import { keepsTasks, rolloutsAround, TemplateComparison } from '#libs/orchestrator';
+import { keepsTasks, rolloutsAround, specOfRevision, TemplateComparison } from '#libs/orchestrator';
 import { readingOf, routesIn } from './gateway/cluster-routes.js';
 import { changedListenersOf, previousListenersOf } from './gateway/gateway-endpoints.js';
 import { isLeftToTraefik } from './gateway/route-list.js';
@@ -181,7 +181,8 @@ export function portsLike(
     const before = formerPortOf(view, service, target, model);
     return before === undefined ? [] : { before, after: target.port ?? exposedPort };
   });
-  const { spec, previousSpec = spec } = service;
+  // An automatic rollback leaves no previous spec.
+  const { spec, previousSpec = specOfRevision(view, service, task.revisionId) } = service;
   const [now, earlier] = [tcpPortsOf(spec), tcpPortsOf(isEarlier ? previousSpec : spec)];
   const added = now.filter((port) => !earlier.some(({ target }) => target === port.target));
   const left = earlier.filter((port) => !now.some(({ target }) => target === port.target));
