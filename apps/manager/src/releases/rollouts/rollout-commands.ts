@@ -4,6 +4,7 @@ import {
   bridgeNetwork,
   EnxameError,
   hostNetwork,
+  stackLabel,
   type Change,
   type ClusterView,
   type Service,
@@ -20,7 +21,8 @@ import {
   withEarlierImage,
   type HistoryEntry,
 } from '#libs/orchestrator';
-import type { Restoration } from '../../objects/services/service-changes.js';
+import { rollbackTarget, type Restoration } from '../../objects/services/service-changes.js';
+import { historyOf } from '../deployments/deployment-table.js';
 
 /**
  * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop
@@ -45,7 +47,7 @@ export function promotion(service: Readonly<Service>, promotedBy: string): Chang
 
 export function abortTarget(view: ClusterView, service: Readonly<Service>): Restoration {
   const { spec, previousSpec, previousRevisionId, revisionId } = service;
-  const { kind, state, stage } = latestRollout(view, service);
+  const { id, kind, state, stage } = latestRollout(view, service);
   const isUnproven = stableVersion(view, service)?.revisionId !== revisionId && state !== 'untried';
   if (kind === 'rollback' || !(isUnproven || stage === 'replacing' || stage === 'paused')) {
     throw refusal(
@@ -53,6 +55,11 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
     );
   }
   const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
+  // A deployment's number of replicas goes back with it, as when it fails. One that was set since then stays.
+  const isDeployed = historyOf(view, spec.Labels?.[stackLabel] ?? '').some(({ steps }) =>
+    steps.some(({ rolloutId, hasWritten }) => hasWritten && rolloutId === id),
+  );
+  if (earlier !== undefined && isDeployed) return { ...rollbackTarget(view, service), action: 'aborted' };
   return goingBack(
     view,
     service,
