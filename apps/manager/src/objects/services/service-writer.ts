@@ -22,6 +22,7 @@ import {
 } from '../../api/edge/providers.js';
 import { randomName } from './random-name.js';
 import { requireInScope, type Access } from '../../api/routing/index.js';
+import { restoredDataWarnings } from '../../releases/deployments/restored-data.js';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import type { UpdatePlanDto } from './admission/update-plan.dto.js';
 import { describeUpdate } from './admission/update-plan.js';
@@ -85,7 +86,7 @@ export class ServiceWriter {
   ): Promise<Written> {
     return this.#write(access, (context) => {
       const service = findInScope(context, reference);
-      return planRestore(context, service, choose(context.view, service));
+      return planRestoreByHand(context, service, choose(context.view, service));
     });
   }
 
@@ -105,7 +106,11 @@ export class ServiceWriter {
   ): UpdatePlanDto {
     const context = this.#context(access);
     const service = findInScope(context, reference);
-    return describeUpdate(context, service, planRestore(context, service, choose(context.view, service)));
+    return describeUpdate(
+      context,
+      service,
+      planRestoreByHand(context, service, choose(context.view, service)),
+    );
   }
 
   async remove(access: Access, reference: string): Promise<void> {
@@ -145,4 +150,9 @@ function findInScope({ view, access }: WriteContext, reference: string): Readonl
   const service = findService(view, reference);
   requireInScope(access, 'service', service.spec);
   return service;
+}
+
+function planRestoreByHand(context: WriteContext, service: Readonly<Service>, to: Restoration): ServiceWrite {
+  const write = planRestore(context, service, to);
+  return { ...write, warnings: [...write.warnings, ...restoredDataWarnings(context.view, service)] };
 }

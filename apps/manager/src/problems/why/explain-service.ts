@@ -17,6 +17,7 @@ import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../../objects/services/service.presenter.js';
 import { finishesOnItsNode } from '../../releases/deployments/deployment-table.js';
+import { restoredDataWarnings } from '../../releases/deployments/restored-data.js';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
 import { rolloutWaitCause } from './rollout-wait.js';
@@ -148,7 +149,14 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
         return [
           cause('rollout', 'The rollback is paused, because the earlier version fails.', {
             details,
-            suggestions: [suggest('Return to the version that worked last', `enxame rollout undo ${name}`)],
+            suggestions: [
+              restoredDataWarnings(view, service).length > 0
+                ? suggest(
+                    'The data was set back, so deploy the newer version again with its jobs',
+                    'enxame deploy',
+                  )
+                : suggest('Return to the version that worked last', `enxame rollout undo ${name}`),
+            ],
           }),
         ];
       return [

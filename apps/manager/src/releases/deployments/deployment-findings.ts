@@ -5,6 +5,7 @@ import { about, problem, type Identified } from '#libs/status';
 import { finishCommand, hasOwnSnapshot } from './data-undo.js';
 import { historyOf, latestDeployments, type Deployment } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
+import { restoredDataAdvice } from './restored-data.js';
 import { isSameContent, servicesOf } from './stack-content.js';
 
 /** A failed deployment is a problem until somebody deploys or undoes the stack, or updates one of its services by other means. */
@@ -24,8 +25,10 @@ export function deploymentFindings(view: ClusterView): Identified[] {
     }
     const found = problem(failureOf(row), `enxame stack status ${stack}`, ...undoAdvice(view, row));
     const changed = steps.filter(({ state, hasWritten }) => state === 'done' && hasWritten);
-    const details =
-      changed.length === 0 ? [] : [`Already changed: ${changed.map(({ name }) => name).join(', ')}.`];
+    const details = [
+      ...(changed.length === 0 ? [] : [`Already changed: ${changed.map(({ name }) => name).join(', ')}.`]),
+      ...restoredDataAdvice(view, row),
+    ];
     return about('deployment', { type: 'stack', name: stack }, { ...found, details, stack });
   });
 }
