@@ -19,6 +19,8 @@ import type {
   StackDto,
   StackSnapshotDto,
 } from './deployments.dto.js';
+import { restoredDataAdvice } from './restored-data.js';
+import { withoutSharingWarnings } from './shared-volumes.js';
 
 export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto {
   const { stack, number, kind, state, reason, author, message, commit, restores, causedBy, undoneBy } = row;
@@ -64,7 +66,7 @@ export function presentDeployment(
     version,
     onFailure,
     cancelledBy: cancel?.by,
-    notes: [...notes, ...unconfirmed],
+    notes: [...notes, ...unconfirmed, ...restoredDataAdvice(view, row)],
     steps,
     snapshot,
   };
@@ -103,7 +105,7 @@ function presentData({ action, state, text, volumes }: DataStep): DeploymentStep
 
 export function presentSteps(
   access: Access,
-  { steps, changes, data }: Pick<NewDeployment, 'steps' | 'changes' | 'data'>,
+  { steps, changes, data, content }: Pick<NewDeployment, 'steps' | 'changes' | 'data' | 'content'>,
 ): DeploymentStepDto[] {
   const shown = steps.map(({ kind, name, action, state, text, isJob = false, rolloutId, warnings = [] }) => {
     const { differences = [], overwrites = [] } =
@@ -117,7 +119,7 @@ export function presentSteps(
       isJob,
       rollout: rolloutId,
       // A warning may quote a label's value.
-      warnings: seesValues(access) ? warnings : [],
+      warnings: seesValues(access) ? withoutSharingWarnings({ content, steps }, name, warnings) : [],
       changes: differences.map(({ field, change, before, after }) => ({
         field,
         change,
