@@ -2,9 +2,17 @@
 import type { Log } from '#libs/log';
 import { errorCodeOf, type ClusterStore, type IdSource } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
-import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
+import {
+  clockToken,
+  idSourceToken,
+  leaderStoreToken,
+  logToken,
+  trafficToken,
+} from '../../api/edge/providers.js';
+import type { TrafficFeed } from '../../inspection/stats/traffic-feed.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
+import { FailureStreaks } from '../../traffic/failure-streaks.js';
 import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
 import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
@@ -23,12 +31,14 @@ export class DeploymentLoop extends LeaderLoop {
    * clock.
    */
   #watches = new Map<string, Watches>();
+  #streaks = new FailureStreaks();
   #sweptAtMs = 0;
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(trafficToken) private readonly traffic: TrafficFeed,
     @Inject(logToken) log: Log,
   ) {
     super({
@@ -45,7 +55,10 @@ export class DeploymentLoop extends LeaderLoop {
 
   protected override begin(): (() => void)[] {
     this.#watches = new Map();
-    return [];
+    this.#streaks = new FailureStreaks();
+    return [
+      this.traffic.subscribe((_, report) => this.#streaks.add(this.store.view(), report, this.clock.nowMs())),
+    ];
   }
 
   protected override isIdle(): boolean {
@@ -67,7 +80,7 @@ export class DeploymentLoop extends LeaderLoop {
     const view = this.store.view();
     const deployment = deployments.rows(view).get(id);
     if (deployment === undefined || !isOpen(deployment)) return;
-    const input = { view, nowMs: this.clock.nowMs(), newId: this.newId };
+    const input = { view, nowMs: this.clock.nowMs(), newId: this.newId, streaks: this.#streaks };
     const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
     try {
       if (changes.length > 0) await this.store.propose(changes);

@@ -16,7 +16,7 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
-import { failureBeforePruning, routeFailure } from './route-outcome.js';
+import { failureBeforePruning, requestFailure, routeFailure, type Streaks } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
 import {
@@ -40,6 +40,7 @@ export interface DeploymentInput {
   view: ClusterView;
   nowMs: number;
   newId: IdSource;
+  streaks?: Streaks;
 }
 
 const blockedMsMax = 60_000;
@@ -95,7 +96,7 @@ export function planDeployment(
   let outcome = transaction.changes.length === 0 ? outcomeOf(deployment, steps, input.view) : {};
   const unreached =
     outcome.state === 'succeeded'
-      ? routeFailure(input.view, steps)
+      ? (routeFailure(input.view, steps) ?? requestFailure(input, steps, earlier.get(routesKey)))
       : outcome.state === 'waiting'
         ? failureBeforePruning(input.view, steps)
         : undefined;

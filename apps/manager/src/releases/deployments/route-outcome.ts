@@ -1,14 +1,20 @@
 /**
- * The last part of a deployment's proof: whether the gateway serves the routes of its services. Their rollouts have
- * already shown that the tasks listen. Pure.
+ * The last part of a deployment's proof: whether the gateway serves the routes of its services, and whether requests
+ * succeed there. Their rollouts have already shown that the tasks listen. Pure.
  */
-import { hostNetwork, type ClusterView, type ServiceSpec } from '#libs/model';
+import { hostNetwork, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import type { FailureStreaks } from '../../traffic/failure-streaks.js';
 import type { RouteDto } from '../../traffic/gateway/gateway.dto.js';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import type { Step } from './deployment-table.js';
 
 /** A gateway starts with the cluster's first route, and takes a port a few seconds after it has become free. */
 const gatewayWaitMs = { starting: 60_000, down: 10_000, disabled: 0, traefik: 0 };
+
+/** `lateMs` is how long after a failed request its gateway may report it. */
+const failingRequests = { countMin: 5, waitMs: 10_000, lateMs: 3_000 };
+
+export type Streaks = Pick<FailureStreaks, 'of'>;
 
 /** The deployment fails with `reason`, once that has been so for `waitMs`. */
 interface RouteFailure {
@@ -48,10 +54,7 @@ export function routeFailure(
   steps: readonly Step[],
   counts: (route: RouteDto) => boolean = () => true,
 ): RouteFailure | undefined {
-  const services = steps.flatMap(({ stage, objectId = '' }) =>
-    stage === 'services' ? (view.services.get(objectId) ?? []) : [],
-  );
-  const failed = presentRoutes(view, services).filter(
+  const failed = presentRoutes(view, servicesOf(view, steps)).filter(
     (route) => counts(route) && failureOf(route) !== undefined,
   );
   const [first] = failed;
@@ -62,6 +65,34 @@ export function routeFailure(
     reason: `service ${first.service} cannot be reached at ${address}: ${failureOf(first)}${more}`,
     waitMs: Math.min(...failed.map(({ noGateway }) => (noGateway ? gatewayWaitMs[noGateway] : 0))),
   };
+}
+
+/**
+ * Undefined unless all recent requests to one of the services have failed. `sinceMs` is when the deployment began to wait
+ * for one to succeed. If it has changed anything, that may have been the cure, so only later failures count against it.
+ */
+export function requestFailure(
+  { view, nowMs, streaks }: { view: ClusterView; nowMs: number; streaks?: Streaks },
+  steps: readonly Step[],
+  sinceMs = nowMs,
+): RouteFailure | undefined {
+  const { countMin, waitMs, lateMs } = failingRequests;
+  const needsLater = nowMs - sinceMs >= waitMs && steps.some(({ hasWritten }) => hasWritten);
+  for (const service of servicesOf(view, steps)) {
+    const streak = streaks?.of(view, service.id, nowMs);
+    if (streak === undefined || streak.count < countMin || wantedReplicas(service) === 0) continue;
+    if (needsLater && streak.lastAtMs <= sinceMs + lateMs) continue;
+    const { Name: name } = service.spec;
+    const reason = `the last ${streak.count} requests to service ${name} all got a 5xx status or no response. See "enxame logs ${name}"`;
+    return { reason, waitMs };
+  }
+  return undefined;
+}
+
+function servicesOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
+  return steps.flatMap(({ stage, objectId = '' }) =>
+    stage === 'services' ? (view.services.get(objectId) ?? []) : [],
+  );
 }
 
 function failureOf({ name, state, errors, certificates, noGateway }: RouteDto): string | undefined {
