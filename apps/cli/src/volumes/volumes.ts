@@ -16,6 +16,7 @@ import {
   readVolumeData,
   standbyLines,
   waitingLine,
+  type VolumeData,
 } from './volume-data.js';
 
 type Move = Operations['getVolumeMove']['response'];
@@ -115,6 +116,13 @@ export async function cancelMove(name: string): Promise<void> {
   console.log(`Cancelled the move of volume ${name}.`);
 }
 
+function printAbandoned(copies: VolumeData['copies']): void {
+  for (const copy of copies) console.log(`  ${describeCopy(copy)}`);
+  for (const { node, isReachable } of copies)
+    if (!isReachable)
+      console.log(`If ${node} is only cut off, it still accepts writes. Switch it off first.`);
+}
+
 export async function useVolume(
   name: string,
   { on: node, yes }: { on: string; yes: boolean },
@@ -124,10 +132,7 @@ export async function useVolume(
   const left = data?.copies.filter((copy) => copy.node !== node && copy.role === 'current') ?? [];
   if (data !== undefined && left.length > 0) {
     console.log(`Tasks will no longer see what was written only to:`);
-    for (const copy of left) console.log(`  ${describeCopy(copy)}`);
-    for (const copy of left)
-      if (!copy.isReachable)
-        console.log(`If ${copy.node} is only cut off, it still accepts writes. Switch it off first.`);
+    printAbandoned(left);
     for (const line of await standbyLines(client, name, data)) console.log(line);
     await askOnTerminal(yes);
   }
@@ -147,7 +152,7 @@ export async function forgetVolume(name: string, { yes }: { yes: boolean }): Pro
     (copies.length + withFiles.length > 0 || (data.backup ?? data.standby) !== undefined)
   ) {
     console.log(`Tasks may then start with an empty volume ${name}${copies.length > 0 ? ', without:' : '.'}`);
-    for (const copy of copies) console.log(`  ${describeCopy(copy)}`);
+    printAbandoned(copies);
     if (withFiles.length > 0)
       console.log(
         `No files are deleted: a task that starts on ${withFiles.join(' or ')} uses those that volume ${name} has there.`,

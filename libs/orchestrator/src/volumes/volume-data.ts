@@ -146,10 +146,19 @@ function strandedWith(view: ClusterView, volume: string, node: NodeReference): s
 }
 
 /** Whether the volume was removed or created again, so that a standby may have the only recent copy of its data. */
-export function hasLostOriginal(view: ClusterView, volume: string): boolean {
+function hasLostOriginal(view: ClusterView, volume: string): boolean {
   return (
     backupRecords.rows(view).get(volume)?.doubt?.kind === 'replaced' ||
     dataNodesOf(view, volume).some((home) => recordedLossOf(view, [volume], home) !== undefined)
+  );
+}
+
+/** Whether the standby may have the only recent data, because the volume or its node is lost. */
+export function isStandbyLastCopy(view: ClusterView, volume: string): boolean {
+  return (
+    hasLostOriginal(view, volume) ||
+    isLostVolume(view, volume) ||
+    dataNodesOf(view, volume).every((node) => (resolveNode(view, node)?.status.state ?? 'down') === 'down')
   );
 }
 
@@ -158,7 +167,7 @@ export function hasLostOriginal(view: ClusterView, volume: string): boolean {
  * these, and would be overwritten by it.
  */
 export function planRescuedStandbys(view: ClusterView, volume: string): Change[] {
-  return hasLostOriginal(view, volume) ? planStandbysKept(view, volume) : [];
+  return isStandbyLastCopy(view, volume) ? planStandbysKept(view, volume) : [];
 }
 
 export function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolean): string {

@@ -13,6 +13,7 @@ import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
 import { isServing } from '../../traffic/gateway/gateway-endpoints.js';
 import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
+import { checkRestore } from '../volume-backups/restore-rules.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import { mayGoOn, planStandbys } from './plan-standbys.js';
@@ -361,6 +362,18 @@ describe('the standby of a database on n1', () => {
     createRows();
     await cluster.runFor(100_000);
     cluster.commit(planRescuedStandbys(view(), 'rows'));
+    await cluster.runFor(60_000);
+    expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);
+  });
+
+  it('is kept as ordinary volumes if a restore replaces the volumes of a node that is down', async () => {
+    cluster.kill('n1');
+    await cluster.runFor(60_000);
+    const warnings = checkRestore(view(), ['rows'], view().nodes.get('n3')!).join();
+    expect(warnings).to.contain('will be kept as rows-standby-TIME').and.contain('Switch it off first');
+    const [from, to] = ['n1', 'n3'].map((id) => ({ id: id as NodeId, hostname: id }));
+    const moved = relocate(view(), { id: 'rows', moveId: 'm', replace: true, from: from!, to: to! });
+    cluster.world.commit([...moved, ...planRescuedStandbys(view(), 'rows')]);
     await cluster.runFor(60_000);
     expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);
   });

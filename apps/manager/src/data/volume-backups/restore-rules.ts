@@ -14,9 +14,8 @@ import {
 import {
   fixedVolumesOf,
   describeBackup,
-  hasLostOriginal,
   isLostVolume,
-  leaseOn,
+  isStandbyLastCopy,
   lostVolumes,
   isWrittenAfter,
   referenceTo,
@@ -131,10 +130,12 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
     ...volumes.flatMap((name) =>
       dataNodesOf(view, name)
         .filter(({ id }) => id !== node.id)
-        .map(
-          ({ hostname }) =>
-            `the copy of ${name} on ${hostname} will no longer be used, although it may have newer data`,
-        ),
+        .map(({ id, hostname }) => {
+          const unused = `the copy of ${name} on ${hostname} will no longer be used, although it may have newer data`;
+          return holdersOf(view, [name]).some((holder) => holder.id === id)
+            ? unused
+            : `${unused}. If ${hostname} is only cut off, it still accepts writes. Switch it off first`;
+        }),
     ),
     ...volumes.flatMap((name) => standbyWarning(view, name, node) ?? []),
   ];
@@ -147,10 +148,8 @@ function standbyWarning(view: ClusterView, name: string, node: Readonly<Node>): 
   if (hostname === undefined) return undefined;
   const [holder] = holdersOf(view, [name]);
   const way = standby?.command ?? `bring ${hostname} back, and run enxame volume promote ${name}`;
-  if ((holder === undefined && leaseOn(view, name) !== undefined) || hasLostOriginal(view, name))
+  if (holder === undefined || isStandbyLastCopy(view, name))
     return `the standby of ${name} on ${hostname} may have newer data, and will be kept as ${name}-standby-TIME. To use that instead: ${way}`;
-  if (holder === undefined || isLostVolume(view, name))
-    return `the restore overwrites the standby of ${name} on ${hostname}, which may have newer data. To use that instead: ${way}`;
   // A node counts as up for a while after it is lost.
   return holder.id === node.id
     ? undefined
