@@ -1,6 +1,6 @@
 /** Decides from each slot's tasks whether the service's current version works. A slot without a task proves nothing. */
 import { isWanted, type Task } from '#libs/model';
-import { restartRules } from '../policy.js';
+import { exitsOnPurpose } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
 import { crashCause, latestOf, rolloutRules } from './record.js';
@@ -26,8 +26,6 @@ export interface Evidence {
  * up.
  */
 const triesMax = 3;
-/** A program that exits with 0 and has a restart delay at least this long is assumed to exit on purpose. */
-const periodicDelayMsMin = 60_000;
 /** A task that ran for longer than this before it crashed is not in a crash loop. */
 const crashLoopLifeMsMax = 150_000;
 
@@ -75,9 +73,7 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
 function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): SlotVerdict {
   const ended = slot.tasks.filter((task) => endedByItself(task) && board.isCurrent(task));
   const last = ended.at(-1);
-  const { condition, delayMs } = restartRules(board.template);
-  const mayExit = condition !== 'any' || delayMs >= periodicDelayMsMin;
-  if (mayExit && last?.status.state === 'complete') return 'proven';
+  if (exitsOnPurpose(board.template) && last?.status.state === 'complete') return 'proven';
   // In a crash loop, the current task must run twice as long as the previous one did.
   const isLooping = ended.length >= (latestOf(board.service).cause === crashCause ? 1 : 2);
   const lifeMs = (isLooping && lifetimeMsOf(last!)) || 0;
