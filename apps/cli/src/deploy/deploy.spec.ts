@@ -96,6 +96,29 @@ secrets: {pw: {environment: PW}}`,
       .and.not.include(btoa('hunter2!'));
   });
 
+  it('has a plan that says once for which services an open port is the only proof', () => {
+    const stack = stackOf({
+      'compose.yaml': `services:
+  db: {image: a, ports: ["5432:5432"]}
+  off: {image: a, ports: ["81:80"], healthcheck: {disable: true}}
+  checked: {image: a, ports: ["82:80"], healthcheck: {test: "true"}}
+  routed: {image: a, ports: ["83:80"], deploy: {labels: {enxame.http: "a.test:80"}}}
+  dns: {image: a, ports: ["53:53/udp"]}
+  worker: {image: a}`,
+    });
+    const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
+    const plan = planStack(stack, { services: [], tasks: [], networks: [], payloads: [] }, images);
+    const lines = () =>
+      planLines({ stack, plan, buildCount: 0, prunes: false, warnings: [], fit: undefined }, false).filter(
+        (line) => line.includes('health check'),
+      );
+    expect(lines()).to.deep.equal([
+      'Without a health check, Enxame checks only that the published ports of db, off are open, not that they answer.',
+    ]);
+    for (const each of plan.services) each.action = 'unchanged';
+    expect(lines()).to.deep.equal([]);
+  });
+
   it("sends a registry's login only for its images, and only if asked to", () => {
     write({
       'config.json': JSON.stringify({ auths: { 'https://index.docker.io/v1/': { auth: btoa('anna:a:b') } } }),

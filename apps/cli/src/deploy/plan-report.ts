@@ -7,6 +7,7 @@ import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
 import { dataLines } from './data-report.js';
 import { snapshotAdvice } from './snapshot-advice.js';
+import { uncheckedPortLines } from './unchecked-ports.js';
 
 export interface Report {
   stack: Stack;
@@ -85,6 +86,7 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
       (image) => `  image ${image} could not be checked for a newer version, and stays as it is`,
     ),
     ...(isDetailed || changesAnything(report) ? dataLines(plan.data) : []),
+    ...uncheckedPortLines(changing),
     ...snapshotAdvice(plan, report.snapshot, changesAnything(report)),
     ...(isDetailed && fit?.fits ? ['All tasks fit.'] : misfits),
   ];
