@@ -416,7 +416,7 @@ export interface DeploymentRequest {
   message?: string;
   /** Shown beside the author, such as anna@laptop. Not verified */
   client?: string;
-  /** A unique value. Repeating a request with the same one returns the same deployment */
+  /** A unique value. Repeating a request with the same one returns the same deployment. A different request with it fails with 409 */
   requestId?: string;
   /** Fail with 409 unless this is the number of the stack's latest deployment */
   basedOn?: number;
@@ -1485,7 +1485,7 @@ export interface StackUndoRequest {
   message?: string;
   /** Shown beside the author, such as anna@laptop. Not verified */
   client?: string;
-  /** A unique value. Repeating a request with the same one returns the same deployment */
+  /** A unique value. Repeating a request with the same one returns the same deployment. A different request with it fails with 409 */
   requestId?: string;
   /** Fail with 409 unless this is the number of the stack's latest deployment */
   basedOn?: number;

@@ -40,6 +40,7 @@ import {
 import { noDeployment, requireTurn } from './history.js';
 import { planSubmission, type Submission } from './plan-submission.js';
 import { planUndo } from './plan-undo.js';
+import { earlierTry, type SentRequest } from './repeated-request.js';
 import { snapshotFor } from './snapshot-rules.js';
 
 const servicesMax = 500;
@@ -88,7 +89,9 @@ export class DeploymentsController {
       throw invalidArgument('a stack name has up to 63 letters, digits, dots, dashes and underscores');
     if (request.services.length > servicesMax)
       throw invalidArgument(`"services" can have at most ${servicesMax} entries`);
-    return this.#submit(access, stack, request, (context) => planSubmission(context, stack, request));
+    return this.#submit(access, stack, { kind: 'deploy', request }, (context) =>
+      planSubmission(context, stack, request),
+    );
   }
 
   @Get(':stack/deployments/:number')
@@ -187,22 +190,23 @@ export class DeploymentsController {
     @Param('stack') stack: string,
     @Body() request: StackUndoRequestDto,
   ): Promise<DeploymentDto> {
-    return this.#submit(access, stack, request, (context) => planUndo(context, stack, request));
+    return this.#submit(access, stack, { kind: 'undo', request }, (context) =>
+      planUndo(context, stack, request),
+    );
   }
 
   async #submit(
     access: Access,
     stack: string,
-    request: OriginDto & { commit?: string },
+    sent: SentRequest,
     plan: (context: WriteContext) => Submission,
   ): Promise<DeploymentDto> {
     requireStack(access, stack);
+    const request: OriginDto & { commit?: string } = sent.request;
     for (const [name, max] of Object.entries(textLengthMax))
       if ((request[name as keyof typeof textLengthMax] ?? '').length > max)
         throw invalidArgument(`"${name}" can have at most ${max} characters`);
-    const { requestId } = request;
-    const accepted = (): number | undefined =>
-      historyOf(this.store.view(), stack).find((row) => requestId && row.requestId === requestId)?.number;
+    const accepted = (): number | undefined => earlierTry(this.store.view(), stack, sent)?.number;
     let number = accepted();
     if (number === undefined)
       await proposeInSequence(this.store, () => {

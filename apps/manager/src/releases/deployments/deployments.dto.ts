@@ -50,7 +50,8 @@ export class OriginDto {
   client?: string;
   @Field('string', {
     optional,
-    description: 'A unique value. Repeating a request with the same one returns the same deployment',
+    description:
+      'A unique value. Repeating a request with the same one returns the same deployment. A different request with it fails with 409',
   })
   requestId?: string;
   @Field('integer', {

@@ -2,6 +2,7 @@ import { supportedFeatures, type Node } from '#libs/model';
 import { expect } from 'chai';
 import { managerId } from '../../api/testing/test-api.js';
 import { TokenApi } from '../../access/tokens/testing/token-api.js';
+import { deployments, historyOf } from './deployment-table.js';
 import type { DeploymentDto } from './deployments.dto.js';
 
 describe('the deployments API', () => {
@@ -57,6 +58,71 @@ describe('the deployments API', () => {
     const request = { services: [web()], requestId: 'a' };
     const answers = await Promise.all([1, 2, 3].map(() => call(shop, `POST ${path}`, request)));
     for (const answer of answers) expect(answer).to.include({ status: 201, number: 1 });
+  });
+
+  describe('a requestId that is used again', () => {
+    const container = {
+      Image: `web:1@sha256:${'a'.repeat(64)}`,
+      Env: ['V=1'],
+      Mounts: [{ Type: 'volume', Source: 'shop_data', Target: '/data' }],
+      Secrets: [{ SecretName: 'shop_key', File: { Name: 'key', UID: '0', GID: '0', Mode: 292 } }],
+    };
+    const service = (changes: object = {}, Networks = [{ Target: 'shop_net' }]) => {
+      const { spec } = web({ ...container, ...changes });
+      return { spec: { ...spec, UpdateConfig: {}, TaskTemplate: { ...spec.TaskTemplate, Networks } } };
+    };
+    const first = {
+      requestId: 'a',
+      services: [service()],
+      networks: [{ Name: 'shop_net', Driver: 'overlay' }],
+      secrets: [{ Name: 'shop_key', Data: 'YQ==' }],
+    };
+    const secrets = [{ Name: 'shop_key', Data: 'Yg==' }];
+    const outcome = async (body: object, line = `POST ${path}`) => {
+      const { status, number, message = '' } = await call(shop, line, body);
+      return status === 409
+        ? (/differs in (.*)\. Nothing/.exec(message)?.[1] ?? message)
+        : (number ?? message);
+    };
+    beforeEach(async () => expect(await outcome(first)).to.equal(1));
+
+    it('gets its deployment for a retry, whatever the cluster has added or changed since', async () => {
+      await call(shop, `POST ${path}/1/cancel`);
+      await call(shop, `GET ${path}/1?wait=10`);
+      expect(await outcome({ services: [service({ Env: ['V=2'] })], secrets })).to.equal(2);
+      for (const changes of [{}, { message: 'try 2' }, { services: [service({ Image: 'web:1' })] }])
+        expect(await outcome({ ...first, ...changes })).to.equal(1);
+    });
+
+    it('is refused for a different request, and the answer names the difference', async () => {
+      const cases: [object, string][] = [
+        [{ services: [service({ Image: 'web:2' })] }, 'image of service shop_web'],
+        [{ services: [service({ Image: `web:1@sha256:${'b'.repeat(64)}` })] }, 'image of service shop_web'],
+        [{ services: [service({ Env: ['V=2'] })] }, 'env V of service shop_web'],
+        [{ services: [service({ Env: [] })] }, 'env V of service shop_web'],
+        [{ services: [service({}, [])] }, 'network shop_net of service shop_web'],
+        [{ services: [service(), web({}, 'shop_db')] }, 'whether it has service shop_db'],
+        [{ services: [] }, 'whether it has service shop_web'],
+        [{ secrets }, 'the content of secret shop_key'],
+        [{ remove: [{ kind: 'network', name: 'shop_net' }] }, '"remove"'],
+        [{ commit: 'abc', onFailure: 'rollback' }, '"commit", "onFailure"'],
+      ];
+      for (const [changes, cause] of cases) expect(await outcome({ ...first, ...changes })).to.equal(cause);
+      expect((await call(shop, 'POST /enxame/v1/stacks/shop/undo', { requestId: 'a' })).message).to.equal(
+        'requestId "a" was already used for deployment 1 of shop, and this request differs in whether it is an undo. Nothing was changed. Send it with a new requestId',
+      );
+    });
+
+    it('is refused for a different undo', async () => {
+      await call(shop, `POST ${path}/1/cancel`);
+      await call(shop, `GET ${path}/1?wait=10`);
+      const { store } = api.local;
+      const [row] = historyOf(store.view(), 'shop');
+      await store.propose([deployments.patch(row!, { state: 'succeeded' })]);
+      const undo = (body: object) => outcome({ requestId: 'b', ...body }, 'POST /enxame/v1/stacks/shop/undo');
+      expect([await undo({ to: 1 }), await undo({ to: 1 })]).to.deep.equal([2, 2]);
+      expect(await undo({ to: 2, withData: true })).to.equal('"to", "withData"');
+    });
   });
 
   it("keeps a limited token to its stack and to its role's settings, and stores nothing of a refused request", async () => {
