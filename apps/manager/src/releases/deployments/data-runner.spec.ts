@@ -323,7 +323,7 @@ describe('the data of a deployment', () => {
             : 'No data was changed. The services that were stopped start again in the same version.',
           'To try again, run: enxame stack undo shop --to 1 --with-data',
         ]);
-        expect(JSON.stringify(deploymentFindings(store.view()))).to.include(
+        expect(JSON.stringify(deploymentFindings(store.view(), nowMs))).to.include(
           '--to 1 --with-data   # to try again',
         );
         expect([image(), contents().join(), lost(), nodes.staged.size]).to.deep.equal([
@@ -358,6 +358,26 @@ describe('the data of a deployment', () => {
       expect([contents().join(), store.view().serviceByName('shop_db')]).to.deep.equal([
         'new,new,new',
         undefined,
+      ]);
+    });
+
+    it('is a problem while it waits for a node with the services stopped, and offers no cancel after a swap', async () => {
+      const seen: unknown[] = [];
+      const setState = (state: 'down' | 'ready') =>
+        patchNode(workerId, ({ status }) => ({ status: { ...status, state } }));
+      nodes.hook = async (event) => {
+        const isDue = seen.length === 0 ? latest().data!.isStopping : event === 'after shop_a';
+        if (!isDue) return;
+        await setState('down');
+        seen.push(deploymentFindings(store.view(), nowMs).map(({ what, commands }) => [what, commands[0]]));
+        await setState('ready');
+      };
+      await undo();
+      const what =
+        'Deployment 3 of shop, an undo with data, keeps shop_db stopped, and waits for node-2 to answer.';
+      expect(seen).to.deep.equal([
+        [[what, 'enxame stack cancel shop   # to start them again, with their data unchanged']],
+        [[what, 'enxame stack status shop']],
       ]);
     });
 

@@ -441,7 +441,7 @@ export class Stage {
           : `snapshot by deployment ${takenBy}, with the data of ${dataOf}${changedBy ? `, changed by ${changedBy.join(', ')}` : ''}`,
       );
     }
-    for (const { what } of deploymentFindings(view)) this.#lines.push(`problem: ${what}`);
+    for (const { what } of deploymentFindings(view, this.world.nowMs)) this.#lines.push(`problem: ${what}`);
   }
 
   #tell(before: Readonly<Deployment> | undefined, after: Readonly<Deployment>): void {
