@@ -42,6 +42,13 @@ export async function printSuccess(
             ? 'is running, but not all its ports are confirmed'
             : 'is up'
           : undoResult({ restores, notes });
+  const held = steps.filter(
+    ({ action, state }) => state === 'queued' && action !== 'remove' && action !== 'keep',
+  );
+  if (state === 'waiting' && held.length > 0)
+    terminal.print(
+      `These follow the promotion: ${held.map((step) => nameOf(step.name)).join(', ')}. To see their outcome, then run: enxame stack status --watch ${name}`,
+    );
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
   terminal.print(`${name} ${result}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);

@@ -16,6 +16,7 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
+import { awaitedPromotions } from './promotion-order.js';
 import { failureBeforePruning, requestFailure, routeFailure, type Streaks } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
@@ -163,7 +164,9 @@ function advance(
   const steps = [...judged];
   const arrived = countArrived(steps);
   const areAllUp = steps.every(({ stage, state }) => stage === 'prune' || state === 'done');
-  if ((deployment.state === 'running' || areAllUp) && steps.every(hasArrived))
+  const isHeld = (step: Step): boolean =>
+    step.state === 'queued' && awaitedBy(deployment, step, steps, transaction.view).length > 0;
+  if ((deployment.state === 'running' || areAllUp) && steps.every((step) => hasArrived(step) || isHeld(step)))
     for (const [index, step] of steps.entries()) {
       const open = reopened(transaction, step);
       if (open !== undefined) return steps.with(index, { ...open, arrivedBefore: arrived });
@@ -247,6 +250,9 @@ function awaitedBy(
   if (awaitsEarlierRun(view, step)) return [jobWait];
   const giver = portGiver(deployment, step, before, view);
   if (giver !== undefined) return [`${giver.name} to release its port`];
+  const unpromoted = awaitedPromotions(deployment, step, steps);
+  if (unpromoted.length > 0)
+    return unpromoted.map(({ name, state }) => (state === 'waiting' ? `the promotion of ${name}` : name));
   return (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.

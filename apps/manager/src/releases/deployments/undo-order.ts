@@ -49,28 +49,32 @@ export function withUndoOrder(
   );
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
+  // Recreate pruned services early. If one of them fails, the versions that work without it stay.
+  const needsPruned = (first: Step, second: Step): boolean => missing.has(first) && !down.has(second);
+  order((first, second) => needsPruned(first, second) && needs.get(second.name)!.has(first.name), true);
   // A service cannot start without its dependencies, so restore the dependencies that are down first.
   order((first, second) => down.has(first) && needs.get(second.name)!.has(first.name), false);
   order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
-  // Recreate pruned services early: the old versions may need them without declaring a dependency.
-  order((first, second) => missing.has(first) && !down.has(second), false);
+  // The old versions may also need a pruned service without declaring that.
+  order(needsPruned, true);
   // If a service stays at its new version, so do its dependencies.
   order((first, second) => needs.get(first.name)!.has(second.name), true);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 
 /**
- * True if `step` must wait for the outcome of `other`, which runs but may still return to the version that it left. A
- * service that takes over a port or data does not wait, because nobody serves them meanwhile.
+ * True if `step` must wait for the outcome of `other`, which runs but may still return to the version that it left, or
+ * fail to come back after it was pruned. A service that takes over a port or data does not wait, because nobody serves them meanwhile.
  */
 export function awaitsProof(
   view: ClusterView,
-  { content }: Readonly<Deployment>,
+  { kind, content }: Readonly<Deployment>,
   step: Step,
   other: Step,
 ): boolean {
   const first = view.serviceByName(other.name);
-  if (first === undefined || !undoesProven(first)) return false;
+  const comesBack = kind === 'undo' && other.action === 'create';
+  if (first === undefined || !(comesBack || undoesProven(first))) return false;
   const after = content.services.find(({ spec }) => spec.Name === step.name)?.spec;
   return !takesOver(
     { before: view.serviceByName(step.name)?.spec, after },
