@@ -267,7 +267,7 @@ describe('planning what tasks should exist', () => {
         tasks: [
           { id: 'a', state: 'shutdown', desiredState: 'shutdown', createdAtMs: 1 },
           { id: 'b', state: 'running', desiredState: 'shutdown', createdAtMs: 2 },
-          { id: 'c', state: 'failed', desiredState: 'shutdown', createdAtMs: 3 },
+          { id: 'c', state: 'shutdown', desiredState: 'shutdown', createdAtMs: 3 },
           { id: 'd', createdAtMs: 4 },
         ],
       },

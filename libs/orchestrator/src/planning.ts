@@ -39,6 +39,8 @@ export interface PlanningInput {
    * Undefined until it is known what the earlier version served. The service is planned again after each answer.
    */
   entrancesOf?(view: ClusterView, service: Readonly<Service>): readonly Entrance[] | undefined;
+  /** Supplied by the manager. True while an open deployment has a step for the service. */
+  isBeingDeployed?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True for a job whose run a deployment is watching, such as a migration. */
   isDeployedJob?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True while such a job runs and depends on the service. */

@@ -2,13 +2,21 @@
  * Deletes records that are no longer needed: stopped tasks beyond the history limit, tasks of removed slots and nodes,
  * stopped tasks of deleted services, and task templates that nothing refers to.
  */
-import { isJob, taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Task } from '#libs/model';
+import {
+  isJob,
+  isWanted,
+  taskHistoryRetentionDefault,
+  type ClusterView,
+  type ServiceId,
+  type Task,
+} from '#libs/model';
 import type { Plan, PlanningInput } from './planning.js';
 import { restartRules } from './policy.js';
 import { pastSpecs } from './rollouts/history.js';
-import { isOfRollout } from './rollouts/proof.js';
+import { crashLoop, isOfRollout } from './rollouts/proof.js';
 import { latestOf } from './rollouts/record.js';
 import { requestCounts } from './rollouts/request-counts.js';
+import { startedAtMsOf } from './rollouts/uptime.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { mayWriteUntilMs } from './single-writer.js';
 import { nodeAvailability } from './node-availability.js';
@@ -16,8 +24,9 @@ import { endedByItself, hasEnded, isAssigned, isPast } from './task-predicates.j
 
 export function planReaping(board: ServiceBoard): void {
   const { view } = board.input;
-  const limit = historyLimit(board);
+  const chosenLimit = historyLimit(board);
   for (const slot of board.sortedSlots()) {
+    const limit = withRoomForEvidence(board, slot, chosenLimit);
     const past = slot.tasks.filter((task) => isPast(view, task));
     const expendable: Readonly<Task>[] = [];
     for (const task of past) {
@@ -65,6 +74,30 @@ function historyLimit(board: ServiceBoard): number {
   // Restart attempts are counted from the history, so it must be long enough to hold them all.
   const { maxAttempts } = restartRules(board.template);
   return maxAttempts > 0 ? Math.max(limit, maxAttempts + 1) : limit;
+}
+
+/**
+ * Verdicts are read from ended tasks, so a low limit must not hide a crash. A deployment sees as much as it does by
+ * default. At other times, a slot that may be in a crash loop keeps what the next check needs to recognise that.
+ */
+function withRoomForEvidence(board: ServiceBoard, slot: Slot, limit: number): number {
+  const { input, service } = board;
+  if (limit >= taskHistoryRetentionDefault || board.run !== undefined) return limit;
+  if (slot.tasks.length <= limit || !slot.tasks.some((task) => isPast(input.view, task))) return limit;
+  const room = limit < crashLoop.tasks && mayBeCrashing(board, slot) ? crashLoop.tasks : limit;
+  if (!input.isBeingDeployed?.(input.view, service)) return room;
+  // The end of a deployment changes nothing in the service, so nothing else would have it planned again.
+  board.waitsForOtherService = true;
+  return taskHistoryRetentionDefault;
+}
+
+function mayBeCrashing(board: ServiceBoard, { tasks }: Slot): boolean {
+  const successor = tasks.findLast(isWanted);
+  if (board.isJob || successor === undefined || !tasks.some(endedByItself)) return false;
+  if (successor.status.state !== 'running') return true;
+  const settledAtMs = startedAtMsOf(board, successor) + crashLoop.proofMsMax;
+  if (settledAtMs > board.input.nowMs) board.wakeAt(settledAtMs);
+  return settledAtMs > board.input.nowMs;
 }
 
 function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {

@@ -28,6 +28,8 @@ export interface Evidence {
 const triesMax = 3;
 /** A task that ran for longer than this before it crashed is not in a crash loop. */
 const crashLoopLifeMsMax = 150_000;
+/** A crash loop shows in two ended tasks and their successor, until that has run for this long. */
+export const crashLoop = { tasks: 3, proofMsMax: 2 * crashLoopLifeMsMax };
 
 export function gatherEvidence(board: ServiceBoard): Evidence {
   const rules = rolloutRules(board.service);

@@ -29,7 +29,12 @@ import {
 } from '#libs/orchestrator';
 import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
-import { comingSpecs, isDeployedJob, isNeededByJob } from '../../releases/deployments/deployment-table.js';
+import {
+  comingSpecs,
+  isBeingDeployed,
+  isDeployedJob,
+  isNeededByJob,
+} from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
   view: ClusterView;
@@ -75,6 +80,7 @@ export const leaderLoops: readonly Planner[] = [
           fitsInPlaceOf: mayTakePlaceOf,
           planRollback: (service, failure) => planAutomaticRollback(input, service, failure),
           stoppingWriters,
+          isBeingDeployed,
           isDeployedJob,
           isNeededByJob,
         },

@@ -259,6 +259,11 @@ const comingIn = memoized((rows: ReturnType<typeof deployments.rows>) =>
   }),
 );
 
+export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
+  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
+  return steps.some(({ objectId }) => objectId === id);
+}
+
 /** True while a deployment waits for the job's run to end. */
 export function isDeployedJob(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
   const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};

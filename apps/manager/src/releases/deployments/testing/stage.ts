@@ -221,6 +221,21 @@ export class Stage {
         spec.TaskTemplate.ContainerSpec!.Image = `demo:${first.split(':')[1]}${digest}`;
         return this.#commit(planUpdate(context, service(), spec, { version: service().version }).changes);
       }
+      case 'history-limit': {
+        const { id, spec } = view.cluster!;
+        const Orchestration = { TaskHistoryRetentionLimit: Number(first) };
+        return this.#commit([
+          { op: 'patch', table: 'clusters', id, fields: { spec: { ...spec, Orchestration } } },
+        ]);
+      }
+      case 'tasks':
+        return void this.#lines.push(
+          view
+            .tasksOfService(service().id)
+            .map(({ status }) => status.state)
+            .sort()
+            .join(', '),
+        );
       case 'tag':
         world.agents.taggedImage = first;
         return;
