@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import type { Deployment } from './deployments.js';
-import { dataAdvice, historyLines, undoPlanLines, undoResult } from './stack-lines.js';
+import type { Deployment, Step } from './deployments.js';
+import { cancelResult, dataAdvice, historyLines, undoPlanLines, undoResult } from './stack-lines.js';
 
 describe("an undo's output", () => {
   it('says that the stack is back only if its images are known', () => {
@@ -63,4 +63,28 @@ describe("an undo's output", () => {
       ['d', 'remove'],
     ]);
   });
+});
+
+describe("a cancel's output", () => {
+  const cases: [Step['action'], Step['state'], string, boolean][] = [
+    ['update', 'done', '1/1 running', true],
+    ['update', 'cancelled', 'cancelled', true],
+    ['update', 'cancelled', 'cancelled; cannot roll back: the network was removed', true],
+    ['update', 'failed', 'a task failed', true],
+    ['create', 'cancelled', 'cancelled; it is stopped until the next deployment', true],
+    ['recreate', 'cancelled', 'cancelled; it never started, and was removed', true],
+    ['create', 'cancelled', 'cancelled; it never started, and was removed', false],
+    ['update', 'cancelled', 'cancelled; the update is rolled back', false],
+    ['update', 'skipped', '', false],
+    ['keep', 'cancelled', 'cancelled', false],
+  ];
+  for (const [action, state, text, stays] of cases)
+    it(`${stays ? 'names' : 'leaves out'} a step to ${action} that is ${state}: ${text}`, () => {
+      const step = { kind: 'service', name: 'web', action, state, text } as Step;
+      expect(cancelResult({ stack: 'shop', steps: [step] })).to.equal(
+        stays
+          ? `These changes stay: ${action} web. To take them back, run: enxame stack undo shop`
+          : 'No service stays changed.',
+      );
+    });
 });

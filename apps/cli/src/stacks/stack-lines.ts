@@ -186,3 +186,20 @@ export function changeLine({ field, change, before, after, overwrites }: Step['c
   const note = overwrites ? ' (overwrites a change that was made outside a deployment)' : '';
   return `      ${sign} ${field}${values.length > 0 ? `: ${values.join(' -> ')}` : ''}${note}`;
 }
+
+/** Says what a cancelled deployment leaves behind. */
+export function cancelResult({ stack, steps }: Pick<Deployment, 'stack' | 'steps'>): string {
+  const kept = steps.filter(staysChanged).map(({ action, name }) => `${action} ${name}`);
+  return kept.length === 0
+    ? 'No service stays changed.'
+    : `These changes stay: ${kept.join(', ')}. To take them back, run: enxame stack undo ${stack}`;
+}
+
+/** A step that was cancelled or has failed says so if its change is gone. */
+function staysChanged({ kind, action, state, text }: Step): boolean {
+  if (kind === 'volume' || action === 'keep' || text === 'not removed') return false;
+  if (state !== 'cancelled' && state !== 'failed') return state === 'done';
+  return (
+    action === 'recreate' || !/the update is rolled back|, and was removed$|stopped and removed$/.test(text)
+  );
+}

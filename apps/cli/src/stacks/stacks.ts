@@ -16,7 +16,7 @@ import {
   type Step,
 } from './deployments.js';
 import { checkImages } from './missing-images.js';
-import { historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
+import { cancelResult, historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
 import { reportDetached, watchToEnd } from './watch.js';
 
 interface Output {
@@ -64,12 +64,6 @@ export async function showHistory(stack: string, { json }: Output): Promise<void
   console.log(historyLines(history.items).join('\n'));
 }
 
-/** A cancelled step says so if it was rolled back. One that replaces no task, as with a new replica count, never is. */
-function staysChanged({ kind, action, state, text, isJob }: Step): boolean {
-  if (kind === 'volume' || action === 'keep') return false;
-  return state === 'done' || (action === 'update' && !isJob && text === 'cancelled');
-}
-
 export async function cancel(stack: string, { stopJobs }: { stopJobs: boolean }): Promise<void> {
   const api = await connect();
   const terminal = new Terminal(process.stdout);
@@ -86,9 +80,7 @@ export async function cancel(stack: string, { stopJobs }: { stopJobs: boolean })
   terminal.print(
     deployment.state === 'running'
       ? `A job is running, and nothing else will start. To stop the job too, run: enxame stack cancel ${stack} --stop-jobs`
-      : deployment.steps.some(staysChanged)
-        ? `Services that were already updated stay updated. To take them back, run: enxame stack undo ${stack}`
-        : 'No update had finished.',
+      : cancelResult(deployment),
   );
 }
 

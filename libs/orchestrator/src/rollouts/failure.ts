@@ -2,13 +2,17 @@
 import { isWanted, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { givesUpUndo } from './careful-undo.js';
+import { refutationOf } from './lookup.js';
 import { amended, holdsEarlierPorts, latestOf, rolloutRules, type Failure } from './record.js';
 import { isOnTrial, taskFailure } from './status.js';
 
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
   const { service, input } = board;
   board.patchService(amended(service, { ...ending, endedAtMs: input.nowMs }));
-  if (ending.state === 'succeeded') board.patchService({ stableRevisionId: service.revisionId });
+  if (ending.state !== 'succeeded') return;
+  const mayOverrule = latestOf(service).kind === 'rollback' || input.isBeingDeployed?.(input.view, service);
+  if (mayOverrule || refutationOf(input.view, service) === undefined)
+    board.patchService({ stableRevisionId: service.revisionId });
 }
 
 export function failureOf({ id, status }: Readonly<Task>): Failure {

@@ -1,6 +1,6 @@
 /**
- * Returns the previous spec while an update is unfinished. Its ports, host names, secrets, configs and networks stay
- * reserved, so that a rollback works.
+ * Returns the previous spec while an update is unfinished, or has failed its deployment. Its ports, host names, secrets,
+ * configs and networks stay reserved, so that a rollback works.
  */
 import { isJob, type Service, type ServiceSpec } from '#libs/model';
 
@@ -14,7 +14,11 @@ export function heldSpecOf(service: Readonly<Service>): ServiceSpec | undefined 
     latest.kind !== 'rollback' &&
     service.previousRevisionId !== revisionId &&
     !isJob(service.spec);
+  const hasFailedLate =
+    (latest?.kind === 'check' || latest?.kind === 'retry') &&
+    service.stableRevisionId !== revisionId &&
+    service.stableRevisionId === service.previousRevisionId;
   const isUnfinished =
-    updateStatus === undefined ? isNew : ['updating', 'paused'].includes(updateStatus.state);
+    updateStatus === undefined ? isNew || hasFailedLate : ['updating', 'paused'].includes(updateStatus.state);
   return isUnfinished ? previousSpec : undefined;
 }

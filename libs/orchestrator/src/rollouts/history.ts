@@ -19,6 +19,7 @@ import {
   type TaskSpec,
 } from '#libs/model';
 import { canonical, TemplateComparison, withDigest } from '../template.js';
+import { refutationOf } from './lookup.js';
 import { hasUntriedPorts, isProven, latestOf } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
 import { rolloutsFeature } from './settings.js';
@@ -76,7 +77,7 @@ function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntr
     (each) => each.state !== 'untried' || each.to.revisionId !== revisionId,
   );
   const hasFailed = tried?.state === 'failed' && tried.to.revisionId === revisionId;
-  const refuted = failedChangeOf(service);
+  const refuted = failedChangeOf(service) ?? (isProven(service) ? undefined : refutationOf(view, service));
   const { state, stage, reason } = refuted ?? (hasFailed ? tried : latestOf(service));
   // Scaling a proven version, or checking it again, does not revoke its success.
   const isInDoubt = refuted !== undefined || hasUntriedPorts(service);

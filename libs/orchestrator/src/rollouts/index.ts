@@ -14,6 +14,7 @@ export {
   findRollout,
   latestRollout,
   planArchiveTrim,
+  refutationOf,
   rolloutsAround,
   stableVersion,
   usesEarlierPorts,
@@ -34,7 +35,7 @@ export { comparisonOf, countRequests, requestCounts } from './request-counts.js'
 export { undoAction, undoesProven } from './record.js';
 export { restoredSpec } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
-export { rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';
+export { refutation, rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';
 export { isOnTrial, isRolloutActive } from './status.js';
 export { judge } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';

@@ -12,6 +12,7 @@ import { isLive } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf } from './failure.js';
+import { refutationOf } from './lookup.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { judgePorts, watchPorts } from './ports.js';
 import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence } from './proof.js';
@@ -38,7 +39,7 @@ export function planRollout(board: ServiceBoard): void {
   const { view } = board.input;
   if (!isRecorded(view, view.services.get(board.service.id)!)) return;
   if (state === 'running') planWatching(board);
-  else if (!isProven(board.service)) noteLateProof(board);
+  else if (!isProven(board.service) && refutationOf(view, board.service) === undefined) noteLateProof(board);
 }
 
 /** A scheduled service has tasks only during its runs, so nothing proves its version. */

@@ -15,7 +15,14 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { TemplateComparison } from '../template.js';
-import { holdsEarlierPorts, amended, latestOf, recordsFeature, serviceOfRollout } from './record.js';
+import {
+  holdsEarlierPorts,
+  amended,
+  latestOf,
+  recordsFeature,
+  refutedCause,
+  serviceOfRollout,
+} from './record.js';
 import { withRollouts } from './unrecorded.js';
 
 type Owner = Pick<ServiceSpec, 'Name' | 'Labels'>;
@@ -87,6 +94,16 @@ export function stableVersion(
   const isPrevious =
     previousSpec && stableRevisionId !== undefined && stableRevisionId === previousRevisionId;
   return isPrevious ? { spec: previousSpec, revisionId: stableRevisionId } : undefined;
+}
+
+/**
+ * Returns a deployment's verdict against the service's current version. A rollout does not apply all of a deployment's
+ * rules, so only another deployment makes that version stable again.
+ */
+export function refutationOf(view: ClusterView, service: Readonly<Service>): Readonly<Rollout> | undefined {
+  return rolloutsAround(view, latestRollout(view, service).id)?.rollouts.findLast(
+    ({ cause, to }) => cause === refutedCause && to.revisionId === service.revisionId,
+  );
 }
 
 /** Splits a long list of records into those that stay on the service and a row for the rest. Both must go into one transaction. */

@@ -124,6 +124,9 @@ function fieldsOf({ stableRevisionId }: Recorded, rollouts: Rollout[]): RecordFi
 /** The `cause` of a check for which one crash counts as a crash loop. */
 export const crashCause = 'a task has crashed';
 
+/** The `cause` of the failed check that records a deployment's verdict against a version that had been proven. */
+export const refutedCause = 'its deployment did not succeed';
+
 /** Returns the update or rollback settings that apply to the latest rollout. */
 export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const { spec } = service;

@@ -22,6 +22,7 @@ import {
   hasUntriedPorts,
   isProven,
   latestOf,
+  refutedCause,
   type Failure,
   type RecordFields,
 } from './record.js';
@@ -89,6 +90,33 @@ export function rolloutCheck(
       ? amended(service, {})
       : recordFields(view, service, { ...by, spec, revisionId }, release?.number ?? 1);
   return patchOf(view, service, fields, { archives: true });
+}
+
+/**
+ * Takes the proof from the current version, and gives the stable role to `stableRevisionId`. The rollout that succeeded
+ * stays as it is, so the verdict is a record of its own.
+ */
+export function refutation(
+  view: ClusterView,
+  stored: Readonly<Service>,
+  { reason, atMs }: { reason: string; atMs: number },
+  stableRevisionId: RevisionId | undefined,
+): Change[] {
+  const service = withRollouts(view, stored);
+  const to = { number: service.release?.number ?? 1, revisionId: service.revisionId };
+  const records = appended(service, {
+    kind: 'check',
+    from: to,
+    to,
+    author: 'enxame',
+    state: 'failed',
+    cause: refutedCause,
+    reason,
+    failedTask: latestOf(service).state === 'failed' ? latestOf(service).failedTask : undefined,
+    startedAtMs: atMs,
+    endedAtMs: atMs,
+  });
+  return patchOf(view, service, { ...records, stableRevisionId }, { archives: true }).changes;
 }
 
 function patchOf(

@@ -22,6 +22,7 @@ import {
   latestRollout,
   mayRunUnseen,
   nodesMeantFor,
+  refutationOf,
   rolloutRules,
   rolloutWaitOf,
   stableVersion,
@@ -280,5 +281,7 @@ export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): 
 export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
   const { state } = latestRollout(view, service);
   if (state !== 'succeeded') return state === 'untried';
+  if (stableVersion(view, service)?.revisionId !== service.revisionId && refutationOf(view, service))
+    return false;
   return liveTasks(view, service).every(({ status }) => status.state === 'running');
 }

@@ -7,16 +7,14 @@ import {
   failureOf,
   isWanted,
   withoutExitCode,
-  type Change,
   type ClusterView,
-  type RevisionId,
   type Service,
   type Task,
 } from '#libs/model';
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { servedBefore } from './served-before.js';
+import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
 import { halt } from './step-writes.js';
 import type { Transaction } from './transaction.js';
@@ -70,13 +68,6 @@ export function endPausedUpdate(
   return { ...rest, text: `${step.text}; it is stopped until the next deployment or undo${why}` };
 }
 
-/** The version that failed may have become the stable one meanwhile. The one that returns takes that role back. */
-function withStableVersion(change: Change, proven: RevisionId | undefined): Change {
-  if (change.op !== 'patch' || change.table !== 'services') return change;
-  const isReturn = proven !== undefined && change.fields.revisionId === proven;
-  return isReturn ? { ...change, fields: { ...change.fields, stableRevisionId: proven } } : change;
-}
-
 function willBeUndone(view: ClusterView, deployment: Readonly<Deployment>, steps: readonly Step[]): boolean {
   return (
     deployment.onFailure === 'rollback' &&
@@ -98,7 +89,7 @@ function goesToOlder(view: ClusterView, { stack, restores }: Readonly<Deployment
 }
 
 /** A new image, such as a database's, may have converted its files. Running the old one on them is the user's decision. */
-function mayHaveUpgradedData(
+export function mayHaveUpgradedData(
   view: ClusterView,
   { spec, previousSpec, revisionId }: Readonly<Service>,
   tasks: readonly Readonly<Task>[],

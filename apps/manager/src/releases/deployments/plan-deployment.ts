@@ -11,6 +11,7 @@ import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { awaitsEarlierRun } from './awaited-jobs.js';
 import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
+import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil } from './final-verdict.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
@@ -30,6 +31,7 @@ import {
   stopIfGivenUp,
   withdraw,
 } from './step-writes.js';
+import { takeBack } from './take-back.js';
 import { Transaction } from './transaction.js';
 import { awaitsProof } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
@@ -84,7 +86,13 @@ export function planDeployment(
       ...(isOverdue && { state: 'failing' }),
     });
   });
-  const advanced = (deployment.cancel ? cancel : advance)(transaction, deployment, judged);
+  // A missing gateway is not the fault of any service.
+  const trafficFault: TrafficFault = (step) =>
+    (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))
+      ?.reason;
+  const advanced = deployment.cancel
+    ? cancel(transaction, deployment, judged, trafficFault)
+    : advance(transaction, deployment, judged);
   const steps =
     transaction.changes.length > 0
       ? advanced
@@ -107,6 +115,9 @@ export function planDeployment(
     outcome = isOverdue ? { state: 'failed', reason: unreached.reason, steps: steps.map(closed) } : {};
   }
   const fields: Fields = { steps, state: 'running', ...outcome };
+  // Once another step has failed, failing requests may be only its consequence.
+  if (fields.state === 'failed' || fields.state === 'cancelled')
+    refuteVersions(transaction, deployment, steps, steps.some(hasFailed) ? () => undefined : trafficFault);
 
   const isSame = (shown: (step: Step) => unknown): boolean =>
     isDeepStrictEqual(deployment.steps.map(shown), steps.map(shown));
@@ -116,7 +127,7 @@ export function planDeployment(
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
   if (fields.state === 'failed' && deployment.onFailure === 'rollback')
-    return { changes: withUndo(transaction, deployment, fields), watches };
+    return { changes: [...transaction.changes, ...withUndo(transaction, deployment, fields)], watches };
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }
 
@@ -204,9 +215,16 @@ function isKeptForLogs(
   return cause?.steps.some((step) => step.objectId === objectId && hasFailed(step)) ?? false;
 }
 
-function cancel(transaction: Transaction, deployment: Readonly<Deployment>, steps: readonly Step[]): Step[] {
+function cancel(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  steps: readonly Step[],
+  trafficFault: TrafficFault,
+): Step[] {
   return steps.map((step) => {
     if (transaction.changes.length > 0) return step;
+    const takenBack = takeBack(transaction, deployment, step, trafficFault);
+    if (takenBack !== undefined) return takenBack;
     const waitsForJob =
       step.state === 'queued' && awaitedBy(deployment, step, steps, transaction.view)[0] === jobWait;
     if (waitsForJob && deployment.cancel?.stopsJobs) return stopAwaitedJob(transaction, step);

@@ -1,5 +1,5 @@
 /** Finds the version that a failed undo returns to. Pure. */
-import type { ClusterView, RevisionId, Service } from '#libs/model';
+import type { Change, ClusterView, RevisionId, Service } from '#libs/model';
 import { latestRollout, rolloutsAround } from '#libs/orchestrator';
 
 /**
@@ -17,4 +17,11 @@ export function servedBefore(view: ClusterView, service: Readonly<Service>): Rev
       (state === 'succeeded' || state === 'failed' || (state === 'rolled-back' && kind !== 'check')),
   );
   return last?.state === 'succeeded' ? previousRevisionId : undefined;
+}
+
+/** The version that failed may have become the stable one meanwhile. The one that returns takes that role back. */
+export function withStableVersion(change: Change, proven: RevisionId | undefined): Change {
+  if (change.op !== 'patch' || change.table !== 'services') return change;
+  const isReturn = proven !== undefined && change.fields.revisionId === proven;
+  return isReturn ? { ...change, fields: { ...change.fields, stableRevisionId: proven } } : change;
 }

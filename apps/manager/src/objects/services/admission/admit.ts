@@ -1,6 +1,9 @@
 /** The one place that decides whether the cluster accepts a service spec. Create, update, rollback and the dry run all call it. Pure. */
+import { findNetwork } from '#libs/docker-api';
 import {
+  bridgeNetwork,
   EnxameError,
+  hostNetwork,
   isEnxameError,
   parkedLabel,
   settingsOf,
@@ -44,6 +47,7 @@ export function admit(
     const spec = permitted(view, access, before?.spec, sent, isRollback);
     if (before !== undefined) requireSameIdentity(before.spec, spec);
     if (before !== undefined && !isRollback) refuseStartingParked(spec);
+    if (isRollback) requireNetworks(view, spec);
     checkServiceSpec(view, spec, before?.id);
     if (before === undefined) requireFreeName(view, spec.Name);
     const verdict = applyRules({ view, spec, before }, { isRollback });
@@ -76,6 +80,16 @@ function requireSameIdentity(stored: ServiceSpec, spec: ServiceSpec): void {
     throw new EnxameError('not-implemented', 'invalid Name: renaming services is not supported');
   if (modeOf(spec) !== modeOf(stored))
     throw new EnxameError('not-implemented', 'invalid Mode: service mode change is not allowed');
+}
+
+/** An earlier spec's networks were resolved when it was written, and may have been removed since. */
+function requireNetworks(view: ClusterView, { TaskTemplate }: ServiceSpec): void {
+  for (const { Target = '' } of TaskTemplate.Networks ?? [])
+    if (Target !== hostNetwork && Target !== bridgeNetwork && findNetwork(view, Target) === undefined)
+      throw new EnxameError(
+        'failed-precondition',
+        `the earlier version uses network ${Target}, which was removed`,
+      );
 }
 
 function refuseStartingParked({ Name, Labels, Mode }: ServiceSpec): void {

@@ -12,7 +12,7 @@ import {
   type NodeId,
   type ServiceSpec,
 } from '#libs/model';
-import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
+import { heldSpecOf, keptSnapshots, specHistory, stableVersion, stackSnapshots } from '#libs/orchestrator';
 import { serviceFacts } from '#libs/status';
 import { expect } from 'chai';
 import { serviceStates } from '../../../../../../libs/status/src/findings/services.js';
@@ -45,6 +45,7 @@ import { judgeService } from '../judge-service.js';
 import { planDeployment, type Watches } from '../plan-deployment.js';
 import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
+import type { Streaks } from '../route-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
 
 const stack = 'shop';
@@ -125,6 +126,14 @@ export class Stage {
   readonly #startMs: number;
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
+  /** The tags whose requests all fail. */
+  readonly #erring = new Set<string>();
+  readonly #streaks: Streaks = {
+    of: (view, id, nowMs) =>
+      this.#erring.has(view.services.get(id)!.spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!)
+        ? { count: 9, lastAtMs: nowMs }
+        : undefined,
+  };
 
   constructor(
     readonly world = new World({
@@ -236,6 +245,14 @@ export class Stage {
             .sort()
             .join(', '),
         );
+      case 'stable': {
+        const { Image = 'none' } = stableVersion(view, service())?.spec.TaskTemplate.ContainerSpec ?? {};
+        const history = specHistory(view, service()).map(({ outcome }) => outcome);
+        const held = heldSpecOf(service()) ? '; the previous spec is reserved' : '';
+        return void this.#lines.push(`stable: ${Image}; history: ${history.join(', ')}${held}`);
+      }
+      case 'requests':
+        return void (words[1] === 'fail' ? this.#erring.add(first) : this.#erring.delete(first));
       case 'tag':
         world.agents.taggedImage = first;
         return;
@@ -403,7 +420,7 @@ export class Stage {
       if (open === undefined) return;
       const { view, leaderMs: nowMs, newId } = world;
       ({ changes: next, watches: this.#watches } = planDeployment(
-        { view, nowMs, newId },
+        { view, nowMs, newId, streaks: this.#streaks },
         open,
         this.#watches,
       ));
