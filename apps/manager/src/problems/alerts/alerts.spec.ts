@@ -218,6 +218,9 @@ describe('alerts', function () {
         nowMs += 40_000;
       }
       expect(steps).to.deep.equal(['', '', 'problem quorum', '', 'resolved quorum', '']);
+      expect(JSON.stringify((await deps.history.read({}).next()).value)).to.contain(
+        `This is the view of ${deps.config.nodeName}, which may be cut off`,
+      );
     });
 
     const outages: [string, { cannotSend?: string; leaves?: string; isSplit?: true }, string][] = [

@@ -161,8 +161,11 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   }
 
   async #noteLoss(atMs: number): Promise<void> {
-    const problem = (await this.watch.withoutLeader()).find(({ check }) => check === 'quorum');
-    if (problem === undefined) return;
+    const found = (await this.watch.withoutLeader()).find(({ check }) => check === 'quorum');
+    if (found === undefined) return;
+    // The other managers may still have a quorum, and their history gets this event too.
+    const message = `${found.message} This is the view of ${this.config.nodeName}, which may be cut off from the others.`;
+    const problem = { ...found, message };
     if (this.#outage && this.#outage.endedAtMs === undefined) {
       this.#outage.problem = problem;
       return;
