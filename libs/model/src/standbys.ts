@@ -50,3 +50,7 @@ export interface DivergedItem {
   createdByMs: number;
   volumes: { name: string; keptAs: string }[];
 }
+
+/** Adds the standby's warning, if it has one, to a text that advises its promotion. */
+export const withWarning = (advice: string, standby: { warning?: string | undefined } | undefined): string =>
+  standby?.warning ? `${advice}. ${standby.warning}` : advice;

@@ -4,6 +4,7 @@ import {
   isTerminal,
   isWanted,
   satisfiesConstraints,
+  withWarning,
   type Change,
   type ClusterView,
   type Node,
@@ -20,6 +21,7 @@ import {
   locationsOfVolume,
   lostVolumes,
   referenceTo,
+  replacementWarning,
   resolveNode,
   servicesMounting,
   standbys,
@@ -166,7 +168,10 @@ function planData(
     const standby = completeStandbysOf(view, volume).find((row) => survives(row.node));
     if (standby !== undefined)
       loss.obstacles.push(
-        `Volume ${volume} was left out, because it has a standby on ${standby.node.hostname}. To use that, run: enxame volume promote ${volume}`,
+        withWarning(
+          `Volume ${volume} was left out, because it has a standby on ${standby.node.hostname}. To use that, run: enxame volume promote ${volume}`,
+          { warning: replacementWarning(view, standby.copy) },
+        ),
       );
     else if (servicesMounting(view, volume).length > 0) loss.volumes.push(volume);
     else if (servicesMounting(original, volume).length === 0)

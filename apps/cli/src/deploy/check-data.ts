@@ -36,7 +36,10 @@ async function withBackup(api: ApiClient, data: DataPlan): Promise<DataPlan> {
   if (data.kind !== 'volume' || !['new', 'missing', 'node-removed'].includes(data.state)) return data;
   const request = { params: { name: data.name }, signal: AbortSignal.timeout(listWaitMs) };
   const { backup, standby } = (await api.call('getVolumeData', request).catch(() => undefined)) ?? {};
-  if (standby) return { ...data, standby: { node: standby.node, command: standby.command } };
+  if (standby) {
+    const { at: _at, ...offer } = standby;
+    return { ...data, standby: offer };
+  }
   return backup ? { ...data, backup: { description: backup.description, command: backup.command } } : data;
 }
 

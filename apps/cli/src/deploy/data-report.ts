@@ -1,4 +1,5 @@
 /** The plan's section "Data". */
+import { withWarning } from '#libs/model';
 import type { DataPlan } from '#libs/compose';
 import { columns } from '../output.js';
 
@@ -9,7 +10,7 @@ export function dataLines(data: readonly DataPlan[]): string[] {
 }
 
 function offer({ backup, standby }: DataPlan): string {
-  if (standby) return `. To use its standby on ${standby.node}: ${standby.command}`;
+  if (standby) return withWarning(`. To use its standby on ${standby.node}: ${standby.command}`, standby);
   return backup ? `. To restore ${backup.description}: ${backup.command}` : '';
 }
 

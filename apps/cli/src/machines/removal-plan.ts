@@ -1,4 +1,5 @@
 /** `enxame machine rm`: plans the removal of a machine without harming its cluster. Pure. */
+import { withWarning } from '#libs/model';
 import type { LastImage, Standby, VolumeHome } from '#libs/api-client';
 import type { ClusterNode, MachineFacts } from './machine-facts.js';
 import type { Step } from './step.js';
@@ -136,14 +137,15 @@ export function dataLeftOn(
   );
   const advice = (home: VolumeHome): string => {
     const { volume, standby } = home;
+    const promote = standby && withWarning(standby.command, standby);
     const move = `enxame volume move ${volume} --to NODE`;
     const start = 'Start it (see journalctl -u enxame)';
     if (state === 'removed')
-      return `--purge would delete it. Leave that out, or give the data up first: ${standby?.command ?? `enxame volume forget ${volume}`}`;
+      return `--purge would delete it. Leave that out, or give the data up first: ${promote ?? `enxame volume forget ${volume}`}`;
     if (state === 'unreachable')
-      return `its services stay down without it. Keep the machine's disk and add the machine again with "enxame up", or ${standby === undefined ? 'see the other choices in "enxame status"' : `give up the writes since ${standby.at}: ${standby.command}`}`;
+      return `its services stay down without it. Keep the machine's disk and add the machine again with "enxame up", or ${standby === undefined ? 'see the other choices in "enxame status"' : `give up the writes since ${standby.at}: ${promote}`}`;
     if (state === 'silent' && standby !== undefined)
-      return `the node does not respond. ${start}, or give up the writes since ${standby.at}: ${standby.command}`;
+      return `the node does not respond. ${start}, or give up the writes since ${standby.at}: ${promote}`;
     if (state === 'silent') return `the node does not respond. ${start}, then move the volume: ${move}`;
     if (standby === undefined) return `no other node has its data. Move it first: ${move}`;
     return `its standby cannot take over (${standbyOf(home)?.reason ?? 'see enxame volume ls'}). Fix that, or move the volume first: ${move}`;

@@ -1,6 +1,6 @@
 /** Tells the user where a volume's data is, before a command abandons some of it. */
 import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
-import { formatBytes } from '#libs/model';
+import { formatBytes, withWarning } from '#libs/model';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printable } from '../output.js';
 import { age } from '../status/volume-backup-lines.js';
@@ -69,7 +69,10 @@ export async function standbyLines(
     (await readStandbys(client)).find(({ volumes, copiedAt }) => copiedAt && volumes.includes(name))?.node;
   if (node === undefined) return [];
   return [
-    `To use its standby on ${node} instead: ${standby?.command ?? `bring that node back, and run enxame volume promote ${name}`}`,
+    withWarning(
+      `To use its standby on ${node} instead: ${standby?.command ?? `bring that node back, and run enxame volume promote ${name}`}`,
+      standby,
+    ),
     `Otherwise the standby ends, and its data stays there as volume ${name}-standby-TIME.`,
   ];
 }

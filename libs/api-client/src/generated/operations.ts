@@ -947,6 +947,8 @@ export interface Promotable {
   at: string;
   /** The command that promotes it */
   command: string;
+  /** Set if promoting it brings back data that was replaced */
+  warning?: string;
 }
 
 export interface Promotion {

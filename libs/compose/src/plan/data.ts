@@ -25,7 +25,7 @@ export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   /** For a volume without its data: a backup that has the data, and the command that restores it. */
   backup?: { description: string; command: string };
   /** For a volume without its data: the node of its standby, and the command that promotes it. */
-  standby?: { node: string; command: string };
+  standby?: { node: string; command: string; warning?: string };
   /** Host names, where they are known. */
   nodes: string[];
   /** Tasks on different nodes see different files. */

@@ -39,6 +39,7 @@ import {
 } from './tables.js';
 import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
 import { dumpersElsewhere } from './dump-volume.js';
+import { standbyAdvice } from './standby-advice.js';
 import { describeBackup, volumeDataOf, type VolumeData } from './volume-data.js';
 import { servicesMounting } from './volume-users.js';
 
@@ -289,9 +290,9 @@ const isGone = (view: ClusterView, node: NodeReference): boolean =>
 function howToDoWithoutNode(view: ClusterView, { kind, name }: Pick<Tie, 'kind' | 'name'>): string {
   if (kind === 'host path')
     return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
-  const { backup, standby, downStandby } = volumeDataOf(view, name);
-  if (standby !== undefined)
-    return `Bring the node back, or promote the standby on ${standby.node.hostname}: ${standby.command}${newerBackupHint({ backup, standby })}`;
+  const promote = standbyAdvice(view, name, 'Bring the node back, or promote the standby');
+  if (promote !== undefined) return promote;
+  const { backup, downStandby } = volumeDataOf(view, name);
   const bringBack = `Bring the node back${downStandby ? ` (or ${downStandby.hostname}, which has its standby)` : ''}`;
   if (backup?.laterDumper) return `${bringBack}, or choose. ${filesOrDump(name, backup)}`;
   return backup === undefined
@@ -303,21 +304,15 @@ function filesOrDump(volume: string, backup: NonNullable<VolumeData['backup']>):
   return `If the volume has files that no dump contains, restore ${describeBackup(backup)} with "${backup.command}". If they are the database's, its dump loads only into an empty volume: enxame volume forget ${volume}`;
 }
 
-function newerBackupHint({ backup, standby }: Pick<VolumeData, 'backup' | 'standby'>): string {
-  return backup && standby && backup.atMs > standby.atMs
-    ? `. Or restore ${describeBackup(backup)}, which is newer: ${backup.command}`
-    : '';
-}
-
 function howToRecover(view: ClusterView, volume: string): string {
   const { backupAt, backupId, isUndo, command: undo } = lostVolumes.rows(view).get(volume)!;
   if (undo !== undefined) return `An undo has failed half way. Finish it: ${undo}`;
   const choice = backupId ? `--id ${backupId.slice(0, 8)}` : `--at ${backupAt}`;
   if (isUndo || backupAt)
     return `If the restore has failed, finish it: enxame volume restore ${volume} ${isUndo ? `--undo${backupId ? ` --to ${backupId}` : ''}` : choice}`;
-  const { backup, standby } = volumeDataOf(view, volume);
-  if (standby !== undefined)
-    return `Promote its standby on ${standby.node.hostname}: ${standby.command}${newerBackupHint({ backup, standby })}`;
+  const promote = standbyAdvice(view, volume, 'Promote its standby');
+  if (promote !== undefined) return promote;
+  const { backup } = volumeDataOf(view, volume);
   if (backup?.laterDumper) return filesOrDump(volume, backup);
   // A restored cluster has no record of the backups that were made by hand.
   const [dumper] = backup ? [] : dumpersElsewhere(view, volume);

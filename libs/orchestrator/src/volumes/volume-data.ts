@@ -6,6 +6,7 @@ import { backupRecords, latestOf, type BackupRecord, type KnownBackup } from './
 import { laterDumperOf } from './dump-volume.js';
 import { isLostVolume } from './lost-volumes.js';
 import { isPerNode } from './pins.js';
+import { replacementWarning } from './replaced-volumes.js';
 import { keptSnapshots } from './stack-snapshots.js';
 import {
   homeOf,
@@ -37,7 +38,15 @@ export interface VolumeData {
   /** The current copies come first. */
   copies: VolumeCopy[];
   /** The standby that can be promoted, and the command that does it. It is usually newer than any backup. */
-  standby?: { node: NodeReference; atMs: number; command: string };
+  standby?: {
+    node: NodeReference;
+    atMs: number;
+    command: string;
+    /** Whoever shows the command must show this too. See `withWarning`. */
+    warning?: string;
+    /** An automatic failover is under way, so nobody needs to run the command. */
+    isTakingOver?: true;
+  };
   /** Without `standby`: a node that is down, and whose standby could be promoted if it came back. */
   downStandby?: NodeReference;
   /** The newest backup that is not in doubt (or the latest, if the target lacks that one), and the command that restores it. */
@@ -76,6 +85,8 @@ export function volumeDataOf(
     ({ node }) => resolveNode(view, node) && !current.some((home) => isSameNode(view, home, node)),
   );
   const standby = standbys.find(({ node }) => copy('current', node).isReachable);
+  const warning = standby && replacementWarning(view, standby.copy);
+  const promotion = standby && promotions.rows(view).get(standby.id);
   const commandFor = (chosen: KnownBackup): string => {
     // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
     const namesBackup = chosen === doubt?.good;
@@ -90,6 +101,8 @@ export function volumeDataOf(
         node: distinctNodes(view, [standby.node])[0]!,
         atMs: standby.copy.atMs,
         command: `enxame volume promote ${volume}`,
+        ...(warning && { warning }),
+        ...(promotion?.state === 'running' && promotion.isAutomatic && { isTakingOver: true }),
       },
     }),
     ...(!standby && standbys[0] && { downStandby: standbys[0].node }),

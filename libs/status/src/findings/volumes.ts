@@ -1,5 +1,5 @@
 /** Volumes that are missing or split, and tasks that run, or have run, away from their data. */
-import { formatBytes, serviceLabels } from '#libs/model';
+import { formatBytes, serviceLabels, withWarning } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
 import { addLabel } from '../compose-advice.js';
 import { about, advice, listed, onNode, problem, type Identified } from './finding.js';
@@ -69,7 +69,9 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Iden
       movedTo === undefined
         ? problem(
             `The data of volume ${volume} is missing on ${node}, so its tasks wait.`,
-            ...(standby ? [`${standby.command}   # use the standby on ${standby.node}`] : []),
+            ...(standby
+              ? [withWarning(`${standby.command}   # use the standby on ${standby.node}`, standby)]
+              : []),
             restore,
             'enxame volume ls   # if another node has a copy, choose it with "enxame volume use"',
             ...(standby ? [] : [`enxame volume forget ${volume}   # start with an empty volume`]),

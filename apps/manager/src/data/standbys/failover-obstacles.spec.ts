@@ -1,11 +1,20 @@
-import type { NodeId, ServiceSpec } from '#libs/model';
-import { leases, standbys, volumeHomes } from '#libs/orchestrator';
+import { isWanted, type NodeId, type ServiceSpec } from '#libs/model';
+import {
+  backupRecords,
+  leases,
+  promotions,
+  replacedVolumesOf,
+  standbys,
+  taskErrorOf,
+  volumeDataOf,
+  volumeHomes,
+} from '#libs/orchestrator';
 import { expect } from 'chai';
 import { checkRestore } from '../volume-backups/restore-rules.js';
+import { presentPromotable } from '../volumes/volumes.presenter.js';
 import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
-import { replacedVolumesOf } from './replaced-volumes.js';
 import { whyUnsuitable } from './standby-nodes.js';
 import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
@@ -60,6 +69,26 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       expect(await homeAfterLoss()).to.equal('n1');
       expect(status()).to.contain(`does not take over by itself, ${why}`);
       expect(warnings()).to.contain('brings back the earlier data');
+    });
+
+    it('is mentioned wherever a promotion is advised', async () => {
+      replace();
+      await homeAfterLoss();
+      const warning = `That brings back earlier data, ${why}`;
+      const [{ commands = [] } = {}] = standbyFindings(view(), cluster.world.nowMs);
+      const { warning: inApi } = presentPromotable(volumeDataOf(view(), 'rows'))!;
+      for (const text of [...cluster.places, commands[0], restoreOn('n3'), inApi])
+        expect(text).to.contain(warning);
+    });
+
+    it('leads to the offer of the backup that was restored, although it is older than the copy', async () => {
+      const lastBackup = { id: 'abc', atMs: 1, kind: 'files', sizeBytes: 1 } as const;
+      const lastRestore = { atMs: cluster.world.nowMs, node: { id: 'n1', hostname: 'n1' }, backupId: 'abc' };
+      cluster.world.commit([backupRecords.put({ id: 'rows', lastBackup, lastRestore } as never)]);
+      await homeAfterLoss();
+      expect(cluster.places[0]).to.match(
+        /earlier data.*Or restore the backup .* again: enxame volume restore rows/,
+      );
     });
 
     it('does while the rounds fail, and ends the lease', async () => {
@@ -148,6 +177,59 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(leases.rows(view()).size).to.equal(0);
     cluster.kill('n1');
     expect(status()).to.contain('a takeover needs 35 seconds more, and enxame.failover.max-loss allows 5m');
+  });
+
+  it('a stretched interval does, and the status names it and a limit that would do', async () => {
+    cluster.pauseMs = 3_000;
+    const raise = 'docker service update --label-add enxame.failover.max-loss=11m db';
+    for (const waitMs of [20_000, 265_000]) {
+      await cluster.runFor(waitMs);
+      expect(status())
+        .to.contain(
+          'updated only every 5m (each round pauses the services for 3000 ms), a takeover needs a minute more, and enxame.failover.max-loss allows 5m',
+        )
+        .and.contain(raise);
+    }
+    cluster.relabel({ ...labels, 'enxame.failover.max-loss': '11m' });
+    await cluster.runFor(60_000);
+    expect(status()).to.not.contain('would not take over');
+  });
+
+  it('the removal of its node does, and the node is neither listed nor called down', async () => {
+    cluster.kill('n2');
+    cluster.world.commit([{ op: 'delete', table: 'nodes', id: 'n2' as NodeId }]);
+    expect(standbyStates(view(), cluster.world.nowMs)[0]).to.include({
+      standby: undefined,
+      reason: 'node n2 has left the cluster',
+    });
+    cluster.kill('n1');
+    expect(status()).to.contain("node n1 is down, and the standby's node n2 has left the cluster");
+  });
+
+  it('nothing does, and no task advises a promotion during the takeover, until that is given up', () => {
+    cluster.kill('n1');
+    cluster.commit([]);
+    plan();
+    expect(promotions.rows(view()).get(row().id)).to.include({ state: 'running', isAutomatic: true });
+    expect(cluster.places.join() + status())
+      .to.contain('The standby on n2 is taking over')
+      .and.not.contain('volume promote');
+    cluster.setManagers(['n3']);
+    plan();
+    expect(cluster.places.join()).to.contain('enxame volume promote rows');
+  });
+
+  it('a home that is up without its data does, and its task advises the promotion first', () => {
+    const task = [...view().tasks.all()].find(isWanted)!;
+    const errorFor = (volume: string) =>
+      taskErrorOf(view(), {
+        ...task,
+        status: { ...task.status, error: 'restore it', volumeFault: { volume } },
+      });
+    expect([errorFor('rows'), errorFor('other')]).to.deep.equal([
+      'waiting for volume rows, whose data is missing on n1. Promote its standby on n2: enxame volume promote rows',
+      'restore it',
+    ]);
   });
 
   it('a volume without a copy does, and is not listed as ready to be promoted', async () => {

@@ -13,12 +13,14 @@ import {
   type Node,
 } from '#libs/model';
 import {
+  beforeReplacement,
   completeStandbysOf,
   isAbandoned,
   isNode,
   leases,
   promotions,
   referenceTo,
+  replacedVolumesOf,
   resolveNode,
   standbys,
   type Lease,
@@ -28,7 +30,6 @@ import {
 } from '#libs/orchestrator';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
-import { beforeReplacement, replacedVolumesOf } from './replaced-volumes.js';
 import { whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 

@@ -21,6 +21,7 @@ import {
   promotions,
   recordedLossOf,
   referenceTo,
+  replacedVolumesOf,
   resolveNode,
   standbys,
   type NodeReference,
@@ -30,7 +31,6 @@ import {
 import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { storePromotion } from './promotion-rules.js';
-import { replacedVolumesOf } from './replaced-volumes.js';
 import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 

@@ -9,6 +9,7 @@ import {
   type Service,
 } from '#libs/model';
 import {
+  beforeReplacement,
   completeStandbysOf,
   dataMountsOf,
   dataNodesOf,
@@ -18,6 +19,7 @@ import {
   planFound,
   promotions,
   referenceTo,
+  replacedVolumesOf,
   resolveNode,
   standbys,
   usesAnonymousVolumes,
@@ -34,7 +36,6 @@ import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
-import { beforeReplacement, replacedVolumesOf } from './replaced-volumes.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
 

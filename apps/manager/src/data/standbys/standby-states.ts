@@ -1,9 +1,18 @@
 /** How well each group of volumes is protected, for `enxame volume ls`, the status and the alerts. Pure. */
-import { formatSpan, serviceLabels, type ClusterView } from '#libs/model';
 import {
+  formatDuration,
+  formatSpan,
+  serviceLabels,
+  settingsOf,
+  withWarning,
+  type ClusterView,
+} from '#libs/model';
+import {
+  beforeReplacement,
   isSameNode,
   leases,
   promotions,
+  replacementWarning,
   resolveNode,
   standbys,
   volumeDataOf,
@@ -19,7 +28,6 @@ import {
 } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
-import { beforeReplacement } from './replaced-volumes.js';
 import { takesTasks, whyTooOld } from './standby-nodes.js';
 import {
   groupsOf,
@@ -54,6 +62,7 @@ export interface StandbyState {
 const graceMsMin = 30_000;
 /** A home needs two renewals to confirm a new lease. */
 const confirmationMsMax = 30_000;
+const maxLossLabel = serviceLabels.standby.maxLossMs.name;
 
 export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] {
   const rows = newestFirst([...standbys.rows(view).all()].filter(({ isDiscarded }) => !isDiscarded));
@@ -63,11 +72,17 @@ export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] 
     const own = rows.filter(
       (row) => overlap(row, group) && !(row.node && source.home && isSameNode(view, row.node, source.home)),
     );
-    const standby = own.find(({ node }) => node !== undefined);
+    const standby = own.find(({ node }) => node && resolveNode(view, node));
+    // Its row stays until another copy is complete, because the machine may join again.
+    const removed = own.find(({ node }) => node && !resolveNode(view, node));
     const unplaced = own.find(({ node }) => node === undefined);
     const state = { volumes: group.volumes, group, source, standby };
     const failover = group.maxLossMs === undefined ? undefined : failoverOf(view, state, nowMs);
-    return { ...state, ...judge(view, { ...state, unplaced }, nowMs), ...(failover && { failover }) };
+    return {
+      ...state,
+      ...judge(view, { ...state, unplaced, removed }, nowMs),
+      ...(failover && { failover }),
+    };
   });
   const unlabelled = rows
     .filter((row) => row.copy !== undefined && !groups.some((group) => overlap(row, group)))
@@ -111,12 +126,37 @@ function failoverOf(
   }
   const { reason } = chooseSuccessor(view, group, source.node, nowMs);
   if (reason !== undefined || standby?.copy === undefined) return not(reason);
-  if (stretchedIntervalMs(standby, group) + failoverMs > group.maxLossMs!)
-    return not(`its copy can be older than ${serviceLabels.standby.maxLossMs.name} allows`);
+  const tooRare = whyTooRare(standby, group);
+  if (tooRare !== undefined) return not(tooRare);
   if (lease !== undefined) return { isReady: true };
   const offered = [...leases.rows(view).all()].find((each) => overlap(each, group));
   const isOverdue = offered !== undefined && nowMs > offered.createdAtMs + confirmationMsMax;
   return not(isOverdue ? `node ${source.home.hostname} has not confirmed its lease` : undefined);
+}
+
+/** Undefined unless the copy gets too old for an automatic failover between two rounds. */
+function whyTooRare(standby: Readonly<Standby>, group: VolumeGroup): string | undefined {
+  const { maxLossMs = Infinity } = group;
+  const intervalMs = stretchedIntervalMs(standby, group);
+  if (intervalMs + failoverMs <= maxLossMs) return undefined;
+  const cause =
+    intervalMs > group.intervalMs
+      ? ` (each round pauses the services for ${Math.round(standby.copy!.pauseMs)} ms)`
+      : '';
+  return `its copy is updated only every ${formatDuration(Math.ceil(intervalMs / 1_000) * 1_000)}${cause}, a takeover needs a minute more, and ${maxLossLabel} allows ${formatDuration(maxLossMs)}`;
+}
+
+/** The lowest limit of a group counts, so this raises each one that is too low. */
+function raiseMaxLoss(standby: Readonly<Standby>, group: VolumeGroup): string[] {
+  // Pauses vary from round to round, so the limit leaves room for one that is twice as long.
+  const longer = { ...standby, copy: { ...standby.copy!, pauseMs: 2 * standby.copy!.pauseMs } };
+  const minutes = Math.ceil((stretchedIntervalMs(longer, group) + failoverMs) / 60_000);
+  return group.services.flatMap(({ spec }) => {
+    const { failover, maxLossMs } = settingsOf(spec).standby;
+    return failover === 'auto' && maxLossMs < minutes * 60_000
+      ? `docker service update --label-add ${maxLossLabel}=${minutes}m ${spec.Name}   # if you can afford to lose that much`
+      : [];
+  });
 }
 
 /** A standby is offered only if its promotion would be accepted. */
@@ -130,7 +170,7 @@ function judgeLoss(
     ? { condition: 'needed', reason }
     : {
         condition: 'failing',
-        reason: `${reason}, and the standby's node ${standby.node?.hostname} cannot be reached`,
+        reason: `${reason}, and the standby's node ${standby.node?.hostname} ${standby.node && resolveNode(view, standby.node) ? 'cannot be reached' : 'has left the cluster'}`,
       };
 }
 
@@ -139,19 +179,25 @@ function judge(
   facts: Pick<StandbyState, 'source' | 'standby'> & {
     group: VolumeGroup;
     unplaced: Readonly<Standby> | undefined;
+    removed: Readonly<Standby> | undefined;
   },
   nowMs: number,
 ): Pick<StandbyState, 'condition' | 'reason'> {
-  const { group, source, standby, unplaced } = facts;
-  if (source.state === 'down' || source.state === 'missing') return judgeLoss(view, standby, source.reason);
+  const { group, source, standby, unplaced, removed } = facts;
+  if (source.state === 'down' || source.state === 'missing')
+    return judgeLoss(view, standby?.copy ? standby : removed, source.reason);
   if (source.state === 'unclear') return { condition: 'failing', reason: source.reason };
   const tooOld = source.state === 'usable' && whyTooOld(source.node);
   if (tooOld)
     return { condition: 'failing', reason: `node ${source.home.hostname} cannot send it: ${tooOld}` };
   if (unplaced?.failure) return { condition: 'no-node', reason: unplaced.failure.error };
+  if (removed && !standby?.copy && !standby?.failure) {
+    const next = standby ? `, and the new copy on ${standby.node?.hostname} is not complete yet` : '';
+    return { condition: 'failing', reason: `node ${removed.node?.hostname} has left the cluster${next}` };
+  }
   if (standby?.node === undefined) return { condition: 'copying' };
   const { hostname } = standby.node;
-  if ((resolveNode(view, standby.node)?.status.state ?? 'down') === 'down')
+  if (resolveNode(view, standby.node)?.status.state === 'down')
     return { condition: 'failing', reason: `node ${hostname} is down` };
   if (standby.failure) return { condition: 'failing', reason: standby.failure.error };
   if (standby.copy === undefined) return { condition: 'copying' };
@@ -212,7 +258,9 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
       return {
         ...problem(
           `The standby of ${subject} can take over, because ${reason}.`,
-          `enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`,
+          withWarning(`enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`, {
+            warning: replacementWarning(view, standby!.copy!),
+          }),
           ...(reason?.includes('created again')
             ? [
                 `enxame volume use ${reason.split(' ')[1]} --on ${source.home?.hostname}   # goes on with the new volume, and keeps the standby's data`,
@@ -247,6 +295,14 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
       if (failover?.reason?.includes(beforeReplacement))
         return advice(
           `The standby of ${subject} would not take over by itself until it is updated, because ${failover.reason}.`,
+          list,
+        );
+      // Late in the interval, the failover's own reason is only the copy's age.
+      const tooRare = failover?.reason?.includes(maxLossLabel) && whyTooRare(standby!, group!);
+      if (tooRare)
+        return problem(
+          `The standby of ${subject} would not take over by itself, because ${tooRare}.`,
+          ...raiseMaxLoss(standby!, group!),
           list,
         );
       if (failover?.reason)

@@ -6,13 +6,16 @@ import {
   serviceLabels,
   settingsOf,
   stackLabel,
+  withWarning,
   type ClusterView,
   type Gauge,
 } from '#libs/model';
 import {
+  dataNodesOf,
   describeBackup,
   isLostVolume,
   latestOf,
+  recordedLossOf,
   servicesMounting,
   usesAnonymousVolumes,
   volumeDataOf,
@@ -207,13 +210,25 @@ export function describeDoubt(
   return backup.id === '' ? `${what} That backup has not been found at this target.` : what;
 }
 
+/** Only for a loss that the standby has recorded. Otherwise a promotion would first copy the present data over it. */
+function promotionAfterLoss(view: ClusterView, volume: string): string[] {
+  const { standby } = volumeDataOf(view, volume);
+  return standby && dataNodesOf(view, volume).some((home) => recordedLossOf(view, [volume], home))
+    ? [withWarning(`${standby.command}   # use the standby on ${standby.node.hostname}`, standby)]
+    : [];
+}
+
 /** A doubt is about the volume's data, so it is reported also without a schedule or a writable target. */
 function* ofDoubt(view: ClusterView, { volume, record, schedule }: BackupState): Iterable<Check> {
   if (record?.doubt === undefined) return;
   const { kind, good } = record.doubt;
   const { backup } = volumeDataOf(view, volume);
   const isRestorable = kind !== 'vanished' && good.id !== '' && backup !== undefined;
-  const commands = [...(isRestorable ? [backup.command] : []), `enxame volume backups ${volume}`];
+  const commands = [
+    ...promotionAfterLoss(view, volume),
+    ...(isRestorable ? [backup.command] : []),
+    `enxame volume backups ${volume}`,
+  ];
   const details = [
     ...(record.failure && kind !== 'replaced'
       ? [`The last attempt failed: ${firstLine(record.failure.error)}`]
@@ -249,7 +264,15 @@ function ofFault(
   const [list, backUp] = [`enxame volume backups ${volume}`, `enxame volume backup ${volume}`];
   const good = lastGood(view, volume, nowMs);
   const newest = backup && backup.atMs > (standby?.atMs ?? 0) ? backup : standby;
-  const restore = causeNode && newest ? [`${newest.command}   # if ${causeNode} does not come back`] : [];
+  const restore =
+    causeNode && newest && !standby?.isTakingOver
+      ? [
+          withWarning(
+            `${newest.command}   # if ${causeNode} does not come back`,
+            newest === standby ? standby : undefined,
+          ),
+        ]
+      : promotionAfterLoss(view, volume);
   const retry = (what: string, ...details: string[]): Found => ({
     ...problem(what, ...restore, list, ...(causeNode ? [] : [backUp])),
     details,

@@ -5,6 +5,7 @@ import {
   isCommandRun,
   lineOf,
   satisfiesConstraints,
+  withWarning,
   writerOf,
   type ClusterView,
   type Node,
@@ -147,7 +148,10 @@ function standbyWarning(view: ClusterView, name: string, node: Readonly<Node>): 
   const hostname = (standby?.node ?? downStandby)?.hostname;
   if (hostname === undefined) return undefined;
   const [holder] = holdersOf(view, [name]);
-  const way = standby?.command ?? `bring ${hostname} back, and run enxame volume promote ${name}`;
+  const way = withWarning(
+    standby?.command ?? `bring ${hostname} back, and run enxame volume promote ${name}`,
+    standby,
+  );
   if (holder === undefined || isStandbyLastCopy(view, name))
     return `the standby of ${name} on ${hostname} may have newer data, and will be kept as ${name}-standby-TIME. To use that instead: ${way}`;
   // A node counts as up for a while after it is lost.

@@ -85,6 +85,8 @@ export class PromotableDto {
   @Field('string') node!: string;
   @Field('string', { description: 'The instant of the copy' }) at!: string;
   @Field('string', { description: 'The command that promotes it' }) command!: string;
+  @Field('string', { optional: true, description: 'Set if promoting it brings back data that was replaced' })
+  warning?: string;
 }
 
 export class VolumeHomeDto {

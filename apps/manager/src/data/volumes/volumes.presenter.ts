@@ -9,13 +9,14 @@ import {
 } from '#libs/model';
 import {
   dataPlacementOf,
-  isNode,
-  operationAheadOfMove,
   describeBackup,
-  type VolumeData,
+  isNode,
   localVolumesOf,
   locationsOfVolume,
+  operationAheadOfMove,
+  taskErrorOf,
   volumeLocations,
+  type VolumeData,
   type VolumeLocation,
   type VolumeMove,
 } from '#libs/orchestrator';
@@ -121,7 +122,7 @@ export function obstacleOf(
   const wait = dataWaitOf(view, task, dataPlacementOf(view, task));
   // Prefer the current explanation, because the task's own error may still be about the move that has just ended.
   if (wait?.needsUser) return { error: wait.explanation, needsUser: true };
-  const { error, volumeFault } = task.status;
+  const [error, { volumeFault }] = [taskErrorOf(view, task), task.status];
   return { ...(error && { error }), ...(volumeFault && { needsUser: true }) };
 }
 
@@ -131,6 +132,7 @@ export function presentPromotable({ standby }: VolumeData): PromotableDto | unde
       node: standby.node.hostname,
       at: new Date(standby.atMs).toISOString(),
       command: standby.command,
+      ...(standby.warning && { warning: standby.warning }),
     }
   );
 }

@@ -1,3 +1,4 @@
+import { taskErrorOf } from '#libs/orchestrator';
 import { findNode, findService, taskName } from '#libs/docker-api';
 import {
   invalidArgument,
@@ -95,7 +96,7 @@ function summarize(view: ClusterView, task: Readonly<Task>): TaskSummaryDto {
     outdated: view.services.get(serviceId)?.revisionId !== task.revisionId,
     state: status.state,
     desiredState,
-    error: status.error ?? (isWanted(task) ? task.waitsFor : undefined),
+    error: taskErrorOf(view, task) ?? (isWanted(task) ? task.waitsFor : undefined),
     since: new Date(status.atMs).toISOString(),
   };
 }

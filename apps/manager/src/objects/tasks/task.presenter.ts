@@ -12,7 +12,7 @@ import {
   type Task,
   type TaskSpec,
 } from '#libs/model';
-import { dataWarningOf, isOnTrial, phaseText } from '#libs/orchestrator';
+import { dataWarningOf, isOnTrial, phaseText, taskErrorOf } from '#libs/orchestrator';
 import { presentMeta } from '../../api/edge/present.js';
 import { presentNetwork } from '../networks/network.presenter.js';
 import { shownAddresses } from '../services/service.presenter.js';
@@ -55,7 +55,8 @@ function presentStatus(
   const note = trialNoteOf(view, task);
   // Show warnings as the task's error, because `docker service ps` has no other column for them.
   const error =
-    status.error ?? (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task) ?? note) : undefined);
+    taskErrorOf(view, task) ??
+    (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task) ?? note) : undefined);
   return {
     Timestamp: rfc3339Nano(status.atMs),
     // Show a task on trial as starting. Otherwise the docker CLI would report success once every slot runs the new

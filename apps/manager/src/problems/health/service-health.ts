@@ -22,6 +22,7 @@ import {
   recordsFeature,
   restsBetweenRuns,
   rolloutWaitOf,
+  taskErrorOf,
 } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 import { aftermathMs } from '#libs/status';
@@ -280,7 +281,7 @@ export function troubleOf(
   nowMs: number,
 ): TaskTrouble {
   const { state, atMs, container, failure } = task.status;
-  const error = task.status.error ?? (isWanted(task) ? task.waitsFor : undefined);
+  const error = taskErrorOf(view, task) ?? (isWanted(task) ? task.waitsFor : undefined);
   const node = task.nodeId === undefined ? undefined : view.nodes.get(task.nodeId);
   const candidates = state !== 'pending' ? [] : node === undefined ? firstNodes(view) : [node];
   const refusals = refusalsOf(view, task, candidates);

@@ -1,6 +1,9 @@
 /** Finds out whether a copy is of data that the user has replaced since. Promoting it would bring that data back. Pure. */
 import type { ClusterView } from '#libs/model';
-import { backupRecords, locationsOfVolume, promotions, type StandbyCopy } from '#libs/orchestrator';
+import { backupRecords } from './backup-records.js';
+import { isLostVolume } from './lost-volumes.js';
+import { promotions, type StandbyCopy } from './standbys.js';
+import { locationsOfVolume } from './tables.js';
 
 /**
  * A restore, an import, an undo and a move all end with `relocate`, which writes the volume's locations again. The home's
@@ -24,3 +27,15 @@ export const replacedVolumesOf = (view: ClusterView, copy: StandbyCopy, nowMs = 
   );
 
 export const beforeReplacement = 'is from before the last restore, import, undo or move of volume';
+
+/** The sentence that follows any advice to promote such a copy. */
+export function replacementWarning(view: ClusterView, copy: StandbyCopy): string | undefined {
+  // A cluster's recovery also writes the locations of the volumes that it has lost, without replacing their data.
+  const name = replacedVolumesOf(view, copy).find(
+    (each) => !isLostVolume(view, each) || wasRestoredSince(view, each, copy),
+  );
+  return name && `That brings back earlier data, because the copy ${beforeReplacement} ${name}`;
+}
+
+export const wasRestoredSince = (view: ClusterView, volume: string, { atMs }: { atMs: number }): boolean =>
+  (backupRecords.rows(view).get(volume)?.lastRestore?.atMs ?? 0) > atMs;
