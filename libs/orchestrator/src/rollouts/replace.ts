@@ -13,6 +13,7 @@ import { isOfRollout } from './proof.js';
 import { latestOf } from './record.js';
 import { mayHaveSlept } from './sleeping.js';
 import { hasRunFor, startedAtMsOf } from './uptime.js';
+import { isWakingStableVersion } from './wake.js';
 
 export function dirtySlots(board: ServiceBoard): Slot[] {
   // A service that is scaled to zero has nothing to replace. It keeps its ended tasks only for their logs.
@@ -70,7 +71,7 @@ function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
 }
 
 export function replaceSlots(board: ServiceBoard, rules: UpdateRules): void {
-  const dirty = dirtySlots(board);
+  const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
   const busy = board.tasks().filter((task) => isBusy(board, task, rules));
   // Slots without a running task go first, because replacing them costs nothing and may fix them. Next come slots whose

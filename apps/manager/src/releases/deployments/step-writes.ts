@@ -3,6 +3,7 @@ import {
   EnxameError,
   isEnxameError,
   isWanted,
+  satisfiesConstraints,
   type Change,
   type ClusterView,
   type Service,
@@ -95,6 +96,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
   requireNoUnseenRun(transaction.view, step);
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
+  requireNode(transaction.view, live, service.spec);
   const isNew = live === undefined || step.action === 'recreate' || isHalted(live) || isParked(live);
   // A service that an undo brings back keeps trying only if the restored data needs it.
   const comesBack =
@@ -113,6 +115,17 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     ...(keeping && { keepsSites: true }),
     warnings: [...warnings, ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec))],
   };
+}
+
+/** A global service stops at once on the nodes that no longer qualify, so a mistyped constraint must not be written. */
+function requireNode(view: ClusterView, live: Readonly<Service> | undefined, spec: ServiceSpec): void {
+  if (live === undefined || spec.Mode?.Global === undefined) return;
+  const isRunning = view
+    .tasksOfService(live.id)
+    .some((task) => isWanted(task) && task.status.state === 'running');
+  const { Constraints } = spec.TaskTemplate.Placement ?? {};
+  if (isRunning && ![...view.nodes.all()].some((node) => satisfiesConstraints(node, Constraints)))
+    throw new EnxameError('conflict', 'no node meets its constraints');
 }
 
 /** Returns undefined if the service need not keep its old routes, or if they do not fit its new spec. */

@@ -68,6 +68,7 @@ function serviceOf(text: string): ServiceRequestDto {
         'enxame.rollout.step-time': '1s',
       }),
       ...(has('volume') && { 'enxame.volumes': 'pinned' }),
+      ...(has('sleeps') && { 'enxame.scale': '0..3' }),
       ...(has('cron') && { 'enxame.cron': '* * * * *' }),
       ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
       ...(has('site') && {
@@ -289,6 +290,12 @@ export class Stage {
         const { changes, refusals } = planUpdate(context, service(), spec, { version: service().version });
         if (refusals.length > 0) throw refusals[0];
         return this.#commit(changes);
+      }
+      case 'sleep': {
+        const scaleDecisions = [{ from: 1, to: 0, reason: 'idle', atMs: nowMs }];
+        return this.#commit([
+          { op: 'patch', table: 'services', id: service().id, fields: { scaleDecisions } },
+        ]);
       }
       case 'mounts':
         this.#lines.push(
