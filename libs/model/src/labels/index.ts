@@ -20,8 +20,8 @@ export const imageLabel = 'com.docker.stack.image';
 export const tokenStackLabel = 'com.enxame.token-stack';
 
 /**
- * Marks a service that an undo has stopped instead of removing it, to keep its anonymous volumes. The rest of its spec
- * is gone.
+ * Marks a service that a deployment or undo has stopped instead of removing it, to keep its anonymous volumes. The rest
+ * of its spec is gone.
  */
 export const parkedLabel = 'com.enxame.stopped-by-undo';
 

@@ -102,7 +102,7 @@ function haltCauses(service: Readonly<Service>): CauseDto[] {
   const { Name: name, Labels: labels = {} } = service.spec;
   if (labels[parkedLabel] !== undefined)
     return [
-      cause('rollout', 'An undo has stopped the service, and kept only its anonymous volumes.', {
+      cause('rollout', 'A deployment or undo has stopped the service, and kept only its anonymous volumes.', {
         suggestions: [suggest('Deploy it again, or delete it with its data', `docker service rm ${name}`)],
       }),
     ];

@@ -219,7 +219,7 @@ describe('why a service is not as declared', () => {
       'a service that an undo has stopped',
       [],
       { spec: { Labels: { 'com.enxame.stopped-by-undo': 'true' }, Mode: { Replicated: { Replicas: 0 } } } },
-      ['rollout: An undo has stopped the service, and kept only its anonymous volumes.'],
+      ['rollout: A deployment or undo has stopped the service, and kept only its anonymous volumes.'],
     ],
     ['a rollback on request', [task('running')], { service: rolledBack }, []],
   ];

@@ -1,7 +1,7 @@
 /**
- * Nodes delete anonymous volumes together with their service. An undo must not lose data, so it parks such a service
- * instead of removing it: the service has no task, port, route, network or secret, and is left out of the stack's
- * content. A deployment that includes it again finds the data. Pure.
+ * Nodes delete anonymous volumes together with their service. An undo must not lose data, and neither must a deployment
+ * that may still fail, so they park such a service instead of removing it: the service has no task, port, route, network
+ * or secret, and is left out of the stack's content. A deployment that includes it again finds the data. Pure.
  */
 import {
   parkedLabel,
@@ -14,11 +14,23 @@ import {
 } from '#libs/model';
 import { isHalted } from '#libs/orchestrator';
 import { requireInScope, rootAccess } from '../../api/routing/index.js';
-import { planRestore, type WriteContext } from '../../objects/services/service-changes.js';
+import { planRemoval, planRestore, type WriteContext } from '../../objects/services/service-changes.js';
+import type { Step } from './deployment-table.js';
+import type { Transaction } from './transaction.js';
 
 export function isParked(service: Readonly<Service>): boolean {
   const isStopped = wantedReplicas(service) === 0 || isHalted(service);
   return service.spec.Labels?.[parkedLabel] !== undefined && isStopped;
+}
+
+/** Removes the services that the steps have parked. Call it in the transaction that records the deployment's success. */
+export function removeParked(transaction: Transaction, steps: readonly Step[]): Step[] {
+  return steps.map((step) => {
+    const service = step.action === 'remove' ? transaction.view.services.get(step.objectId ?? '') : undefined;
+    if (service === undefined || !isParked(service)) return step;
+    transaction.add(planRemoval(transaction.context, service));
+    return { ...step, text: 'removed' };
+  });
 }
 
 /** Throws if admission rejects the change. */
@@ -39,7 +51,9 @@ export function planParking(context: WriteContext, service: Readonly<Service>): 
   const asRoot = { ...context, access: rootAccess() };
   const { changes, refusals } = planRestore(asRoot, service, { spec, action: 'undone' });
   if (refusals.length > 0) throw refusals[0];
-  return changes.map((change) => {
+  // As in a removal, the tasks are told to stop at once, because the next step may need their data or remove their network.
+  const stops = planRemoval(context, service).filter(({ table }) => table === 'tasks');
+  return [...changes, ...stops].map((change) => {
     if (change.table !== 'services' || change.op !== 'patch') return change;
     const fields = change.fields as Partial<Service>;
     return {

@@ -15,6 +15,7 @@ import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil } from './final-verdict.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { removeParked } from './parked-services.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { awaitedPromotions } from './promotion-order.js';
@@ -118,6 +119,8 @@ export function planDeployment(
   // Once another step has failed, failing requests may be only its consequence.
   if (fields.state === 'failed' || fields.state === 'cancelled')
     refuteVersions(transaction, deployment, steps, steps.some(hasFailed) ? () => undefined : trafficFault);
+  if (fields.state === 'succeeded' && deployment.kind === 'deploy')
+    fields.steps = removeParked(transaction, fields.steps!);
 
   const isSame = (shown: (step: Step) => unknown): boolean =>
     isDeepStrictEqual(deployment.steps.map(shown), steps.map(shown));

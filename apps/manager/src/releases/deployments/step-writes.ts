@@ -326,9 +326,11 @@ function remove(transaction: Transaction, deployment: Readonly<Deployment>, step
   const object = view[`${kind}s`].get(id);
   const done: Step = { ...step, state: 'done', text: 'removed', hasWritten: true };
   if (object === undefined) return done;
-  if (kind === 'service' && deployment.kind === 'undo' && usesAnonymousVolumes(view, id as ServiceId)) {
-    transaction.add(planParking(context, object as Readonly<Service>));
-    return { ...done, text: 'stopped, and kept for its anonymous volumes' };
+  if (kind === 'service' && usesAnonymousVolumes(view, id as ServiceId)) {
+    const service = object as Readonly<Service>;
+    if (!isParked(service)) transaction.add(planParking(context, service));
+    const limit = deployment.kind === 'undo' ? '' : ' unless the deployment succeeds';
+    return { ...done, text: `stopped, and kept for its anonymous volumes${limit}` };
   }
   if (kind === 'service') transaction.add(planRemoval(context, object as Readonly<Service>));
   else if (kind === 'network') {

@@ -96,7 +96,7 @@ function refuseStartingParked({ Name, Labels, Mode }: ServiceSpec): void {
   if (Labels?.[parkedLabel] === undefined || Mode?.Replicated?.Replicas === 0) return;
   throw new EnxameError(
     'failed-precondition',
-    `an undo has stopped service ${Name} and kept only its anonymous volumes, so it would start without its settings. Deploy it again instead`,
+    `a deployment or undo has stopped service ${Name} and kept only its anonymous volumes, so it would start without its settings. Deploy it again instead`,
   );
 }
 
