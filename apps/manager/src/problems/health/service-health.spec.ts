@@ -82,6 +82,18 @@ describe('health of a service', () => {
       {},
       'preparing',
     ],
+    [
+      'an old failure before a task that ran until its node was lost',
+      [failed(420), task('running', 'shutdown', 410), task('pending', 'running', 4)],
+      {},
+      'pending',
+    ],
+    [
+      'a failure after a task that ran until its node was lost',
+      [task('running', 'shutdown', 410), failed(9), task('ready', 'ready', 4)],
+      {},
+      'failed',
+    ],
     ['a one-time task that completed', [failed(9), task('complete', 'shutdown', 2)], {}, 'completed'],
     ...[{ Labels: { 'enxame.http': 'a.test' } }, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } }].map(
       (spec): (typeof cases)[number] => [

@@ -62,7 +62,7 @@ export function assessService(
   // In a paused update, also check slots that are up: with start-first, the old task runs next to the one that failed.
   const isPaused = service.updateStatus?.state.endsWith('paused') === true;
   const down = slots.filter((slot) => willRun(slot) && (isPaused || !slot.some(isUp)));
-  const exit = [...abandoned, ...looping, ...down]
+  const exit = [...abandoned, ...looping, ...down.map(sinceLastRun)]
     .flatMap((slot) => lastExit(service, slot) ?? [])
     .sort((a, b) => b.status.atMs - a.status.atMs)[0];
   const unplaced = live.find(({ status }) => status.state === 'pending' && status.error);
@@ -190,6 +190,11 @@ function mayHaveServed(view: ClusterView, { nodeId, status }: Readonly<Task>): b
   return (
     !isReported || status.upMs !== undefined || status.state === 'running' || status.state === 'orphaned'
   );
+}
+
+/** A task that was given up while it ran, as on a lost node, has no end on record. Earlier exits explain nothing. */
+function sinceLastRun(slot: Slot): Slot {
+  return slot.slice(slot.findLastIndex((task) => !isWanted(task) && task.status.state === 'running') + 1);
 }
 
 /** Returns the last task to end among the revisions in use. Undefined if that task was stopped instead of exiting. */
