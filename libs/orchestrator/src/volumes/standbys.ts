@@ -180,13 +180,14 @@ export function urgentPromotionOf(
 export function awaitsHandover(view: ClusterView, task: Readonly<Task>): boolean {
   const rows = standbys.rows(view);
   if (rows.size === 0 || view.nodes.get(task.nodeId ?? '')?.status.stopping !== undefined) return false;
-  const mounted = dataMountsOf(view, task)
-    .flatMap(({ localVolume }) => localVolume ?? [])
-    .filter((name) => isNode(view, homeOf(view, name)?.node, task.nodeId));
+  const mounted = dataMountsOf(view, task).flatMap(({ localVolume }) => localVolume ?? []);
+  // A standby's volumes are all on one node, also those that have no home of their own.
+  const isHere = (name: string): boolean => isNode(view, homeOf(view, name)?.node, task.nodeId);
   return (
     mounted.length > 0 &&
     [...rows.all()].some(
-      ({ takesOver, volumes }) => takesOver && volumes.some((name) => mounted.includes(name)),
+      ({ takesOver, volumes }) =>
+        takesOver && volumes.some((name) => mounted.includes(name)) && volumes.some(isHere),
     )
   );
 }
