@@ -410,9 +410,9 @@ describe('the automatic failover of a database on n1', () => {
   const obstacles: Record<string, [change: () => void, finding: string]> = {
     'the label is removed': [() => cluster.deploy({ 'enxame.standby': '10s' }), ''],
     "the standby's node is down": [() => cluster.kill('n2'), 'node n2 is down'],
-    "the standby's node is paused": [
-      () => cluster.setAvailability('n2', 'pause'),
-      'by itself, because node n2 takes no tasks',
+    "the standby's node is paused, like all others": [
+      () => ['n2', 'n3', 'n4'].forEach((node) => cluster.setAvailability(node, 'pause')),
+      'is on n2, where the services cannot run: it takes no tasks',
     ],
     "the standby's node is too old": [() => makeOld('n2'), 'by itself, because node n2 needs Enxame 0.8.0'],
     'two managers are left': [() => cluster.setManagers(['n1', 'n3']), 'fewer than three managers'],

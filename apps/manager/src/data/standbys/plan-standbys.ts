@@ -31,7 +31,7 @@ import {
 import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { storePromotion } from './promotion-rules.js';
-import { takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
+import { hasSpareNode, isInactive, takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
@@ -208,14 +208,20 @@ function planRunning(
   plan.jobs.push({ ...job, kind: 'handover', group });
 }
 
-/** Returns the standby to keep up to date: the newest one on a suitable node, or else one that has no node yet. */
+/**
+ * Returns the standby that is meant to stay: the newest one on a suitable node, or else one that has no node yet.
+ * A drained or paused node is suitable only if there is no other. If it is active again before its replacement is
+ * complete, it keeps the standby. Afterwards nothing moves back, so a drain costs at most one whole copy.
+ */
 export function chooseActive(
   view: ClusterView,
   rows: readonly Readonly<Standby>[],
   context: { group: VolumeGroup; home: Readonly<Node>; nowMs: number },
 ): Readonly<Standby> | undefined {
+  const fit = newestFirst(rows).filter((row) => row.node && whyUnfit(view, row, context) === undefined);
   return (
-    newestFirst(rows).find((row) => row.node !== undefined && whyUnfit(view, row, context) === undefined) ??
+    fit.find(({ node }) => !isInactive(resolveNode(view, node!))) ??
+    fit.find(() => !hasSpareNode(view, context.group.services, context.home)) ??
     rows.find(({ node }) => node === undefined)
   );
 }
@@ -291,10 +297,13 @@ function planGroup(
       from,
       dueAtMs: afterFailure(active, nowMs),
     });
-  // While the new standby has no node, keep updating an old one: a standby on an unfit node is better than none.
-  const updated = active.node === undefined ? others.find((row) => !isNode(view, row.node, home.id)) : active;
-  const to = updated && reachable(updated);
-  if (to !== undefined && updated !== undefined && updated.handedOver === undefined)
+  // Until the new standby has a copy, keep updating an old one: a standby on an unfit node is better than none.
+  const old = others.find(
+    (row) => !active.copy && !isNode(view, row.node, home.id) && !(active.node && row.failure?.isFull),
+  );
+  for (const updated of old ? [old, active] : [active]) {
+    const to = reachable(updated);
+    if (to === undefined || updated.handedOver !== undefined) continue;
     plan.jobs.push({
       kind: 'round',
       standbyId: updated.id,
@@ -309,6 +318,7 @@ function planGroup(
         nowMs,
       ),
     });
+  }
 }
 
 /** The standby's node then renews no lease until it has committed another round. */

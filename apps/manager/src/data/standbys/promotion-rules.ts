@@ -37,6 +37,7 @@ import type { CopyAges } from './copy-ages.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
+import { strandedOutcome } from './stranded-standbys.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
 
 export type PromotionRequest = Pick<
@@ -110,8 +111,10 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     };
   }
   const uncopied = group?.volumes.filter((name) => !volumes.includes(name)) ?? [];
+  const stranded = strandedOutcome(view, { group, services }, node);
   return {
     ...plan,
+    ...(stranded !== undefined && { services: [] }),
     request: { ...request, cause: 'failover', ...(source.state === 'missing' && { isDataMissing: true }) },
     lossReason: source.reason,
     needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
@@ -120,7 +123,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
         ? [`${source.home.hostname} is rebooting. If you wait for it, nothing is lost`]
         : []),
       ...leftBehind,
-      ...(obstacle === undefined ? [] : [cannotRun]),
+      ...(stranded === undefined ? [] : [stranded]),
       ...uncopied.map(
         (name) => `the standby has no copy of volume ${name}, so the tasks that mount it will wait`,
       ),

@@ -80,6 +80,24 @@ export function whyUnfit(
   return failure?.isFull ? 'its disk is full' : whyUnsuitable(view, group.services, node);
 }
 
+/** True for a node that is drained or paused. Unlike a reboot, that does not end by itself. */
+export const isInactive = (node: Readonly<Node> | undefined): boolean =>
+  node !== undefined && node.spec.Availability !== 'active';
+
+/** True if the services could run on another node. One that only reconnects counts, so that a copy to it is not given up. */
+export const hasSpareNode = (
+  view: ClusterView,
+  services: VolumeGroup['services'],
+  except: Pick<Node, 'id'>,
+): boolean =>
+  [...view.nodes.all()].some(
+    (node) =>
+      node.id !== except.id &&
+      node.status.state !== 'down' &&
+      !isInactive(node) &&
+      whyUnsuitable(view, services, node) === undefined,
+  );
+
 /** Every node other than the home, with the reason if it cannot get a new standby. */
 export function candidatesOf(
   view: ClusterView,

@@ -28,7 +28,8 @@ import {
 } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
-import { takesTasks, whyTooOld } from './standby-nodes.js';
+import { isInactive, takesTasks, whyTooOld } from './standby-nodes.js';
+import { activation, whyStranded } from './stranded-standbys.js';
 import {
   groupsOf,
   isRebooting,
@@ -236,6 +237,12 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   // The standby's failure may also be that of a round, which the loss of the home has cut.
   const { error } = promotions.rows(view).get(standby?.id ?? '') ?? {};
   const attemptError = error === standby?.failure?.error ? error : undefined;
+  const obstacle = isUp(node)
+    ? whyStranded(view, group?.services ?? usersOf(view, volumes), node)
+    : undefined;
+  const activate = obstacle !== undefined && isInactive(node) ? [activation(node!)] : [];
+  const move = source.state === 'usable' && standby ? describeMove(view, standby) : undefined;
+  if (move !== undefined) details.push(move);
   if (
     (condition === 'failing' || condition === 'late') &&
     age &&
@@ -257,7 +264,10 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         details.push(`Node ${source.home.hostname} is rebooting. If you wait for it, nothing is lost.`);
       return {
         ...problem(
-          `The standby of ${subject} can take over, because ${reason}.`,
+          obstacle === undefined
+            ? `The standby of ${subject} can take over, because ${reason}.`
+            : `The standby of ${subject} is needed, because ${reason}, but the services cannot run on ${hostname}: ${obstacle}.`,
+          ...activate,
           withWarning(`enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`, {
             warning: replacementWarning(view, standby!.copy!),
           }),
@@ -289,8 +299,16 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
     case 'copying':
       return advice(`The first copy for the standby of ${subject} is being made.`, list);
     case 'ready': {
-      const isInactive = isUp(node) && node.spec.Availability !== 'active';
-      const activate = `docker node update --availability active ${hostname}`;
+      if (obstacle !== undefined)
+        return {
+          ...problem(
+            `The standby of ${subject} ${move ? 'is leaving' : 'is on'} ${hostname}, where the services cannot run: ${obstacle}.`,
+            ...(move
+              ? [list]
+              : [...activate, 'docker node ls   # with another suitable node, it moves there']),
+          ),
+          details: failover ? [...details, 'For now, it would not take over by itself.'] : details,
+        };
       // This follows every restore, and ends with the round that is under way.
       if (failover?.reason?.includes(beforeReplacement))
         return advice(
@@ -308,12 +326,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
       if (failover?.reason)
         return problem(
           `The standby of ${subject} would not take over by itself, because ${failover.reason}.`,
-          view.managers().length < managersMin ? 'docker node promote NODE' : isInactive ? activate : list,
-        );
-      if (isInactive)
-        return advice(
-          `The standby of ${subject} is on ${hostname}, which takes no tasks, so the services could not start there.`,
-          activate,
+          view.managers().length < managersMin ? 'docker node promote NODE' : list,
         );
       const intervalMs = stretchedIntervalMs(standby!, group!);
       if (!takesTasks(node) || intervalMs < 2 * group!.intervalMs) return undefined;
@@ -323,6 +336,17 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
       );
     }
   }
+}
+
+/** Says how far the standby's replacement is, if it has one with a node. */
+function describeMove(view: ClusterView, old: Readonly<Standby>): string | undefined {
+  const { node, failure } =
+    [...standbys.rows(view).all()].find(
+      (row) => row.id !== old.id && row.node && !row.copy && !row.isDiscarded && overlap(row, old),
+    ) ?? {};
+  return (
+    node && `A new copy on ${node.hostname} ${failure ? `has failed: ${failure.error}` : 'is being made'}.`
+  );
 }
 
 function divergedFindings(view: ClusterView): Identified[] {

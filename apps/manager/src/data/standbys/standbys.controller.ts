@@ -1,4 +1,12 @@
-import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
+import {
+  EnxameError,
+  isJob,
+  isWanted,
+  taskNameOf,
+  type ClusterStore,
+  type ClusterView,
+  type Task,
+} from '#libs/model';
 import { lostSecondsOf, operationOn } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -27,7 +35,8 @@ import {
   StandbyListDto,
   type StandbyDto,
 } from './standbys.dto.js';
-import { sourceOf, usersOf } from './volume-groups.js';
+import { handsOn } from './stranded-standbys.js';
+import { groupsOf, overlap, sourceOf, usersOf } from './volume-groups.js';
 
 const answerWaitMs = 10_000;
 
@@ -166,12 +175,21 @@ function presentStandby(
   };
 }
 
-function presentPromotion(view: ClusterView, volume: string): PromotionDto {
+export function presentPromotion(view: ClusterView, volume: string): PromotionDto {
   const promotion = latestPromotionOf(view, volume);
   if (promotion === undefined)
     throw new EnxameError('not-found', `no promotion is recorded for volume ${volume}`);
   const { volumes, from, to, state, error, loss, diverged } = promotion;
   const ahead = volumes.map((name) => operationOn(view, name)).find((each) => each && each !== 'promotion');
+  const [source, group] = [sourceOf(view, volumes), groupsOf(view).find((each) => overlap(each, promotion))];
+  const waitOf = (task: Readonly<Task>): ReturnType<typeof obstacleOf> => {
+    const obstacle = obstacleOf(view, task);
+    if (!obstacle.needsUser || source.state !== 'usable' || !handsOn(view, group, source.node))
+      return obstacle;
+    return {
+      error: `${source.home.hostname} is drained, so the task starts once the volumes have been copied to another node. See "enxame volume ls"`,
+    };
+  };
   const waitingTasks = usersOf(view, volumes)
     .filter(({ spec }) => !isJob(spec))
     .flatMap(({ id, spec }) =>
@@ -182,7 +200,7 @@ function presentPromotion(view: ClusterView, volume: string): PromotionDto {
         .map((task) => ({
           name: taskNameOf(spec.Name, task),
           state: task.status.state,
-          ...obstacleOf(view, task),
+          ...waitOf(task),
         })),
     );
   return {

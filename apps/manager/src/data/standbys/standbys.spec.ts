@@ -55,6 +55,7 @@ describe('the standby of a database on n1', () => {
   });
 
   it('takes over from a drained node, which keeps the tasks until then and becomes the standby', async () => {
+    cluster.setAvailability('n3', 'pause');
     cluster.setAvailability('n1', 'drain');
     cluster.world.runFor(10_000);
     expect(cluster.places).to.deep.equal(['n1', 'n1']);
@@ -65,7 +66,9 @@ describe('the standby of a database on n1', () => {
       [2],
       ['n1'],
     ]);
-    expect(cluster.findings.join()).to.match(/^advice: .* is on n1, which takes no tasks/);
+    expect(cluster.findings.join()).to.match(
+      /^wrong: .* is on n1, where the services cannot run: it takes no/,
+    );
   });
 
   const handovers = {

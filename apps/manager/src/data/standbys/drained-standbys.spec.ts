@@ -1,0 +1,143 @@
+import type { NodeId } from '#libs/model';
+import { leases, standbys, volumeHomes } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { planPromotion } from './promotion-rules.js';
+import { standbyFindings } from './standby-states.js';
+import { presentPromotion } from './standbys.controller.js';
+import { StandbyWorld } from './testing/standby-world.js';
+
+describe('drains and the standby on n2 of a database on n1', () => {
+  let cluster: StandbyWorld;
+  const view = () => cluster.world.view;
+  const rows = () => [...standbys.rows(view()).all()];
+  const rowOn = (id: string) => rows().find(({ node }) => node?.id === id);
+  const holders = () => [...cluster.machines].flatMap(([name, { copies }]) => (copies.size > 0 ? name : []));
+  const status = () => JSON.stringify(standbyFindings(view(), cluster.world.nowMs));
+  const consent = { acceptsLoss: true, isOldNodeOff: true };
+  const automatic = { 'enxame.standby': '10s', 'enxame.failover': 'auto' };
+
+  async function start(labels?: Record<string, string>, prepare?: () => void): Promise<void> {
+    cluster = new StandbyWorld(['n1', 'n2', 'n3']);
+    cluster.setManagers(['n1', 'n2', 'n3']);
+    cluster.deploy(labels);
+    prepare?.();
+    cluster.world.runFor(5_000);
+    cluster.commit([]);
+    await cluster.runFor(30_000);
+    expect([cluster.home, cluster.standby, cluster.findings]).to.deep.equal(['n1', 'n2', []]);
+  }
+
+  /** The node is chosen, but stops answering before its first round. */
+  function stallCopyTo(node: NodeId): void {
+    cluster.disturb = () => rowOn(node) && !cluster.world.agents.isDead(node) && cluster.silence(node);
+  }
+
+  for (const availability of ['drain', 'pause'] as const)
+    it(`moves the standby and the lease's witness after a ${availability}, and not back`, async () => {
+      await start(automatic);
+      cluster.setAvailability('n2', availability);
+      await cluster.runFor(40_000);
+      expect([holders(), cluster.findings, cluster.places]).to.deep.equal([['n3'], [], ['n1', 'n1']]);
+      expect(Array.from(leases.rows(view()).all(), ({ standbyId }) => standbyId)).to.deep.equal([
+        rowOn('n3')!.id,
+      ]);
+      cluster.setAvailability('n2', 'active');
+      await cluster.runFor(40_000);
+      expect(holders()).to.deep.equal(['n3']);
+      cluster.kill('n1');
+      await cluster.runFor(90_000);
+      expect(cluster.places).to.deep.equal(['n3', 'n3']);
+    });
+
+  it('updates the old copy until the new one is whole, and keeps it if the drain ends first', async () => {
+    await start();
+    const { id } = rowOn('n2')!;
+    stallCopyTo('n3' as NodeId);
+    cluster.setAvailability('n2', 'drain');
+    await cluster.runFor(200_000);
+    expect(cluster.world.nowMs - rowOn('n2')!.copy!.atMs).to.be.below(70_000);
+    expect(cluster.findings).to.deep.equal([
+      'wrong: The standby of volumes rows, uploads is leaving n2, where the services cannot run: it takes no tasks.',
+    ]);
+    expect(status()).to.contain('A new copy on n3 has failed: node n3 does not answer');
+    cluster.setAvailability('n2', 'active');
+    await cluster.runFor(10_000);
+    expect([rows().flatMap((row) => (row.isDiscarded ? [] : row.id)), cluster.findings]).to.deep.equal([
+      [id],
+      [],
+    ]);
+  });
+
+  it('leaves it, as a problem, until another node is free', async () => {
+    await start();
+    cluster.setAvailability('n3', 'pause');
+    cluster.setAvailability('n2', 'drain');
+    await cluster.runFor(100_000);
+    expect([rows().length, cluster.findings.length]).to.deep.equal([1, 1]);
+    expect(cluster.findings[0]).to.match(/^wrong: .* is on n2, where the services cannot run/);
+    expect(status()).to.contain('--availability active n2');
+    cluster.setAvailability('n3', 'active');
+    await cluster.runFor(30_000);
+    expect([holders(), cluster.findings]).to.deep.equal([['n3'], []]);
+  });
+
+  it('keeps the copy on a drained home only until a free node has one', async () => {
+    await start();
+    const places = new Set<string | undefined>();
+    cluster.disturb = () => places.add(cluster.standby);
+    cluster.setAvailability('n1', 'drain');
+    await cluster.runFor(60_000);
+    expect([...places].filter(Boolean)).to.deep.equal(['n2', 'n1', 'n3']);
+    expect([cluster.places, holders(), cluster.findings]).to.deep.equal([['n2', 'n2'], ['n3'], []]);
+  });
+
+  for (const [availability, outcome, end] of [
+    ['drain', 'They start on another node once the volumes have been copied there', 'n3'],
+    ['pause', 'They will wait', 'n2'],
+  ] as const)
+    it(`says what a promotion does if the home is lost during a ${availability}`, async () => {
+      await start();
+      cluster.setAvailability('n2', availability);
+      cluster.kill('n1');
+      await cluster.runFor(30_000);
+      expect(cluster.findings.join()).to.contain('is down, but the services cannot run on n2: it takes no');
+      expect(planPromotion(view(), 'rows')).to.deep.include({
+        services: [],
+        warnings: [
+          `the services cannot run on n2: it takes no tasks. ${outcome}. To start them at once, run "docker node update --availability active n2"`,
+        ],
+      });
+      const needsUser = new Set<boolean>();
+      cluster.disturb = () => {
+        for (const task of cluster.home === 'n2' ? presentPromotion(view(), 'rows').waitingTasks : [])
+          needsUser.add(task.needsUser === true);
+      };
+      cluster.promote(consent);
+      await cluster.runFor(60_000);
+      expect([cluster.home, cluster.busyNodes, needsUser.has(true)]).to.deep.equal(
+        availability === 'drain' ? [end, [end], false] : [end, [], true],
+      );
+    });
+
+  it('keeps a service without labels running until the standby has caught up', async () => {
+    await start(undefined, () => {
+      const { id, spec } = view().serviceByName('web')!;
+      cluster.world.removeService(id);
+      cluster.world.commit([volumeHomes.delete('uploads')]);
+      for (const [Name, sources] of [
+        ['both', ['rows', 'uploads']],
+        ['files', ['uploads']],
+      ] as const) {
+        cluster.world.runFor(5_000);
+        const Mounts = sources.map((Source) => ({ Type: 'volume' as const, Source, Target: `/${Source}` }));
+        const TaskTemplate = { ContainerSpec: { Image: 'demo:1', Mounts } };
+        cluster.world.createService({ ...spec, Name, Labels: {}, TaskTemplate });
+      }
+    });
+    cluster.setAvailability('n1', 'drain');
+    cluster.world.runFor(10_000);
+    expect(cluster.places).to.deep.equal(['n1', 'n1', 'n1']);
+    await cluster.runFor(30_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2', 'n2']);
+  });
+});

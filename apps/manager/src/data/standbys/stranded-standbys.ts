@@ -1,0 +1,36 @@
+/** What to tell the user about a standby on a node where its services could not start. Pure. */
+import type { ClusterView, Node } from '#libs/model';
+import { hasSpareNode, isInactive, takesTasks, whyUnsuitable } from './standby-nodes.js';
+import type { VolumeGroup } from './volume-groups.js';
+
+type Services = VolumeGroup['services'];
+
+export const activation = ({ description }: Readonly<Node>): string =>
+  `docker node update --availability active ${description.hostname}`;
+
+export const whyStranded = (
+  view: ClusterView,
+  services: Services,
+  node: Readonly<Node>,
+): string | undefined => (isInactive(node) ? 'it takes no tasks' : whyUnsuitable(view, services, node));
+
+/** True if the volumes would leave this home by themselves: a drained node hands them over to the next standby. */
+export const handsOn = (view: ClusterView, group: VolumeGroup | undefined, home: Readonly<Node>): boolean =>
+  home.spec.Availability === 'drain' && group !== undefined && hasSpareNode(view, group.services, home);
+
+/** What becomes of the services if the standby on `node` is promoted. Undefined if they start there. */
+export function strandedOutcome(
+  view: ClusterView,
+  { group, services }: { group: VolumeGroup | undefined; services: Services },
+  node: Readonly<Node>,
+): string | undefined {
+  const isStopping = !takesTasks(node) && !isInactive(node);
+  const obstacle = isStopping ? 'it is shutting down' : whyStranded(view, services, node);
+  if (obstacle === undefined) return undefined;
+  const then = handsOn(view, group, node)
+    ? 'They start on another node once the volumes have been copied there'
+    : 'They will wait';
+  const canActivate = isInactive(node) && whyUnsuitable(view, services, node) === undefined;
+  const wayOut = canActivate ? `. To start them at once, run "${activation(node)}"` : '';
+  return `the services cannot run on ${node.description.hostname}: ${obstacle}. ${then}${wayOut}`;
+}
