@@ -339,6 +339,12 @@ describe('traffic through a real HAProxy', () => {
       expect(await sideOf({})).to.equal('new');
     });
 
+    it('does not answer a request for the new version with the old one', async () => {
+      await gateway.serve({ services: canary, tasks: { web: ['old'] }, percent: 50 });
+      expect((await send({ headers: { 'enxame-version': 'new' } })).status).to.equal(503);
+      for (let request = 0; request < 10; request++) expect(await sideOf({})).to.equal('old');
+    });
+
     it('needs no reload for tasks, weights, certificates or more names', () => {
       const before = renderGateway(gateway.inputOf({ services: canary }));
       const services = { web: { ...canary.web, 'enxame.http': 'a.test,*.b.test/x' } };

@@ -104,6 +104,7 @@ function newSideLines({ sticky }: Target): string[] {
     // A tester who asks for the new version wants to see its errors.
     `http-request disable-l7-retry if { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.count) be_name,map_str_int(${mapFiles.splits},1)`,
+    `http-request ${answer(503, 'The new version has no running task')} if { var(req.count) eq 0 } { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.pick) ${sticky ? 'var(req.bucket)' : `rand(${bucketCount})`},mod(req.count)`,
     `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.picks})`,
     'use-server %[var(txn.picked)] if TRUE',
@@ -177,13 +178,14 @@ export function renderRoute(
   // Add servers even without a split, because a request may have chosen this backend just before the split ended.
   const fallbacks = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, undefined));
   backends.push([name + newSide, backend(forNewSide, [...picked, ...fallbacks])]);
-  if (!isSplit) return { backends };
+  // Without a new task, only a tester who asks for the new version gets there, and must not be answered by the old one.
+  if (revisionId === undefined || old.length === 0) return { backends };
   return {
     backends,
     picks: picked.map((server, index) => [`${name}${newSide}.${index}`, server.name]),
     splits: [
       [name + newSide, String(picked.length)],
-      [name, String(Math.round((percent * bucketCount) / 100))],
+      [name, String(isSplit ? Math.round((percent * bucketCount) / 100) : 0)],
     ],
   };
 }
