@@ -16,6 +16,7 @@ import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
 import { whyUnsuitable } from './standby-nodes.js';
+import { sharedFailoverRule } from './standby-rule.js';
 import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -53,6 +54,28 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     cluster.commit([]);
     await cluster.runFor(30_000);
     expect([cluster.standby, cluster.findings]).to.deep.equal(['n2', []]);
+  });
+
+  describe('a service that shares the volumes', () => {
+    const warningsFor = (Labels: Record<string, string>): unknown[] => {
+      const spec = { ...view().serviceByName('web')!.spec, Labels };
+      return [...sharedFailoverRule({ view: view(), spec } as never)];
+    };
+
+    it('forbids the takeover with the label "manual", and the status says so', async () => {
+      expect(warningsFor({ 'enxame.failover': 'manual' }).join()).to.contain(
+        'db will not fail over by itself',
+      );
+      update('web', () => ({ Labels: { 'enxame.failover': 'manual' } }));
+      await cluster.runFor(60_000);
+      expect(status()).to.contain('service web shares the volumes and has enxame.failover=manual');
+      expect(await homeAfterLoss()).to.equal('n1');
+    });
+
+    it('is warned that its own standby takes over by itself too', () => {
+      expect(warningsFor({ 'enxame.standby': '1m' }).join()).to.contain('it fails over by itself too');
+      expect(warningsFor({})).to.deep.equal([]);
+    });
   });
 
   describe('a restore, an import or an undo', () => {

@@ -7,6 +7,7 @@ import {
   settingsOf,
   type Objections,
   type RuleInput,
+  type ServiceSpec,
 } from '#libs/model';
 import {
   fixedVolumesOf,
@@ -16,6 +17,7 @@ import {
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, whyNoLeases } from './failover-rules.js';
+import { forbidsFailover, labelledServices, localVolumeNames, usersOf } from './volume-groups.js';
 
 const label = serviceLabels.standby.intervalMs;
 
@@ -76,4 +78,24 @@ export function* failoverRule({ view, spec }: RuleInput): Objections {
     .flatMap((node) => whyNoLeases(node) ?? []);
   if (old !== undefined)
     yield `service ${spec.Name} cannot fail over from or to every node, because ${old}. Run "enxame upgrade"`;
+}
+
+/** Services that share volumes fail over together, so this warns if they ask for different things. */
+export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
+  const isAuto = (each: ServiceSpec): boolean => settingsOf(each).standby.failover === 'auto';
+  if (!isAuto(spec) && !labelledServices(view.services).some((each) => isAuto(each.spec))) return;
+  const others = new Set(usersOf(view, [...fixedVolumesOf(spec.TaskTemplate).keys()]));
+  for (const other of others)
+    if (other.spec.Name !== spec.Name)
+      for (const next of usersOf(view, localVolumeNames(view, other))) others.add(next);
+  const group = [spec, ...[...others].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))];
+  const auto = group.find(isAuto);
+  if (auto === undefined) return;
+  const { name } = serviceLabels.standby.failover;
+  const manual = group.find(forbidsFailover);
+  const undecided = group.find((each) => !isAuto(each) && settingsOf(each).standby.intervalMs !== undefined);
+  if (manual !== undefined)
+    yield `service ${auto.Name} will not fail over by itself, because it shares a standby with ${manual.Name}, which has ${name}=manual`;
+  else if (undecided !== undefined)
+    yield `service ${undecided.Name} shares a standby with ${auto.Name}, so it fails over by itself too, and then loses its latest writes. To prevent that for both, give it ${name}=manual`;
 }

@@ -78,7 +78,8 @@ export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] 
     const removed = own.find(({ node }) => node && !resolveNode(view, node));
     const unplaced = own.find(({ node }) => node === undefined);
     const state = { volumes: group.volumes, group, source, standby };
-    const failover = group.maxLossMs === undefined ? undefined : failoverOf(view, state, nowMs);
+    const isAskedFor = group.maxLossMs !== undefined || group.keptManualBy !== undefined;
+    const failover = isAskedFor ? failoverOf(view, state, nowMs) : undefined;
     return {
       ...state,
       ...judge(view, { ...state, unplaced, removed }, nowMs),
@@ -117,6 +118,10 @@ function failoverOf(
   nowMs: number,
 ): NonNullable<StandbyState['failover']> {
   const not = (reason?: string) => ({ isReady: false, reason });
+  if (group.keptManualBy !== undefined)
+    return not(
+      `service ${group.keptManualBy} shares the volumes and has ${serviceLabels.standby.failover.name}=manual`,
+    );
   if (source.state === 'unclear') return not();
   if (source.state === 'missing') return not(`node ${source.home.hostname} is up`);
   const lease = confirmedLeaseOf(view, group.volumes, source.home);

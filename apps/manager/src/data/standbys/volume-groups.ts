@@ -3,10 +3,12 @@ import {
   isCommandRun,
   isWanted,
   memoized,
+  serviceLabels,
   settingsOf,
   type ClusterView,
   type Node,
   type Service,
+  type ServiceSpec,
 } from '#libs/model';
 import {
   dataNodesOf,
@@ -33,11 +35,16 @@ export interface VolumeGroup {
   owner: Readonly<Service>;
   intervalMs: number;
   maxPauseMs: number;
-  /** Set if a service asks for an automatic failover. The lowest limit counts. */
+  /** Set if a service asks for an automatic failover, and none forbids it. The lowest limit counts. */
   maxLossMs?: number;
+  /** The service whose `enxame.failover=manual` overrules another's `auto`, because a failover loses its writes too. */
+  keptManualBy?: string;
 }
 
 const intervalOf = ({ spec }: Readonly<Service>): number => settingsOf(spec).standby.intervalMs ?? Infinity;
+
+export const forbidsFailover = (spec: ServiceSpec): boolean =>
+  serviceLabels.standby.failover.isSetOn(spec) && settingsOf(spec).standby.failover === 'manual';
 
 export const labelledServices = memoized((services: ClusterView['services']) =>
   [...services.all()]
@@ -74,10 +81,11 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
     const limits = [...services]
       .map(({ spec }) => settingsOf(spec).standby)
       .flatMap(({ failover, maxLossMs }) => (failover === 'auto' ? maxLossMs : []));
+    const keptManualBy = [...services].find(({ spec }) => forbidsFailover(spec))?.spec.Name;
     const settings = {
       intervalMs: intervalOf(owner),
       maxPauseMs,
-      ...(limits.length > 0 && { maxLossMs: Math.min(...limits) }),
+      ...(limits.length > 0 && (keptManualBy ? { keptManualBy } : { maxLossMs: Math.min(...limits) })),
     };
     if (volumes.length > 0) groups.push({ volumes, services: [...services], owner, ...settings });
   }
