@@ -7,6 +7,7 @@ export type { Plan, PlanningInput, Term } from './planning.js';
 export { exitsOnPurpose, updateRules } from './policy.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
+export { isWorker, takesRequests } from './takes-requests.js';
 export { isWriter } from './task-data.js';
 export { TemplateComparison, withDigest } from './template.js';
 export { beginTerm } from './term.js';

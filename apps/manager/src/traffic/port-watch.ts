@@ -16,7 +16,7 @@ import {
   type ServiceId,
   type Task,
 } from '#libs/model';
-import { keepsTasks, type Entrance, type PortFinding } from '#libs/orchestrator';
+import { keepsTasks, type Entrance, type PortFinding, takesRequests } from '#libs/orchestrator';
 import {
   formerGreetingsOf,
   formerKeyOf,
@@ -32,7 +32,6 @@ import {
   routedTargets,
   type Model,
 } from './entry-ports.js';
-import { takesRequests } from './gateway/takes-requests.js';
 
 /** The limit on open questions about one service. It is also how many old tasks stand for their version. */
 const questionsMax = 16;

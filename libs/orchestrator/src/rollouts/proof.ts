@@ -2,6 +2,7 @@
 import { isWanted, type Task } from '#libs/model';
 import { exitsOnPurpose } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
+import { isWorker } from '../takes-requests.js';
 import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
 import { crashCause, latestOf, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
@@ -76,6 +77,8 @@ function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Slo
   const ended = slot.tasks.filter((task) => endedByItself(task) && board.isCurrent(task));
   const last = ended.at(-1);
   if (exitsOnPurpose(board.template) && last?.status.state === 'complete') return 'proven';
+  const hasWorked = last?.status.state === 'complete' && hasRunFor(board, last, proofMs);
+  if (hasWorked && isWorker(board.input.view, board.service)) return 'proven';
   // In a crash loop, the current task must run twice as long as the previous one did.
   const isLooping = ended.length >= (latestOf(board.service).cause === crashCause ? 1 : 2);
   const lifeMs = (isLooping && lifetimeMsOf(last!)) || 0;

@@ -23,12 +23,12 @@ import {
   restsBetweenRuns,
   rolloutWaitOf,
   taskErrorOf,
+  takesRequests,
 } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 import { aftermathMs } from '#libs/status';
 import { isUndoneJob } from '../../releases/deployments/deployment-table.js';
 import { scheduleNotes } from '../../scheduling/cron/schedule-health.js';
-import { takesRequests } from '../../traffic/gateway/takes-requests.js';
 
 /** A replica is in a crash loop after this many exits within the window, until it has stayed up for a while. */
 const crashLoop = { exits: 3, windowMs: 5 * 60_000, recoveredAfterMs: 60_000, steadyAfterMs: 20_000 };

@@ -11,9 +11,8 @@ import {
   type Task,
   type TaskTrouble,
 } from '#libs/model';
-import { dataPlacementOf } from '#libs/orchestrator';
+import { dataPlacementOf, takesRequests } from '#libs/orchestrator';
 import { taskState } from '#libs/status';
-import { takesRequests } from '../../traffic/gateway/takes-requests.js';
 import { dataWaitOf } from '#libs/scheduler';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';

@@ -18,13 +18,14 @@ import {
   findRollout,
   hasLostLease,
   isScheduled,
+  isWorker,
   latestRollout,
   mayRunUnseen,
   nodesMeantFor,
   TemplateComparison,
   updateRules,
+  takesRequests,
 } from '#libs/orchestrator';
-import { takesRequests } from '../../traffic/gateway/takes-requests.js';
 import type { Step } from './deployment-table.js';
 
 export interface Replicas {
@@ -64,7 +65,6 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
     const key = isGlobal ? task.nodeId : task.slot;
     slots.set(key, [...(slots.get(key) ?? []), task]);
   }
-  const mayRest = exitsOnPurpose(service.spec.TaskTemplate);
   const isCurrent = currentIn(view, service);
   const counts = { running: 0, resting: 0, failed: 0 };
   let occupied = 0;
@@ -74,7 +74,9 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
       .filter((task) => endedByItself(task) && isCurrent(task))
       .toSorted((a, b) => a.createdAtMs - b.createdAtMs)
       .at(-1);
-    const rests = mayRest && last?.status.state === 'complete';
+    const rests =
+      last?.status.state === 'complete' &&
+      (exitsOnPurpose(service.spec.TaskTemplate) || isWorker(view, service));
     if (wanted.length > 0 || rests) occupied++;
     if (wanted.some(({ status }) => status.state === 'running')) counts.running++;
     else if (rests) counts.resting++;
@@ -91,7 +93,8 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
  */
 export function hasCrashedSince(view: ClusterView, service: Readonly<Service>, index: number): boolean {
   const isCurrent = currentIn(view, service);
-  const mayExit = (): boolean => exitsOnPurpose(service.spec.TaskTemplate) && !takesRequests(view, service);
+  const mayExit = (): boolean =>
+    exitsOnPurpose(service.spec.TaskTemplate) ? !takesRequests(view, service) : isWorker(view, service);
   return tasksOf(view, service).some(
     (task) =>
       task.version > index &&

@@ -27,8 +27,8 @@ import {
   rolloutWaitOf,
   stableVersion,
   TemplateComparison,
+  takesRequests,
 } from '#libs/orchestrator';
-import { takesRequests } from '../../traffic/gateway/takes-requests.js';
 import { jobsAwaitedBy, type Step } from './deployment-table.js';
 import { hasCrashedSince, replicasOf } from './final-verdict.js';
 import { runsOnce } from './stack-content.js';

@@ -130,7 +130,7 @@ export function planDeployment(
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
   if (fields.state === 'failed' && deployment.onFailure === 'rollback')
-    return { changes: [...transaction.changes, ...withUndo(transaction, deployment, fields)], watches };
+    return { changes: withUndo(transaction, deployment, steps, fields), watches };
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }
 
@@ -349,9 +349,23 @@ function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], vie
 }
 
 /** The failure and its undo are one transaction, so no other deployment can come between them. */
-function withUndo({ context }: Transaction, deployment: Readonly<Deployment>, fields: Fields): Change[] {
+function withUndo(
+  { context, changes }: Transaction,
+  deployment: Readonly<Deployment>,
+  steps: readonly Step[],
+  fields: Fields,
+): Change[] {
   const ended = (more: Fields): Change => deployments.patch(deployment, { ...fields, ...more });
-  const without = (note: string): Change[] => [ended({ notes: [...deployment.notes, note] })];
+  const without = (note: string): Change[] => {
+    // Paused updates were left to the undo. Without one, they are rolled back first, as with `stop`.
+    const repair = new Transaction(context);
+    const repaired = steps.map(
+      (step) => endPausedUpdate(repair, { ...deployment, onFailure: 'stop' }, steps, step) ?? step,
+    );
+    return repair.changes.length > 0
+      ? [...changes, ...repair.changes, deployments.patch(deployment, { steps: repaired, state: 'running' })]
+      : [...changes, ended({ notes: [...deployment.notes, note] })];
+  };
   const { stack, number } = deployment;
   const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;
   if (to === undefined) return without('Nothing was undone, because no earlier deployment has succeeded.');
@@ -363,6 +377,7 @@ function withUndo({ context }: Transaction, deployment: Readonly<Deployment>, fi
   transaction.add([ended({ undoneBy: number + 1 })]);
   try {
     return [
+      ...changes,
       ...transaction.changes,
       ...planUndo(transaction.context, stack, { to, cause: deployment }).changes,
     ];

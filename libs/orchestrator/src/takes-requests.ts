@@ -1,7 +1,8 @@
 /** Distinguishes servers, which must keep running, from programs that may exit when they are done. Pure. */
 import { hasTraefikLabels } from '#libs/gateway';
 import { isCommandRun, isJob, serviceLabels, type ClusterView, type Service } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import { isScheduled } from './cron/labels.js';
+import { dependenciesOf, findDependency } from './dependencies/label.js';
 
 /**
  * True if clients expect the service to run, because it has a route or a published port. Even exit code 0 is then an
@@ -12,4 +13,14 @@ export function takesRequests(view: ClusterView, { spec }: Pick<Service, 'spec'>
   const { Labels = {}, EndpointSpec } = spec;
   const hasTraefikRoute = hasTraefikLabels(Labels) && Labels['traefik.enable'] !== 'false';
   return serviceLabels.http.sites.isSetOn(spec) || hasTraefikRoute || (EndpointSpec?.Ports?.length ?? 0) > 0;
+}
+
+/**
+ * True if nothing is known to connect to the service. Such a worker may exit with code 0 after a time or a number of
+ * jobs, in order to be restarted.
+ */
+export function isWorker(view: ClusterView, service: Readonly<Service>): boolean {
+  const isNeededBy = ({ spec }: Readonly<Service>): boolean =>
+    dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.id === service.id);
+  return !takesRequests(view, service) && ![...view.services.all()].some(isNeededBy);
 }
