@@ -12,6 +12,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import { isUp } from './judge-service.js';
+import { endedPause } from './paused-schedules.js';
 import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
 import type { Transaction } from './transaction.js';
 
@@ -20,6 +21,10 @@ const recordsMax = 10;
 const emptiedMsMax = 7 * 24 * 3_600_000;
 
 type History = readonly Readonly<Deployment>[];
+
+/** Starts a deployment's note, which an undo's plan looks for. The names of the services follow. */
+export const unrecordedNote =
+  'The stack was not up before this deployment, so no undo returns to what was changed by other means in';
 
 export interface Origin {
   /** The client's self-reported identity, such as `anna@laptop`. */
@@ -149,6 +154,10 @@ function worthKeeping(view: ClusterView, history: History, next: NewDeployment):
       history.filter(({ number }) => number === dataOf || number === takenBy),
     ),
   ];
+  const pauses = needed.flatMap((row) =>
+    (row?.content.services ?? []).map(({ spec }) => endedPause(view, history, spec.Name)?.row),
+  );
+  needed.push(...pauses);
   return history.filter((row, index) => index > history.length - recordsMax || needed.includes(row));
 }
 

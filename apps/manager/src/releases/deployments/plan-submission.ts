@@ -39,19 +39,11 @@ import {
   type Step,
 } from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
-import { addRecord, requireTurn } from './history.js';
+import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { planSnapshot } from './snapshot-rules.js';
-import {
-  contentOf,
-  differencesOf,
-  isPartOf,
-  isSameSpec,
-  loginOf,
-  runsOnce,
-  servicesOf,
-} from './stack-content.js';
+import { contentOf, differencesOf, isPartOf, loginOf, runsOnce, servicesOf } from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withSiteOrder } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
@@ -70,7 +62,7 @@ export function planSubmission(
   requireTurn(before, stack, request);
   if (request.services.length === 0) throw invalidArgument('a deployment needs at least one service');
   const transaction = new Transaction(context);
-  recordExisting(transaction, stack, request);
+  const unrecorded = recordExisting(transaction, stack, request);
   const each = (noun: string, bodies: readonly object[] = [], take: (body: object) => void): void => {
     const names = new Set<unknown>();
     for (const body of bodies) {
@@ -109,6 +101,7 @@ export function planSubmission(
   const others = present.services.filter(({ spec }) => stays('service', spec.Name));
   const specs = [...services, ...others].map(({ spec }) => spec);
   requireWholeData(before, stack, specs);
+  const snapshot = planSnapshot(transaction.context, { stack, snapshot: request.snapshot, specs, steps });
   const record = addRecord(
     transaction,
     before,
@@ -119,7 +112,8 @@ export function planSubmission(
       message: request.message,
       commit: request.commit,
       onFailure: request.onFailure ?? 'stop',
-      ...planSnapshot(transaction.context, { stack, snapshot: request.snapshot, specs, steps }),
+      ...snapshot,
+      notes: [...unrecorded, ...snapshot.notes],
       steps,
       content: {
         services: [...services, ...others.map((service) => lastProven(view, service))],
@@ -176,18 +170,28 @@ function lastProven(view: ClusterView, present: DeployedService): DeployedServic
   return { ...present, spec: stable.spec, auth: view.revisions.get(stable.revisionId)?.registryAuth };
 }
 
-/** Gives an undo a version to return to, if the stack that runs did not come from a deployment. */
-function recordExisting(transaction: Transaction, stack: string, { onFailure }: DeploymentRequestDto): void {
+/**
+ * Gives an undo a version to return to, if the stack that runs did not come from a deployment. Returns a note
+ * if it cannot.
+ */
+function recordExisting(
+  transaction: Transaction,
+  stack: string,
+  { onFailure }: DeploymentRequestDto,
+): string[] {
   const { view } = transaction;
   const services = servicesOf(view, stack);
   const history = historyOf(view, stack);
   const isFirst = history.length === 0;
   // An undo runs no job, so an earlier one that has failed does not matter to it.
   const restored = services.filter(({ spec }) => isFirst || !runsOnce(view, spec));
-  if (restored.length === 0 || !restored.every((service) => isUp(view, service))) return;
-  // If others have changed the stack since the last success, record that state as the target of an automatic undo.
-  // Nobody reviews such an undo, so it must not revert their changes.
-  if (!isFirst && !(onFailure === 'rollback' && isChangedByOthers(view, history, restored))) return;
+  if (restored.length === 0) return [];
+  // Scaling makes no new version. But nobody reviews an automatic undo, so that must not revert a replica count either.
+  const ignored = onFailure === 'rollback' ? ['force_update'] : ['force_update', 'replicas'];
+  const changed = changedByOthers(view, history, restored, ignored);
+  if (!isFirst && changed.length === 0) return [];
+  if (!restored.every((service) => isUp(view, service)))
+    return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];
   addRecord(transaction, view, {
     stack,
     kind: 'existing',
@@ -199,18 +203,24 @@ function recordExisting(transaction: Transaction, stack: string, { onFailure }: 
     changes: [],
     content: withRunningImages(view, contentOf(view, stack)),
   });
+  return [];
 }
 
-function isChangedByOthers(
+/** Names the services whose spec no deployment has written since the last success. */
+function changedByOthers(
   view: ClusterView,
   history: readonly Readonly<Deployment>[],
   services: readonly Readonly<Service>[],
-): boolean {
+  ignoredFields: readonly string[],
+): string[] {
   const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
-  if (lastSuccess < 0 || history.some(isOpen)) return false;
+  if (lastSuccess < 0 || history.some(isOpen)) return [];
   const deployed = history.slice(lastSuccess).flatMap(({ content }) => content.services);
-  return services.some(
-    ({ spec: live }) => !deployed.some(({ spec }) => spec.Name === live.Name && isSameSpec(view, live, spec)),
+  const isSame = (live: ServiceSpec, spec: ServiceSpec): boolean =>
+    spec.Name === live.Name &&
+    differencesOf(view, live, spec).every(({ field }) => ignoredFields.includes(field));
+  return services.flatMap(({ spec: live }) =>
+    deployed.some(({ spec }) => isSame(live, spec)) ? [] : live.Name,
   );
 }
 

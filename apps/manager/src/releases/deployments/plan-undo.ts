@@ -39,10 +39,11 @@ import {
   type Step,
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
-import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
+import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
 import { isParked } from './parked-services.js';
+import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
@@ -79,6 +80,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const staleJobs = dataUndo?.jobs ?? [];
   const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
   if (request.to === undefined) notes.push(...skippedReleaseNotes(before, since.at(-1)));
+  notes.push(...since.flatMap(unrecordedStateNotes));
   const networkIds = restoreNetworks(transaction, stack, content, notes);
   restorePayloads(transaction, stack, content, notes);
   const hasPrepared = transaction.changes.length > 0;
@@ -134,7 +136,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
   const steps = stepsFor(services);
   requireKeptVolumes(view, steps);
   const ofMounts = mountNotes(view, steps, services, restoredVolumes);
-  notes.push(...ofMounts);
+  notes.push(...ofMounts, ...pauseNotes(view, target, services), ...portNotes(view, services));
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   notes.push(...digestNotes(view, target, steps, data?.stops ?? []));
   const record = addRecord(
@@ -192,6 +194,26 @@ function skippedReleaseNotes(view: ClusterView, latest: Readonly<Deployment> | u
     : [
         `Since deployment ${latest.number}, ${changed.join(', ')} ${changed.length === 1 ? 'was' : 'were'} changed by other means. To take back only that, use --to ${latest.number}.`,
       ];
+}
+
+function unrecordedStateNotes({ number, notes }: Readonly<Deployment>): string[] {
+  return notes
+    .filter((note) => note.startsWith(unrecordedNote))
+    .map(
+      (note) =>
+        `This skips what ran before deployment ${number}, which was not up and has no record. It had changes by other means in${note.slice(unrecordedNote.length)}`,
+    );
+}
+
+/** A port that the cluster chose was released with its service, and no record has its number. */
+function portNotes(view: ClusterView, services: readonly DeployedService[]): string[] {
+  return services.flatMap(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    const hasChosenPort = spec.EndpointSpec?.Ports?.some(({ PublishedPort }) => !PublishedPort);
+    return hasChosenPort && (live === undefined || isParked(live))
+      ? `Service ${spec.Name} may get another published port than before, because the cluster chooses it.`
+      : [];
+  });
 }
 
 function migrationNotes(

@@ -33,6 +33,7 @@ import type { DeployedService, Deployment, Step } from './deployment-table.js';
 import { doubtAbout } from './final-verdict.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
+import { keepPause } from './paused-schedules.js';
 import { isDataRestored, plainly, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
@@ -41,10 +42,13 @@ import { Transaction } from './transaction.js';
 export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   return attempt(
     transaction,
-    (draft) =>
-      step.action === 'remove'
-        ? remove(draft, deployment, step)
-        : startService(draft, deployment, { doneAtIndex: draft.view.index, ...step }),
+    (draft) => {
+      const started =
+        step.action === 'remove'
+          ? remove(draft, deployment, step)
+          : startService(draft, deployment, { doneAtIndex: draft.view.index, ...step });
+      return keepPause(draft, transaction.view, deployment, started);
+    },
     (error) => {
       const verb = {
         create: 'create',

@@ -12,7 +12,16 @@ import {
   type NodeId,
   type ServiceSpec,
 } from '#libs/model';
-import { heldSpecOf, keptSnapshots, specHistory, stableVersion, stackSnapshots } from '#libs/orchestrator';
+import {
+  cronPauses,
+  heldSpecOf,
+  keptSnapshots,
+  pauseSchedule,
+  resumeSchedule,
+  specHistory,
+  stableVersion,
+  stackSnapshots,
+} from '#libs/orchestrator';
 import { serviceFacts } from '#libs/status';
 import { expect } from 'chai';
 import { serviceStates } from '../../../../../../libs/status/src/findings/services.js';
@@ -267,6 +276,10 @@ export class Stage {
         return this.#commit([]);
       case 'pause':
         return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
+      case 'pause-cron':
+        return this.#commit(pauseSchedule(view, service(), 'anna'));
+      case 'resume-cron':
+        return this.#commit(resumeSchedule(view, service().id, nowMs));
       case 'silence':
         return world.declareDown(first as NodeId);
       case 'shut-down':
@@ -466,7 +479,10 @@ export class Stage {
           const meant = status.container?.image?.id;
           return `${Image}${meant ? ` (${meant})` : ''} ${status.state}${secrets.join('')}`;
         });
-      this.#lines.push(`${spec.Name}: ${tasks.join(', ') || 'no task'}`);
+      const pause = cronPauses.rows(view).get(id);
+      this.#lines.push(
+        `${spec.Name}: ${tasks.join(', ') || 'no task'}${pause ? `, paused by ${pause.author}` : ''}`,
+      );
     }
     for (const { spec } of view.secrets.all())
       if (!spec.Name.includes('@')) this.#lines.push(`secret ${spec.Name}: ${atob(spec.Data!)}`);
