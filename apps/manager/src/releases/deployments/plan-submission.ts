@@ -43,7 +43,15 @@ import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { planSnapshot } from './snapshot-rules.js';
-import { contentOf, differencesOf, isPartOf, loginOf, runsOnce, servicesOf } from './stack-content.js';
+import {
+  contentOf,
+  differencesOf,
+  fingerprintOf,
+  isPartOf,
+  loginOf,
+  runsOnce,
+  servicesOf,
+} from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { withSiteOrder } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
@@ -294,5 +302,8 @@ function stepToRemove(
   if (!isPartOf(stack, object.spec)) throw invalidArgument(`${kind} ${name} is not part of stack ${stack}`);
   if (kind === 'service' && services.some(({ spec }) => spec.Name === name))
     throw invalidArgument(`service ${name} cannot be both deployed and removed`);
-  return [removalStep(kind, name, object.id, first && kind === 'service')];
+  if (kind !== 'service') return [removalStep(kind, name, object.id)];
+  return [
+    { ...removalStep(kind, name, object.id, first), fingerprint: fingerprintOf(object.spec as ServiceSpec) },
+  ];
 }

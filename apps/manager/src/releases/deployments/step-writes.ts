@@ -330,6 +330,9 @@ function remove(transaction: Transaction, deployment: Readonly<Deployment>, step
   const object = view[`${kind}s`].get(id);
   const done: Step = { ...step, state: 'done', text: 'removed', hasWritten: true };
   if (object === undefined) return done;
+  // Pruning may wait for days for a promotion, and somebody may have deployed the service again meanwhile.
+  if (step.fingerprint !== undefined && step.fingerprint !== fingerprintOf(object.spec as ServiceSpec))
+    throw new EnxameError('conflict', 'it was changed by somebody else');
   if (kind === 'service' && usesAnonymousVolumes(view, id as ServiceId)) {
     const service = object as Readonly<Service>;
     if (!isParked(service)) transaction.add(planParking(context, service));
