@@ -104,7 +104,7 @@ function newSideLines({ sticky }: Target): string[] {
     // A tester who asks for the new version wants to see its errors.
     `http-request disable-l7-retry if { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.count) be_name,map_str_int(${mapFiles.splits},1)`,
-    `http-request ${answer(503, 'The new version has no running task')} if { var(req.count) eq 0 } { req.hdr(${versionHeader}) -m found }`,
+    `http-request ${answer(503, 'The new version has no running task')} if { var(req.count) -m int eq 0 } { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.pick) ${sticky ? 'var(req.bucket)' : `rand(${bucketCount})`},mod(req.count)`,
     `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.picks})`,
     'use-server %[var(txn.picked)] if TRUE',
