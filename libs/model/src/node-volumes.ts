@@ -107,4 +107,6 @@ export interface Clones {
   /** How long ago the copies were taken. It is an age because a timestamp would depend on the node's clock. */
   ageMs: number;
   clones: { volume: string; digest: string; diskBytes: number }[];
+  /** How much more space a second set of these copies would need. Older nodes do not say. */
+  missingBytes?: number;
 }

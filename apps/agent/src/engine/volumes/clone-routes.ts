@@ -6,6 +6,7 @@ import { stringsOf, validateBody, type Route } from '#libs/docker-api';
 import { EnxameError, type Clones } from '#libs/model';
 import { IsInt, IsObject } from 'class-validator';
 import { rename } from 'node:fs/promises';
+import { spareBytes } from './disk-space.js';
 import { slowRoute } from './slow-route.js';
 import type { Snapshots } from './snapshots.js';
 import type { TransferDependencies } from './transfer-routes.js';
@@ -28,6 +29,10 @@ export function cloneRoutes({ volumes, staging, snapshots, nowMs }: Dependencies
       const [targets, { signal }] = [stringsOf(body.targets, 'targets'), request];
       const asked = { volumes: Object.keys(targets), maxPauseMs: body.maxPauseMs, signal };
       return snapshots.withSnapshot(asked, async (snapshot): Promise<Clones> => {
+        const missingBytes = Math.max(
+          0,
+          (snapshot.copiedBytes ?? 0) - (await spareBytes(snapshot.directory)),
+        );
         const clones: Clones['clones'] = [];
         try {
           for (const { name: volume, directory, diskBytes } of snapshot.volumes) {
@@ -40,7 +45,7 @@ export function cloneRoutes({ volumes, staging, snapshots, nowMs }: Dependencies
           for (const { volume } of clones) await staging.discard(targets[volume]!);
           throw error;
         }
-        return { ageMs: nowMs() - snapshot.takenAtMs, clones };
+        return { ageMs: nowMs() - snapshot.takenAtMs, clones, missingBytes };
       });
     }),
     slowRoute('DELETE', '/:name/snapshot', async (name) => {

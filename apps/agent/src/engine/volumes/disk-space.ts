@@ -53,6 +53,6 @@ export async function requireSpace(
   if (bytes + reserveBytes <= bavail * bsize) return { reserveBytes };
   throw new EnxameError(
     'resource-exhausted',
-    `cannot ${action}: not enough disk space. The copy needs ${formatBytes(bytes)} and ${formatBytes(reserveBytes)} must stay free, but the disk of ${directory} has ${formatBytes(bavail * bsize)} left${advice === undefined ? '' : `. ${advice}`}`,
+    `cannot ${action}: not enough disk space. The copy needs ${formatBytes(bytes)} and ${formatBytes(reserveBytes)} must stay free, but the disk of ${directory} has ${formatBytes(bavail * bsize)} left. Free at least ${formatBytes(bytes + reserveBytes - bavail * bsize)}${advice === undefined ? '' : `. ${advice}`}`,
   );
 }

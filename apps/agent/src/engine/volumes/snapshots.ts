@@ -38,6 +38,8 @@ export interface Snapshot {
   /** Contains each copy under its volume's name. It may also contain the copies of other snapshots. */
   directory: string;
   volumes: VolumeSnapshot[];
+  /** The space that the copies have taken, which is 0 for reflinks. Absent for a view. */
+  copiedBytes?: number;
 }
 
 export interface SnapshotDependencies {
@@ -169,12 +171,13 @@ export class Snapshots {
   async #useCopies<T>(work: Work, use: Use<T>, whyCopied?: string): Promise<T> {
     const { action, trees, scratch } = work;
     await makeEmpty(directoriesOf(work));
-    const { reserveBytes } = await requireSpace(this.#directory, await bytesToCopy(work), action, whyCopied);
+    const copiedBytes = await bytesToCopy(work);
+    const { reserveBytes } = await requireSpace(this.#directory, copiedBytes, action, whyCopied);
     const mirror = TreeMirror.start({ what: `cannot ${action}`, trees, scratch, reserveBytes });
     const times = await this.#capture(mirror, work).finally(() => mirror.close());
     await this.#discard([scratch]);
     const sizes = await Promise.all(trees.map(({ copy }) => measureTree(copy, work.signal)));
-    return use(await this.#describe(work, times, sizes));
+    return use({ ...(await this.#describe(work, times, sizes)), copiedBytes });
   }
 
   async #useView<T>(

@@ -1,5 +1,12 @@
 import { eventually } from '#libs/concurrency/testing';
-import { EnxameError, supportedFeatures, type Clones, type Node, type NodeId } from '#libs/model';
+import {
+  EnxameError,
+  formatBytes,
+  supportedFeatures,
+  type Clones,
+  type Node,
+  type NodeId,
+} from '#libs/model';
 import {
   heldServices,
   lostVolumes,
@@ -38,6 +45,7 @@ class FakeNodes {
   readonly instants: string[] = [];
   /** Called before and after each change, to inject failures. */
   hook = (_event: string): unknown => undefined;
+  missingBytes: Record<string, number> = {};
   #replaced = 0;
 
   async clone(
@@ -51,7 +59,7 @@ class FakeNodes {
       this.staged.set(`${hostname} ${target}`, digest);
       return { volume, digest, diskBytes: 1_000 };
     });
-    return { ageMs: 0, clones };
+    return { ageMs: 0, clones, missingBytes: this.missingBytes[hostname] };
   }
 
   async copy({ volume, into, from, to }: CopyRequest): Promise<string> {
@@ -267,6 +275,32 @@ describe('the data of a deployment', () => {
     room = 1;
     expect((await deploy()).state).to.equal('failed');
     expect(keptSnapshots(store.view()).map(({ takenBy }) => takenBy)).to.deep.equal([4]);
+  });
+
+  it('warns if a node has no room to restore the snapshot, unless removing an older one makes that room', async () => {
+    nodes.missingBytes = { 'node-2': 600 };
+    const { data, notes } = await deploy();
+    expect([data!.volumes.map(({ text }) => text!.split(', but ')[1]), notes]).to.deep.equal([
+      [undefined, undefined, `there is no room to restore it until you free ${formatBytes(600)}`],
+      [
+        `Node node-2 has no room to restore the snapshot, which takes another copy. Before an undo with data, free at least ${formatBytes(600)} there.`,
+      ],
+    ]);
+    await deploy();
+    expect((await deploy()).notes).to.deep.equal([]);
+  });
+
+  it('names the node that has no room for a restore, and does not advise only to try again', async () => {
+    await deploy();
+    nodes.hook = (event) => {
+      if (event === 'clone node-2') throw new EnxameError('resource-exhausted', 'Free at least 1 MB');
+    };
+    await startUndo();
+    const { reason, notes } = await finish();
+    expect([reason, notes.at(-1)]).to.deep.equal([
+      'cannot restore the snapshot: on node node-2: Free at least 1 MB',
+      'Free that space, and then run: enxame stack undo shop --to 1 --with-data',
+    ]);
   });
 
   it('refuses at once if a node is down or older', async () => {

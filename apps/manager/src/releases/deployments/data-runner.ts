@@ -136,13 +136,16 @@ export class DataRunner extends LeaderLoop {
             ? 'No data was changed. The services that were stopped start again in the same version.'
             : 'No service and no data was changed.'
           : `The data may be partly restored, so the tasks that mount it stay stopped. To finish, run: ${finishCommand(row)}`;
+      const isFull = errorCodeOf(error) === 'resource-exhausted';
       const text = `cannot ${verb} the snapshot: ${describeError(error).replace(/cannot take a snapshot of [^:]+: /, '')}`;
       return {
         data: { state: 'failed', text: text.slice(0, textLengthMax) },
         notes: [
           result,
-          ...(errorCodeOf(error) === 'resource-exhausted' ? roomNotes(view, row) : []),
-          ...(verb === 'restore' && marks.length === 0 ? [`To try again, run: ${finishCommand(row)}`] : []),
+          ...(isFull ? roomNotes(view, row) : []),
+          ...(verb === 'restore' && marks.length === 0
+            ? [`${isFull ? 'Free that space, and then' : 'To try again,'} run: ${finishCommand(row)}`]
+            : []),
         ],
         changes: marks,
       };

@@ -3,7 +3,15 @@
  * the services stop, and each volume is swapped in. Every swap is recorded before and after, and marks the volume, so a
  * new leader neither repeats one nor loses the name of the data that was set aside.
  */
-import { EnxameError, formatBytes, isTerminal, serviceLabels, type ClusterView } from '#libs/model';
+import {
+  describeError,
+  EnxameError,
+  errorCodeOf,
+  formatBytes,
+  isTerminal,
+  serviceLabels,
+  type ClusterView,
+} from '#libs/model';
 import { holdOn, planFound, stackSnapshots, type NodeReference, type SnapshotCopy } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
@@ -81,13 +89,18 @@ async function stage({ nodes }: DataRun, { copy, from, to }: Part, signal: Abort
   if (source === undefined) throw refusal(`node ${from.hostname} no longer has its volume ${name}`);
   if (from.id === to.id) {
     const request = { targets: { [name]: volume }, maxPauseMs: serviceLabels.backup.maxPauseMs.defaultValue };
-    return (await nodes.clone(to, request, signal)).clones[0]!.digest;
+    const { clones } = await nodes.clone(to, request, signal).catch((error: unknown) => {
+      if (errorCodeOf(error) !== 'resource-exhausted' || describeError(error).includes(to.hostname))
+        throw error;
+      throw new EnxameError('resource-exhausted', `on node ${to.hostname}: ${describeError(error)}`);
+    });
+    return clones[0]!.digest;
   }
   const { freeBytes } = await nodes.facts(to, volume, signal);
   if (source.diskBytes > freeBytes)
     throw new EnxameError(
       'resource-exhausted',
-      `not enough space on node ${to.hostname}: volume ${volume} needs ${formatBytes(source.diskBytes)}, and ${formatBytes(freeBytes)} are free`,
+      `not enough space on node ${to.hostname}: volume ${volume} needs ${formatBytes(source.diskBytes)}, and ${formatBytes(freeBytes)} are free. Free at least ${formatBytes(source.diskBytes - freeBytes)}`,
     );
   const digest = await nodes.copy({
     volume: name,

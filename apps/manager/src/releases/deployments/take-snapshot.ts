@@ -1,6 +1,13 @@
 /** Takes the snapshot that precedes a deployment. The volumes of one node are copied at one instant. */
 import { errorCodeOf, formatBytes, type Draft } from '#libs/model';
-import { distinctNodes, stackSnapshots, type SnapshotCopy, type StackSnapshot } from '#libs/orchestrator';
+import {
+  distinctNodes,
+  keptSnapshots,
+  stackSnapshots,
+  type NodeReference,
+  type SnapshotCopy,
+  type StackSnapshot,
+} from '#libs/orchestrator';
 import type { HeldLock } from '../../data/volumes/volume-locks.js';
 import type { DataRun } from './data-run.js';
 import { removeCopies } from './snapshot-remover.js';
@@ -19,35 +26,55 @@ export async function takeSnapshot(run: DataRun, { signal }: HeldLock): Promise<
     data: { snapshotId: draft.id, text: 'taking a snapshot' },
     changes: [stackSnapshots.put(draft)],
   }));
-  const { takenAtMs, copies } = await copyAll(run, draft, signal).catch(async (error: unknown) => {
-    if (errorCodeOf(error) !== 'resource-exhausted' || planDiscards(view(), run.read(), draft).length === 0)
-      throw error;
-    // The disk is full, so remove surplus snapshots early and retry. Otherwise a disk with room for only two snapshots
-    // would block every later deployment.
-    await write((now, deployment) => ({
-      changes: planDiscards(now, deployment, draft),
-      notes: ['An older snapshot was removed early, to make room for the new one.'],
-    }));
-    const discarded = stackSnapshots
-      .where(view(), 'stack', draft.stack)
-      .filter(({ state }) => state === 'discarded');
-    for (const row of [draft, ...discarded])
-      await removeCopies(view(), nodes, row, signal).catch(() => undefined);
-    return copyAll(run, draft, signal);
-  });
-  await write((now, deployment) => ({
-    data: {
-      state: 'done',
-      volumes: copies.map(({ volume: name, sizeBytes, node }) => ({
-        name,
-        text: `snapshot taken (${formatBytes(sizeBytes)} on ${node.hostname})`,
-      })),
+  const { takenAtMs, copies, missingBytes } = await copyAll(run, draft, signal).catch(
+    async (error: unknown) => {
+      if (errorCodeOf(error) !== 'resource-exhausted' || planDiscards(view(), run.read(), draft).length === 0)
+        throw error;
+      // The disk is full, so remove surplus snapshots early and retry. Otherwise a disk with room for only two snapshots
+      // would block every later deployment.
+      await write((now, deployment) => ({
+        changes: planDiscards(now, deployment, draft),
+        notes: ['An older snapshot was removed early, to make room for the new one.'],
+      }));
+      const discarded = stackSnapshots
+        .where(view(), 'stack', draft.stack)
+        .filter(({ state }) => state === 'discarded');
+      for (const row of [draft, ...discarded])
+        await removeCopies(view(), nodes, row, signal).catch(() => undefined);
+      return copyAll(run, draft, signal);
     },
-    changes: [
-      ...planDiscards(now, deployment, draft),
-      stackSnapshots.patch(stackSnapshots.rows(now).get(draft.id)!, { state: 'kept', takenAtMs, copies }),
-    ],
-  }));
+  );
+  await write((now, deployment) => {
+    const discards = planDiscards(now, deployment, draft);
+    const freed = keptSnapshots(now, draft.stack)
+      .filter(({ id }) => discards.some((change) => 'id' in change && change.id === id))
+      .flatMap((row) => row.copies.filter(({ isRemoved }) => !isRemoved));
+    const toFree = ({ id }: NodeReference): number =>
+      freed.reduce(
+        (rest, copy) => rest - (copy.node.id === id ? copy.sizeBytes : 0),
+        missingBytes.get(id) ?? 0,
+      );
+    const tooFull = distinctNodes(
+      now,
+      copies.map(({ node }) => node),
+    ).filter((node) => toFree(node) > 0);
+    // Clients show a volume's text at once, but the notes only when the deployment has ended.
+    const volumes = copies.map(({ volume: name, sizeBytes, node }) => ({
+      name,
+      text: `snapshot taken (${formatBytes(sizeBytes)} on ${node.hostname})${toFree(node) > 0 ? `, but there is no room to restore it until you free ${formatBytes(toFree(node))}` : ''}`,
+    }));
+    return {
+      data: { state: 'done', volumes },
+      notes: tooFull.map(
+        (node) =>
+          `Node ${node.hostname} has no room to restore the snapshot, which takes another copy. Before an undo with data, free at least ${formatBytes(toFree(node))} there.`,
+      ),
+      changes: [
+        ...discards,
+        stackSnapshots.patch(stackSnapshots.rows(now).get(draft.id)!, { state: 'kept', takenAtMs, copies }),
+      ],
+    };
+  });
 }
 
 /** All nodes work at once, so that their instants are close. Returns only when all have stopped. */
@@ -55,11 +82,12 @@ async function copyAll(
   run: DataRun,
   draft: Snapshot,
   signal: AbortSignal,
-): Promise<Pick<Snapshot, 'takenAtMs' | 'copies'>> {
+): Promise<Pick<Snapshot, 'takenAtMs' | 'copies'> & { missingBytes: ReadonlyMap<string, number> }> {
   const maxPauseMs = maxPauseMsOf(run.view(), run.read());
   const failed = new AbortController();
   const either = AbortSignal.any([signal, failed.signal]);
   const [times, copies]: [number[], SnapshotCopy[]] = [[], []];
+  const missingBytes = new Map<string, number>();
   const nodes = distinctNodes(
     run.view(),
     draft.copies.map(({ node }) => node),
@@ -67,7 +95,12 @@ async function copyAll(
   const jobs = nodes.map(async (node) => {
     const own = draft.copies.filter((copy) => copy.node.id === node.id);
     const targets = Object.fromEntries(own.map(({ volume, name }) => [volume, name]));
-    const { ageMs, clones } = await run.nodes.clone(node, { targets, maxPauseMs }, either);
+    const {
+      ageMs,
+      clones,
+      missingBytes: missing = 0,
+    } = await run.nodes.clone(node, { targets, maxPauseMs }, either);
+    missingBytes.set(node.id, missing);
     times.push(run.clock.nowMs() - ageMs);
     for (const copy of own) {
       const { digest, diskBytes } = clones.find(({ volume }) => volume === copy.volume)!;
@@ -77,5 +110,9 @@ async function copyAll(
   });
   await Promise.all(jobs.map((job) => job.catch((error: unknown) => failed.abort(error))));
   failed.signal.throwIfAborted();
-  return { takenAtMs: Math.min(...times), copies: copies.sort((a, b) => (a.volume < b.volume ? -1 : 1)) };
+  return {
+    takenAtMs: Math.min(...times),
+    copies: copies.sort((a, b) => (a.volume < b.volume ? -1 : 1)),
+    missingBytes,
+  };
 }
