@@ -22,7 +22,7 @@ export function addVolumeCommands(program: CliCommand): void {
   volume
     .command('move')
     .description(
-      'Move a volume and its tasks to another node. The tasks stop only for the last changes. The source volume is kept',
+      'Move a volume, its tasks and their other volumes to another node. The tasks stop only for the last changes. The source volume is kept',
     )
     .argument('<volume...>', 'Volumes to move')
     .requiredOption('--to <node>', 'Target node')

@@ -62,11 +62,18 @@ export async function moveVolumes(
 ): Promise<void> {
   const client = apiClient();
   const haveStarted = await startTogether(client, names, body);
-  for (const name of names) {
-    let move = await (haveStarted
+  const all = new Set(names);
+  // The loop also visits the volumes that it adds.
+  for (const name of all) {
+    const isNamed = names.includes(name);
+    let move = await (haveStarted || !isNamed
       ? readMove(client, name)
       : client.call('moveVolume', { params: { name }, body }));
     if (move.state !== 'done') {
+      const added = move.together?.filter((other) => !all.has(other)) ?? [];
+      if (added.length > 0)
+        console.log(`Also moving ${added.join(', ')}, because services mount these volumes together.`);
+      for (const other of added) all.add(other);
       console.log(`Moving volume ${name} from ${move.from} to ${move.to}.`);
       console.log(
         `The move continues if you interrupt this command. To cancel the move: enxame volume cancel ${name}`,
@@ -74,8 +81,11 @@ export async function moveVolumes(
       move = await showProgress(client, move);
     }
     if (move.state === 'failed') {
+      const again = isNamed
+        ? 'Run the same command to try again'
+        : `To try again: enxame volume move ${name} --to ${move.to}${body.replace ? ' --replace' : ''}`;
       throw new UserError(
-        `could not move volume ${name}: ${move.error}. The data on ${move.from} is unchanged. Run the same command to try again`,
+        `could not move volume ${name}: ${move.error}. The data on ${move.from} is unchanged. ${again}`,
       );
     }
     console.log(`Volume ${name} is now on ${move.to}.`);
@@ -83,7 +93,7 @@ export async function moveVolumes(
       console.log(`The volume that was already on ${move.to} has been renamed to ${move.replacedVolume}.`);
     console.log(`The source volume is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
   }
-  for (const name of names) await untilStarted(client, name);
+  for (const name of all) await untilStarted(client, name);
 }
 
 /**
@@ -134,6 +144,11 @@ export async function useVolume(
     console.log(`Tasks will no longer see what was written only to:`);
     printAbandoned(left);
     for (const line of await standbyLines(client, name, data)) console.log(line);
+    const home = data.copies[0]?.node;
+    if (data.together !== undefined && home !== node)
+      console.log(
+        `Services mount it together with ${data.together.join(', ')} on ${home}, and wait until all are on one node. Choose each one's copy on ${node} too, or run: enxame volume move ${data.together.join(' ')} --to ${node}`,
+      );
     await askOnTerminal(yes);
   }
   await client.call('setVolumeHome', { params: { name }, body: { node } });

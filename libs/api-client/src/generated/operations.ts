@@ -779,6 +779,8 @@ export interface Move {
   error?: string;
   /** The new name of the volume that was replaced on the target node */
   replacedVolume?: string;
+  /** The volumes that move at the same time, on request or because services mount them together */
+  together?: Array<string>;
   /** The tasks that use the volume and are not running yet */
   waitingTasks: Array<WaitingTask>;
 }
@@ -790,7 +792,7 @@ export interface MoveRequest {
   from?: string;
   /** Whether to rename a non-empty volume of the same name on the target node. If false, the move fails when such a volume exists */
   replace?: boolean;
-  /** Further volumes to move at the same time, so that their tasks stop only once */
+  /** Further volumes to move at the same time. Those that services mount beside them always move too */
   together?: Array<string>;
 }
 
@@ -1871,6 +1873,8 @@ export interface VolumeData {
   restoredBackupId?: string;
   /** If no current copy can be reached: other nodes that have files in a volume of this name */
   otherNodes?: Array<string>;
+  /** The volumes that must be on the same node as this one, and are now */
+  together?: Array<string>;
 }
 
 export interface VolumeFault {

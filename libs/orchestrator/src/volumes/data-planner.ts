@@ -22,6 +22,7 @@ import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
 import { holdOn } from './stack-snapshots.js';
+import { standbyOwners } from './standby-groups.js';
 import { hasStandbyOrLease, leaseOn, standbys } from './standbys.js';
 import {
   hasHomes,
@@ -172,7 +173,8 @@ export class DataPlanner {
   }
 
   #tiesOf(task: Readonly<Task>, volumes: readonly TaskVolume[]): Tie[] {
-    const isLabelled = hasPinLabel(this.#view.services.get(task.serviceId)?.spec);
+    const spec = this.#view.services.get(task.serviceId)?.spec;
+    const isLabelled = hasPinLabel(spec);
     const ties: Tie[] = [];
     for (const volume of volumes) {
       const { key, location, home } = volume;
@@ -182,6 +184,11 @@ export class DataPlanner {
       if (node !== undefined && (home !== undefined || (isLabelled && ties.length === 0)))
         ties.push({ kind: 'volume', name: key.volume, node });
     }
+    // A pin must not take a replica away from its other volumes, unless it has already run there without them.
+    const pin = isPerNode(spec) ? undefined : ties[0]?.node;
+    for (const { own, home } of volumes)
+      if (pin && own && !home && !(own.standIn && isSameNode(this.#view, own.standIn, pin)))
+        ties.push({ kind: 'volume', name: own.volume, node: own.node });
     const claims = hostPathClaimsOf(this.#view, task, this.#paths).sort(
       (a, b) => Number(b.isOwn) - Number(a.isOwn),
     );
@@ -246,11 +253,8 @@ function keptNodeOf(view: ClusterView, { key: { volume }, own }: TaskVolume): No
   if (home?.pinnedBy.length !== 0 && !hasStandbyOrLease(view, volume)) return undefined;
   const holder = lease && view.nodes.get(lease.holderId);
   const node = holder ? referenceTo(holder) : home?.node;
-  const isWanted = servicesMounting(view, volume).some(
-    ({ spec }) => settingsOf(spec).standby.intervalMs !== undefined,
-  );
   // Beside a service with a standby, a per-node service keeps its separate directories on the other nodes.
-  return !isWanted || isNode(view, own?.node, node?.id) ? node : undefined;
+  return !standbyOwners(view).has(volume) || isNode(view, own?.node, node?.id) ? node : undefined;
 }
 
 function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie[]): DataPlacement {

@@ -12,6 +12,7 @@ export { servicesAffectedBy, servicesMounting } from './volume-users.js';
 export { dataMountsOf, fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';
 export { restoreWarnings } from './restore-warnings.js';
 export * from './locks.js';
+export * from './standby-groups.js';
 export * from './backup-doubts.js';
 export * from './backup-records.js';
 export * from './drill-history.js';

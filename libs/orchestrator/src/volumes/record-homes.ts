@@ -15,10 +15,13 @@ import {
 import { dataMountsOf, fixedVolumesOf, mayHaveData } from '../task-data.js';
 import { isAssigned, isLive, isLost } from '../task-predicates.js';
 import { hasUnpinned, isPerNode, pinsVolumes } from './pins.js';
+import { standbyOwners, usersOf } from './standby-groups.js';
 import { hasStandbyOrLease } from './standbys.js';
 import {
   hasHomes,
+  homeOf,
   isNode,
+  isSameNode,
   locationsOfVolume,
   referenceTo,
   resolveNode,
@@ -39,9 +42,17 @@ interface Use {
 }
 
 export function planVolumeHomes(view: ClusterView, services: Iterable<ServiceId>): Change[] {
-  const uses = usesByVolume(view, services);
+  const uses = usesByVolume(view, withStandbyGroups(view, services));
   if (uses.size === 0 || !hasHomes(view)) return [];
   return [...uses.keys()].sort().flatMap((volume) => planHome(view, volume, uses.get(volume)!));
+}
+
+/** A label or a mount of one service can pin the volumes of all others in its standby's group. */
+function withStandbyGroups(view: ClusterView, services: Iterable<ServiceId>): Set<ServiceId> {
+  const [ids, owners] = [new Set(services), standbyOwners(view)];
+  const unpinned = [...owners.keys()].filter((name) => volumeHomes.rows(view).get(name) === undefined);
+  for (const { id } of usersOf(view, unpinned)) ids.add(id);
+  return ids;
 }
 
 function usesByVolume(view: ClusterView, services: Iterable<ServiceId>): Map<string, Use[]> {
@@ -71,14 +82,17 @@ function usesByVolume(view: ClusterView, services: Iterable<ServiceId>): Map<str
 function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Change[] {
   const stored = volumeHomes.rows(view).get(volume);
   const pinnedBy = pinnersOf(view, stored?.pinnedBy ?? [], uses);
-  if (pinnedBy.length === 0) return stored === undefined ? [] : planUnpinning(view, stored);
+  const owner = standbyOwners(view).get(volume);
+  if (pinnedBy.length === 0 && owner === undefined)
+    return stored === undefined ? [] : planUnpinning(view, stored);
+  const pinners = pinnedBy.length > 0 ? pinnedBy : usersOf(view, [volume]).map(({ spec }) => spec.Name);
   const tasks = uses
-    .filter(({ service }) => stored?.node !== undefined || pinnedBy.includes(service.spec.Name))
+    .filter(({ service }) => stored?.node !== undefined || pinners.includes(service.spec.Name))
     .flatMap((use) => use.tasks)
     .filter((task) => hasUsedHome(task, stored));
   const fields: Partial<Home> = pinnedBy === stored?.pinnedBy ? {} : { pinnedBy };
   if (stored?.node === undefined) {
-    const adopted = recordedNode(view, volume, pinnedBy) ?? assignedNode(view, uses, pinnedBy);
+    const adopted = recordedNode(view, volume, pinners, owner) ?? assignedNode(view, uses, pinners);
     if (adopted !== undefined) fields.node = adopted;
   }
   const isHome = (nodeId: Task['nodeId']): boolean => isNode(view, stored?.node ?? fields.node, nodeId);
@@ -121,8 +135,19 @@ function pinnersOf(view: ClusterView, known: string[], uses: readonly Use[]): st
   return [...kept, ...added].sort();
 }
 
-/** If a volume already has copies on several nodes, a copy that a service writes to becomes the home. */
-function recordedNode(view: ClusterView, volume: string, pinnedBy: string[]): NodeReference | undefined {
+/**
+ * If a volume already has copies on several nodes, a copy that a service writes to becomes the home. Among those, one
+ * beside the volumes of the standby's `owner` comes first.
+ */
+function recordedNode(
+  view: ClusterView,
+  volume: string,
+  pinnedBy: string[],
+  owner: Readonly<Service> | undefined,
+): NodeReference | undefined {
+  const [near] = [...fixedVolumesOf(owner?.spec.TaskTemplate ?? {}).keys()].flatMap(
+    (name) => homeOf(view, name)?.node ?? [],
+  );
   const locations = locationsOfVolume(view, volume);
   const writers = locations.filter(({ service }) => {
     const spec = view.serviceByName(service)?.spec;
@@ -131,6 +156,7 @@ function recordedNode(view: ClusterView, volume: string, pinnedBy: string[]): No
     return !isPerNode(spec) && fixedVolumesOf(spec.TaskTemplate).get(volume);
   });
   const chosen =
+    writers.find(({ node, service }) => near && pinnedBy.includes(service) && isSameNode(view, node, near)) ??
     writers.find(({ service }) => pinnedBy.includes(service)) ??
     writers[0] ??
     locations.find(({ service }) => pinnedBy.includes(service)) ??

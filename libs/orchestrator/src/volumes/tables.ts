@@ -79,7 +79,10 @@ export function locationsOfVolume(view: ClusterView, volume: string): readonly R
 export interface VolumeHome extends ObjectMeta {
   /** The volume's name. */
   id: string;
-  /** The names of the services that pin the volume. Empty while the end of the pin waits for `node` to answer. */
+  /**
+   * The names of the services that pin the volume. Empty if only a standby does (`standbyOwners`), or while the end of the
+   * pin waits for `node` to answer.
+   */
   pinnedBy: string[];
   /** Absent until the first task is assigned. */
   node?: NodeReference | undefined;

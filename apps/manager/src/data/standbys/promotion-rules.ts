@@ -15,6 +15,7 @@ import {
   dataNodesOf,
   isNode,
   isSameNode,
+  isStandbyLastCopy,
   leases,
   planFound,
   promotions,
@@ -28,6 +29,7 @@ import {
   type Lease,
   type NodeReference,
   type Promotion,
+  type Standby,
   type StandbyCopy,
 } from '#libs/orchestrator';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
@@ -36,6 +38,7 @@ import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
+import { copiesUsedBy, splitOf } from './split-groups.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
@@ -47,6 +50,7 @@ export type PromotionRequest = Pick<
 
 export interface PromotionPlan {
   request: PromotionRequest;
+  /** Those that restart on the standby's node. */
   services: Readonly<Service>[];
   copiedAtMs: number;
   /** Why the last changes cannot be sent. Absent if nothing is lost. */
@@ -88,13 +92,23 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       : known;
   if (source.state === 'unclear' || source.state === 'busy') throw refuse(source.reason);
   const volumes = source.state === 'usable' ? (group?.volumes ?? copied) : copied;
+  const whole = sourceOf(view, volumes);
+  if (source.state === 'usable' && (whole.state === 'unclear' || whole.state === 'missing')) {
+    const split = group && splitOf(view, group);
+    throw refuse(
+      split
+        ? `${whole.reason}. ${split.parts.join(' ')} First run: ${split.commands.join(' && ')}`
+        : whole.reason,
+    );
+  }
   const services = usersOf(view, volumes);
   const obstacle = takesTasks(node)
     ? whyUnsuitable(view, services, node)
     : `it takes no tasks. Run "docker node update --availability active ${row.node.hostname}"`;
   const cannotRun = `the services cannot run on ${row.node.hostname}: ${obstacle}`;
   const request = { id: row.id, volumes, from: source.home, to: referenceTo(node) };
-  const plan = { services, copiedAtMs: row.copy.atMs };
+  const { restarting, waits } = outcomeFor(view, group?.services ?? services, request);
+  const plan = { services: restarting, copiedAtMs: row.copy.atMs };
   const leftBehind = services
     .filter(({ id }) => usesAnonymousVolumes(view, id))
     .map(
@@ -107,10 +121,9 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       ...plan,
       request: { ...request, cause: 'request' },
       needsOldNodeOff: false,
-      warnings: [],
+      warnings: waits,
     };
   }
-  const uncopied = group?.volumes.filter((name) => !volumes.includes(name)) ?? [];
   const stranded = strandedOutcome(view, { group, services }, node);
   return {
     ...plan,
@@ -124,9 +137,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
         : []),
       ...leftBehind,
       ...(stranded === undefined ? [] : [stranded]),
-      ...uncopied.map(
-        (name) => `the standby has no copy of volume ${name}, so the tasks that mount it will wait`,
-      ),
+      ...waits,
       ...volumes.flatMap((name) => {
         const { backup } = volumeDataOf(view, name);
         return backup !== undefined && backup.atMs > row.copy.atMs
@@ -141,6 +152,35 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       ),
     ],
   };
+}
+
+/** A service restarts only if all of its data is then on the standby's node. `waits` has a warning for each that cannot. */
+function outcomeFor(
+  view: ClusterView,
+  services: readonly Readonly<Service>[],
+  { volumes, from, to }: Pick<Promotion, 'volumes' | 'from' | 'to'>,
+): { restarting: Readonly<Service>[]; waits: string[] } {
+  const restarting: Readonly<Service>[] = [];
+  const waits: string[] = [];
+  for (const service of services) {
+    const copies = copiesUsedBy(view, service);
+    const promoted = copies.filter(({ volume, node }) => node.id === from.id && volumes.includes(volume));
+    const left = copies.filter(
+      ({ volume, node }) => node.id !== to.id && !promoted.some((each) => each.volume === volume),
+    );
+    if (promoted.length > 0 && left.length === 0) restarting.push(service);
+    for (const { volume, node } of left) {
+      const wait = `service ${service.spec.Name} will wait, because`;
+      if (node.id === from.id) {
+        if (promoted.length > 0 || !isUp(resolveNode(view, from)))
+          waits.push(`${wait} the standby has no copy of volume ${volume}`);
+      } else if (promoted.length > 0)
+        waits.push(
+          `${wait} volume ${volume} stays on ${node.hostname}. ${isUp(resolveNode(view, node)) ? 'Afterwards,' : 'When that node is back,'} run: enxame volume move ${volume} --to ${to.hostname}`,
+        );
+    }
+  }
+  return { restarting, waits };
 }
 
 /** How long a promotion may be mistaken for one that was interrupted, and repeated. */
@@ -274,13 +314,23 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   requireOneWriter(view, promotion, promoted);
   const volumes = lastRound === undefined ? promotion.volumes : Object.keys(lastRound.volumes);
   const next = { id: nextStandbyId, volumes, epoch: row.epoch + 1 };
+  // The group was split, and the other part has lost its node too.
+  const hasLastCopy = ({ copy }: Readonly<Standby>): boolean =>
+    Object.keys(copy?.volumes ?? {}).some((name) => !volumes.includes(name) && isStandbyLastCopy(view, name));
   const changes = [
     // Discard the standbys of these volumes: their copies are older than the promoted one, or have diverged from it.
     // Keep a standby whose copy has none of these volumes yet, because it may be the only copy of other volumes.
     ...[...standbys.rows(view).all()]
       .filter((each) => !each.isDiscarded && overlap(each, next))
       .filter(({ copy }) => copy === undefined || volumes.some((name) => Object.hasOwn(copy.volumes, name)))
-      .map((each) => standbys.patch(each, { isDiscarded: true, takesOver: undefined, failure: undefined })),
+      .map((each) =>
+        standbys.patch(each, {
+          isDiscarded: true,
+          takesOver: undefined,
+          failure: undefined,
+          ...(hasLastCopy(each) && { isKept: true }),
+        }),
+      ),
     // A lease that may still have a writer stays, and the new tasks wait for its end.
     ...[...leases.rows(view).all()]
       .filter((each) => each.holderId === from.id && overlap(each, next))

@@ -28,6 +28,7 @@ import {
 } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
+import { splitOf } from './split-groups.js';
 import { isInactive, takesTasks, whyTooOld } from './standby-nodes.js';
 import { activation, whyStranded } from './stranded-standbys.js';
 import {
@@ -290,12 +291,14 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         ...problem(`No node can hold the standby of ${subject}: ${reason}.`, 'docker node ls'),
         details,
       };
-    case 'failing':
+    case 'failing': {
+      const { parts = [], commands = [list] } = (group && splitOf(view, group)) ?? {};
       return {
-        ...problem(`The standby of ${subject} is not ready: ${reason}.`, list),
+        ...problem([`The standby of ${subject} is not ready: ${reason}.`, ...parts].join(' '), ...commands),
         details,
         causeNode: downNode,
       };
+    }
     case 'late':
       return {
         ...problem(`The standby of ${subject} is late${reason ? `: ${reason}` : ''}.`, list),

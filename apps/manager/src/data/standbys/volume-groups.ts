@@ -1,8 +1,6 @@
 /** Which volumes get a standby together, and whether their node can send them now. Pure. */
 import {
-  isCommandRun,
   isWanted,
-  memoized,
   serviceLabels,
   settingsOf,
   type ClusterView,
@@ -16,15 +14,18 @@ import {
   fixedVolumesOf,
   heldServices,
   isLostVolume,
-  isPerNode,
+  labelledServices,
   recordedLossOf,
   resolveNode,
-  servicesMounting,
+  standbyIntervalOf,
+  usersOf,
   volumeLocks,
   volumeOperations,
   type NodeReference,
 } from '#libs/orchestrator';
 import { sharedVolumesOf } from '../volume-backups/backup-sources.js';
+
+export { labelledServices, usersOf };
 
 /** Volumes that must be on one node, because services mount them together. */
 export interface VolumeGroup {
@@ -41,28 +42,13 @@ export interface VolumeGroup {
   keptManualBy?: string;
 }
 
-const intervalOf = ({ spec }: Readonly<Service>): number => settingsOf(spec).standby.intervalMs ?? Infinity;
-
 export const forbidsFailover = (spec: ServiceSpec): boolean =>
   serviceLabels.standby.failover.isSetOn(spec) && settingsOf(spec).standby.failover === 'manual';
-
-export const labelledServices = memoized((services: ClusterView['services']) =>
-  [...services.all()]
-    .filter(
-      (service) => intervalOf(service) < Infinity && !isPerNode(service.spec) && !isCommandRun(service.spec),
-    )
-    .sort((a, b) => intervalOf(a) - intervalOf(b) || (a.spec.Name < b.spec.Name ? -1 : 1)),
-);
 
 export function localVolumeNames(view: ClusterView, service: Readonly<Service>): string[] {
   const shared = sharedVolumesOf(view, service);
   return [...fixedVolumesOf(service.spec.TaskTemplate).keys()].filter((name) => !shared.includes(name));
 }
-
-export const usersOf = (view: ClusterView, volumes: readonly string[]): Readonly<Service>[] =>
-  [...new Set(volumes.flatMap((name) => servicesMounting(view, name)))].filter(
-    ({ spec }) => !isPerNode(spec) && !isCommandRun(spec),
-  );
 
 export function groupsOf(view: ClusterView): VolumeGroup[] {
   const groups: VolumeGroup[] = [];
@@ -83,7 +69,7 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
       .flatMap(({ failover, maxLossMs }) => (failover === 'auto' ? maxLossMs : []));
     const keptManualBy = [...services].find(({ spec }) => forbidsFailover(spec))?.spec.Name;
     const settings = {
-      intervalMs: intervalOf(owner),
+      intervalMs: standbyIntervalOf(owner),
       maxPauseMs,
       ...(limits.length > 0 && (keptManualBy ? { keptManualBy } : { maxLossMs: Math.min(...limits) })),
     };

@@ -131,6 +131,11 @@ export class VolumeDataDto {
     description: 'If no current copy can be reached: other nodes that have files in a volume of this name',
   })
   otherNodes?: string[];
+  @Field(['string'], {
+    optional: true,
+    description: 'The volumes that must be on the same node as this one, and are now',
+  })
+  together?: string[];
 }
 
 export class DrillQueryDto {

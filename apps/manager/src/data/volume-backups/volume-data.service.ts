@@ -6,6 +6,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { targetOf } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
+import { volumesBeside } from '../volumes/move-rules.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { presentPromotable, presentRestorable } from '../volumes/volumes.presenter.js';
 import { afterListing } from './doubts.js';
@@ -41,7 +42,10 @@ export class VolumeDataService {
       const takenAt = takenAtMs === undefined ? undefined : new Date(takenAtMs).toISOString();
       return isGone ? [] : [{ ...copy, takenAt, node: node.hostname, sizeBytes: facts?.volume?.diskBytes }];
     });
+    const home = data.copies.find(({ role }) => role === 'current')?.node;
+    const together = home ? volumesBeside(view, volume, home) : [];
     return {
+      ...(together.length > 0 && { together }),
       copies: (await Promise.all(copies)).flat(),
       standby: presentPromotable(data),
       backup: presentRestorable(data),

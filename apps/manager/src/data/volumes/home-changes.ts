@@ -15,6 +15,7 @@ import {
   recordedLossOf,
   resolveNode,
   servicesMounting,
+  standbyOwners,
   volumeHomes,
   volumeLocations,
   volumeMoves,
@@ -62,7 +63,8 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
   const former = home?.node && resolveNode(view, home.node);
   const isAbandoned = former?.id !== node.id || recordedLossOf(view, [volume], node) !== undefined;
   // A per-node service has its own directories, but if nobody pins the volume any more, the one on the home follows.
-  const isPinned = servicesMounting(view, volume).some(({ spec }) => pinsVolumes(spec));
+  const isPinned =
+    standbyOwners(view).has(volume) || servicesMounting(view, volume).some(({ spec }) => pinsVolumes(spec));
   const follows = (location: (typeof locations)[number]): boolean =>
     home === undefined ||
     !isPerNode(view.serviceByName(location.service)?.spec) ||

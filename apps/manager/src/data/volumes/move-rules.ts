@@ -2,6 +2,7 @@
 import {
   EnxameError,
   formatBytes,
+  isCommandRun,
   isWanted,
   managersWithout,
   satisfiesConstraints,
@@ -12,9 +13,11 @@ import {
   type TransferFacts,
 } from '#libs/model';
 import {
+  fixedVolumesOf,
   homeOf,
   hostPathClaimsOf,
   isNode,
+  isPerNode,
   servicesMounting,
   volumeHomes,
   isHeldBy,
@@ -47,6 +50,34 @@ export function canTransfer(view: ClusterView, ...nodes: NodeReference[]): boole
     managersWithout(view, transfersFeature).length === 0 &&
     nodes.every(({ id }) => view.nodes.get(id)?.description.features?.includes(transfersFeature))
   );
+}
+
+/**
+ * The other volumes on this node that must stay with this one: those that its replicas mount beside it, those that other
+ * replicas mount beside these, and so on.
+ */
+export function volumesBeside(view: ClusterView, volume: string, { id }: NodeReference): string[] {
+  const here = [...volumeLocations.rows(view).all()].filter(({ node }) => isNode(view, node, id));
+  const volumes = new Set([volume]);
+  // The loop also visits the volumes that it adds.
+  for (const name of volumes)
+    for (const service of servicesMounting(view, name)) {
+      const { spec } = service;
+      const own = here.filter((location) => location.service === spec.Name);
+      const slots = own.flatMap((location) => (location.volume === name ? location.slot : []));
+      for (const { volume: other, slot } of own)
+        if (slots.includes(slot) && servicesMounting(view, other).includes(service)) volumes.add(other);
+      // A global service, or one that has not run yet, has no records and follows the homes.
+      const followsHome = (each: string): boolean => {
+        const home = homeOf(view, each);
+        const isRecorded = locationsOfVolume(view, each).some((location) => location.service === spec.Name);
+        return !isRecorded && home?.hasData === true && isNode(view, home.node, id);
+      };
+      if (isPerNode(spec) || isCommandRun(spec) || (slots.length === 0 && !followsHome(name))) continue;
+      for (const other of fixedVolumesOf(spec.TaskTemplate).keys())
+        if (followsHome(other) || own.some((location) => location.volume === other)) volumes.add(other);
+    }
+  return [...volumes].slice(1).sort();
 }
 
 /** Throws if the store shows that either node cannot take part in the move. */
@@ -188,7 +219,9 @@ export function planStart(view: ClusterView, planned: readonly Draft<VolumeMove>
     const together = planned.flatMap(({ id }) => (id === row.id ? [] : id));
     return storeMove(
       view,
-      canTransfer(view, row.from, row.to) ? { ...row, state: 'copying', isLive: true, together } : row,
+      canTransfer(view, row.from, row.to)
+        ? { ...row, state: 'copying', isLive: true, together }
+        : { ...row, ...(together.length > 0 && { together }) },
     );
   });
 }

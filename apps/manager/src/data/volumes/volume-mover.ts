@@ -40,6 +40,8 @@ export class VolumeMover extends LeaderLoop {
   readonly #running = new Map<string, AbortController>();
   /** The signals of the moves that are ready to stop their tasks. */
   readonly #caughtUp = new WeakSet<AbortSignal>();
+  /** The signals of the moves whose copy is complete. */
+  readonly #copied = new WeakSet<AbortSignal>();
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
@@ -115,6 +117,9 @@ export class VolumeMover extends LeaderLoop {
     await this.#update(move, { ...start, copiedBytes: 0, totalBytes: diskBytes }, signal);
     const digest =
       (isLive && (await this.#copyLive(move, signal))) || (await this.#copyStopped(move, signal));
+    // No volume leaves before all are copied, so that a failed copy does not split them.
+    this.#copied.add(signal);
+    while (!this.#haveOthers(move, this.#copied, isActiveMove)) await sleep(pollMs, undefined, { signal });
     const replacedVolume =
       (await this.nodes.commit(to, volume, { moveId, digest, labels }, signal)) ?? undefined;
     const sourceCreatedByMs = canTransfer(this.store.view()) ? createdAtMs : undefined;
@@ -164,7 +169,7 @@ export class VolumeMover extends LeaderLoop {
     // Check again, because the copy may have taken hours.
     await this.#check(move, signal, true);
     this.#caughtUp.add(signal);
-    for (let polls = 1; !this.#areOthersReady(move); polls++)
+    for (let polls = 1; !this.#haveOthers(move, this.#caughtUp, (other) => other?.isLive === true); polls++)
       await (polls % pollsPerPass === 0 ? copy.pass() : sleep(pollMs, undefined, { signal }));
     await this.#untilStopped(move, signal);
     await this.#update(move, { state: 'verifying' }, signal);
@@ -188,14 +193,21 @@ export class VolumeMover extends LeaderLoop {
     }
   }
 
-  /** Throws if one of the other moves has failed, because a task cannot run with its volumes on two nodes. */
-  #areOthersReady({ together = [] }: Readonly<VolumeMove>): boolean {
+  /**
+   * Whether the other moves that `count` have reached a step. Throws if one has failed, because a task cannot run with
+   * its volumes on two nodes.
+   */
+  #haveOthers(
+    { together = [] }: Readonly<VolumeMove>,
+    reached: WeakSet<AbortSignal>,
+    count: (other: Readonly<VolumeMove> | undefined) => boolean,
+  ): boolean {
     return together.every((volume) => {
       const other = volumeMoves.rows(this.store.view()).get(volume);
       if (other?.state === 'failed')
         throw new EnxameError('conflict', `the move of volume ${volume} failed: ${other.error}`);
       const signal = this.#running.get(volume)?.signal;
-      return !other?.isLive || (signal !== undefined && this.#caughtUp.has(signal));
+      return !count(other) || (signal !== undefined && reached.has(signal));
     });
   }
 

@@ -137,7 +137,8 @@ export class MoveRequestDto {
   replace?: boolean;
   @Field(['string'], {
     optional: true,
-    description: 'Further volumes to move at the same time, so that their tasks stop only once',
+    description:
+      'Further volumes to move at the same time. Those that services mount beside them always move too',
   })
   together?: string[];
 }
@@ -170,6 +171,11 @@ export class MoveDto {
     description: 'The new name of the volume that was replaced on the target node',
   })
   replacedVolume?: string;
+  @Field(['string'], {
+    optional: true,
+    description: 'The volumes that move at the same time, on request or because services mount them together',
+  })
+  together?: string[];
   @Field([WaitingTaskDto], { description: 'The tasks that use the volume and are not running yet' })
   waitingTasks!: WaitingTaskDto[];
 }

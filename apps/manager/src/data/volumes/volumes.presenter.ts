@@ -90,7 +90,7 @@ export function presentLocation(view: ClusterView, location: Readonly<VolumeLoca
 }
 
 export function presentMove(view: ClusterView, move: Readonly<Draft<VolumeMove>>): MoveDto {
-  const { id, from, to, state, copiedBytes, totalBytes, error, replacedVolume } = move;
+  const { id, from, to, state, copiedBytes, totalBytes, error, replacedVolume, together = [] } = move;
   const waitingTasks = locationsOfVolume(view, id)
     .filter(({ node }) => node.id === from.id || node.id === to.id)
     .flatMap((location) =>
@@ -111,6 +111,7 @@ export function presentMove(view: ClusterView, move: Readonly<Draft<VolumeMove>>
     totalBytes,
     ...(error && { error }),
     ...(replacedVolume && { replacedVolume }),
+    ...(together.length > 0 && { together }),
     waitingTasks,
   };
 }

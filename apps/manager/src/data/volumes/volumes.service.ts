@@ -33,6 +33,7 @@ import {
   planFailure,
   planStart,
   recordedNodesOf,
+  volumesBeside,
   whyUnreachable,
 } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
@@ -132,11 +133,32 @@ export class VolumesService {
     return to !== undefined;
   }
 
+  /** Adds the volumes that must stay with these, because a task cannot run with its volumes on two nodes. */
   async #planMoves(volumes: readonly string[], request: MoveRequestDto): Promise<Draft<VolumeMove>[]> {
     const planned: Draft<VolumeMove>[] = [];
+    const seen = new Set<string>();
     for (const name of volumes) {
-      const row = await this.#planMove(name, request);
-      if (row !== undefined) planned.push(row);
+      const row = seen.has(name) ? undefined : await this.#planMove(name, request);
+      seen.add(name);
+      if (row === undefined) continue;
+      planned.push(row);
+      for (const other of volumesBeside(this.store.view(), name, row.from)) {
+        const isNamed = volumes.includes(other);
+        if (seen.has(other) || (!isNamed && this.#isWaiting(other, request))) continue;
+        seen.add(other);
+        const beside = await this.#planMove(other, { ...request, from: row.from.id }).catch(
+          (error: unknown) => {
+            if (isNamed || !(error instanceof EnxameError)) throw error;
+            // A volume whose directory is gone must not keep the others on the node.
+            if (error.code === 'not-found') return undefined;
+            throw new EnxameError(
+              error.code,
+              `volume ${other} must move with ${name}, because services mount them together, but ${error.message}`,
+            );
+          },
+        );
+        if (beside !== undefined) planned.push(beside);
+      }
     }
     return planned;
   }
@@ -171,6 +193,15 @@ export class VolumesService {
       this.nodes.facts(to, volume, signal),
     ]);
     view = this.store.view();
+    // A script may name a volume that an earlier move has taken along.
+    if (
+      isRepeated &&
+      last.state === 'done' &&
+      last.together?.length &&
+      from.id === last.from.id &&
+      source.volume?.movedTo !== undefined
+    )
+      return undefined;
     const { diskBytes } = checkVolumes(view, move, { source, target: there });
     return { ...move, state: 'stopping', copiedBytes: 0, totalBytes: diskBytes };
   }
@@ -182,7 +213,12 @@ export class VolumesService {
     if (turn === undefined || planned === undefined) return presentMove(view, findMove(view, volume));
     const { operation } = operationAhead(view, turn.volumes, turn.id) ?? {};
     return {
-      ...presentMove(view, { ...planned, state: 'copying', isLive: true }),
+      ...presentMove(view, {
+        ...planned,
+        state: 'copying',
+        isLive: true,
+        together: turn.volumes.filter((name) => name !== volume),
+      }),
       // A waiting move holds the lock while it is replanned, and must not be shown as waiting for itself.
       waitsFor: operation === 'move' ? undefined : operation,
     };
@@ -197,7 +233,11 @@ export class VolumesService {
       const move = findMove(view, volume);
       if (!isActiveMove(move))
         throw new EnxameError('conflict', `nothing to cancel: volume ${volume} is not being moved`);
-      return [volumeMoves.patch(move, { state: 'failed', error: cancelled })];
+      const others = (move.together ?? [])
+        .map((name) => volumeMoves.rows(view).get(name))
+        .filter(isActiveMove)
+        .filter(({ together }) => together?.includes(volume));
+      return [move, ...others].map((each) => volumeMoves.patch(each, { state: 'failed', error: cancelled }));
     });
   }
 
