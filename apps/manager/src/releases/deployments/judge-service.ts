@@ -31,6 +31,7 @@ import {
 } from '#libs/orchestrator';
 import { jobsAwaitedBy, type Step } from './deployment-table.js';
 import { hasCrashedSince, replicasOf } from './final-verdict.js';
+import { volumesWithoutWorkOf } from './lost-work.js';
 import { runsOnce } from './stack-content.js';
 
 export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
@@ -263,9 +264,10 @@ export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<
     );
 }
 
-/** A paused update, a halted service or a failed job is retried only if its spec is written again. */
+/** A paused update, a halted service, or a job that has failed or lost its work, is retried only if its spec is written again. */
 export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
   if (!runsOnce(view, service.spec)) return isPaused(service) || isHalted(service);
+  if (liveTasks(view, service).length === 0 && volumesWithoutWorkOf(view, service).length > 0) return true;
   const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
   const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
   const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));

@@ -16,6 +16,7 @@ import { crashesJudgedUntil } from './final-verdict.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { removeParked } from './parked-services.js';
+import { withLostWork } from './lost-work.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { awaitedPromotions } from './promotion-order.js';
@@ -74,7 +75,7 @@ export function planDeployment(
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
   const judged = deployment.steps.map((step) => {
-    if (!isWatched(step)) return step;
+    if (!isWatched(step)) return withLostWork(input.view, step);
     const { isBlocked, ...verdict } = judgeService(input.view, step);
     // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
     const key = `${step.name} ${countArrived(deployment.steps)}`;
