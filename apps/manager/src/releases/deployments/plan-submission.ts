@@ -32,6 +32,7 @@ import { requireNoUnseenRun } from './awaited-jobs.js';
 import {
   historyOf,
   isOpen,
+  pinnedSpecOf,
   type DeployedService,
   type Deployment,
   type NewDeployment,
@@ -42,6 +43,7 @@ import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './depl
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { withSitesOf } from './site-handover.js';
 import { planSnapshot } from './snapshot-rules.js';
 import {
   contentOf,
@@ -223,12 +225,18 @@ function changedByOthers(
 ): string[] {
   const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
   if (lastSuccess < 0 || history.some(isOpen)) return [];
-  const deployed = history.slice(lastSuccess).flatMap(({ content }) => content.services);
+  // A failed deployment may itself have left a service with its old routes, or with the digest of its old image.
+  const deployedAs = (live: ServiceSpec): ServiceSpec[] =>
+    history.slice(lastSuccess).flatMap(({ content, steps }) => {
+      const service = content.services.find(({ spec }) => spec.Name === live.Name);
+      if (service === undefined) return [];
+      const keepsSites = steps.some((step) => step.name === live.Name && step.keepsSites);
+      return [keepsSites ? withSitesOf(live, service.spec) : service.spec, pinnedSpecOf(service)];
+    });
   const isSame = (live: ServiceSpec, spec: ServiceSpec): boolean =>
-    spec.Name === live.Name &&
     differencesOf(view, live, spec).every(({ field }) => ignoredFields.includes(field));
   return services.flatMap(({ spec: live }) =>
-    deployed.some(({ spec }) => isSame(live, spec)) ? [] : live.Name,
+    deployedAs(live).some((spec) => isSame(live, spec)) ? [] : live.Name,
   );
 }
 
