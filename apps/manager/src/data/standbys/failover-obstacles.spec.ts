@@ -72,6 +72,22 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       expect(await homeAfterLoss()).to.equal('n1');
     });
 
+    it('is warned that joining two standbys suspends their failover', async () => {
+      const { spec } = view().serviceByName('db')!;
+      const mounting = (...names: string[]): ServiceSpec['TaskTemplate'] => ({
+        ContainerSpec: {
+          Image: 'demo:1',
+          Mounts: names.map((Source) => ({ Type: 'volume', Source, Target: `/${Source}` })),
+        },
+      });
+      update('web', () => ({ Labels: spec.Labels!, TaskTemplate: mounting('uploads') }));
+      await cluster.runFor(10_000);
+      const reader = { Name: 'report', TaskTemplate: mounting('rows', 'uploads') };
+      expect([...sharedFailoverRule({ view: view(), spec: reader } as never)].join()).to.contain(
+        'joins the standbys of db and web',
+      );
+    });
+
     it('is warned that its own standby takes over by itself too', () => {
       expect(warningsFor({ 'enxame.standby': '1m' }).join()).to.contain('it fails over by itself too');
       expect(warningsFor({})).to.deep.equal([]);

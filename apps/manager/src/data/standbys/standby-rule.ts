@@ -17,7 +17,14 @@ import {
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, whyNoLeases } from './failover-rules.js';
-import { forbidsFailover, labelledServices, localVolumeNames, usersOf } from './volume-groups.js';
+import {
+  forbidsFailover,
+  groupsOf,
+  labelledServices,
+  localVolumeNames,
+  overlap,
+  usersOf,
+} from './volume-groups.js';
 
 const label = serviceLabels.standby.intervalMs;
 
@@ -84,13 +91,17 @@ export function* failoverRule({ view, spec }: RuleInput): Objections {
 export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
   const isAuto = (each: ServiceSpec): boolean => settingsOf(each).standby.failover === 'auto';
   if (!isAuto(spec) && !labelledServices(view.services).some((each) => isAuto(each.spec))) return;
-  const others = new Set(usersOf(view, [...fixedVolumesOf(spec.TaskTemplate).keys()]));
+  const own = [...fixedVolumesOf(spec.TaskTemplate).keys()];
+  const others = new Set(usersOf(view, own));
   for (const other of others)
     if (other.spec.Name !== spec.Name)
       for (const next of usersOf(view, localVolumeNames(view, other))) others.add(next);
   const group = [spec, ...[...others].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))];
   const auto = group.find(isAuto);
   if (auto === undefined) return;
+  const joined = groupsOf(view).filter((each) => overlap(each, { volumes: own }));
+  if (joined.length > 1)
+    yield `service ${spec.Name} joins the standbys of ${joined.map(({ owner }) => owner.spec.Name).join(' and ')} into one. Until one node has a copy of all their volumes, none of them fails over by itself`;
   const { name } = serviceLabels.standby.failover;
   const manual = group.find(forbidsFailover);
   const undecided = group.find((each) => !isAuto(each) && settingsOf(each).standby.intervalMs !== undefined);

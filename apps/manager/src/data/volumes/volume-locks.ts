@@ -20,6 +20,7 @@ import {
   operationOn,
   planFound,
   planRescuedStandbys,
+  promotions,
   transfersFeature,
   urgentPromotionOf,
   volumeLocks,
@@ -49,6 +50,8 @@ import { canQueue, lastPlace, operationAhead } from './volume-queue.js';
 
 const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
+/** A holder that has not made way for a failover by then was lost with the node. */
+const makesWayMs = 2_000;
 const pollMs = 100;
 
 export interface LockRequest {
@@ -93,6 +96,14 @@ function busy({ volume, operation }: { volume: string; operation: VolumeOperatio
   );
 }
 
+/** A backup or an export only reads, and may take hours or wait for ever for a lost node. So a failover goes first. */
+function promotionBefore(
+  view: ClusterView,
+  { operation, volumes }: Pick<LockRequest, 'operation' | 'volumes'>,
+): ReturnType<typeof urgentPromotionOf> {
+  return ['backup', 'export'].includes(operation) ? urgentPromotionOf(view, volumes) : undefined;
+}
+
 @Injectable()
 export class VolumeLocks {
   constructor(
@@ -127,10 +138,8 @@ export class VolumeLocks {
           ),
         );
     };
-    // A backup or an export only reads, and may take hours or wait for ever for a lost node.
     const makeWay = (): void => {
-      const urgent =
-        ['backup', 'export'].includes(operation) && urgentPromotionOf(this.store.view(), volumes);
+      const urgent = promotionBefore(this.store.view(), { operation, volumes });
       if (urgent)
         lost.abort(
           new EnxameError(
@@ -313,7 +322,8 @@ export class AbandonedLocks extends LeaderLoop {
       log,
       name: 'volume locks',
       failure: 'cannot release the lock of a volume',
-      runsAfter: ({ table }) => table === volumeLocks.name || table === volumeTurns.name,
+      runsAfter: ({ table }) =>
+        table === volumeLocks.name || table === volumeTurns.name || table === promotions.name,
     });
   }
 
@@ -333,8 +343,12 @@ export class AbandonedLocks extends LeaderLoop {
         .filter(({ move }) => !move)
         .map((row) => [volumeTurns, row] as const),
     ];
-    for (const [table, { id, version }] of rows) {
-      const atMs = known.get(`${id} ${version}`) ?? nowMs + abandonedAfterMs;
+    for (const [table, { id, version, operation }] of rows) {
+      const isInTheWay = table === volumeLocks && promotionBefore(view, { operation, volumes: [id] });
+      const atMs = Math.min(
+        known.get(`${id} ${version}`) ?? Infinity,
+        nowMs + (isInTheWay ? makesWayMs : abandonedAfterMs),
+      );
       this.#expiries.set(`${id} ${version}`, atMs);
       if (atMs <= nowMs) changes.push(table.delete(id, version));
     }
