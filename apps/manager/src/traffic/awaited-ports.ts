@@ -13,7 +13,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isWriter, portSpecOf } from '#libs/orchestrator';
+import { isRescue, isWriter, portSpecOf } from '#libs/orchestrator';
 import { greetingsOf, portsLike, type Model } from './entry-ports.js';
 
 /** The tasks that start together share one answer from the running task's node. */
@@ -76,8 +76,8 @@ export class PortAdviser {
     const entryPorts = [...new Set([...routed, ...published])].filter(
       (port) => !isUpdate || !isElected(port),
     );
-    // A rollback must arrive, also if one of the earlier routes never worked.
-    const mayGreet = mayFail && kind !== 'rollback';
+    // A rescue must arrive, also if one of the earlier routes never worked.
+    const mayGreet = mayFail && !isRescue(service);
     const greetings = greetingsOf(view, service, ({ port: named, protocol }) => {
       const port = named ?? query.exposedPort;
       // A server of plain HTTP may ignore the test requests, so it must answer only if its predecessors did.

@@ -1,3 +1,4 @@
+import { rollbackAction, undoAction } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { Cluster, running, type Events, type Options } from './testing/listening-cluster.js';
 
@@ -67,9 +68,9 @@ const courses: Record<string, (cluster: Cluster, change: Change, service: Option
     await cluster.crash();
     return cluster.release(tag, more);
   },
-  // An undo that replaces the code is not rolled back, so such changes remain updates here.
-  'as an undo': (cluster, [tag, more]) =>
-    cluster.release(tag, { ...more, ...(tag === 'both' && { isUndo: true }) }),
+  // A rollback does not wake a service to try its code.
+  'as an undo': (cluster, [tag, more], { canSleep }) =>
+    cluster.release(tag, { ...more, ...((tag === 'both' || !canSleep) && { isUndo: true }) }),
   'after a rollback': async (cluster, change) => {
     await cluster.release(change[0], { ...change[1], untilS: 1 });
     await cluster.rollBack();
@@ -195,4 +196,16 @@ describe('a sole task that listens on a new port instead of the one that was ser
     expect(await cluster.release('moved')).to.match(/^rolled-back: .* on 8080, but not on port 80/);
     expect(cluster.downS).to.be.within(30, 35);
   });
+});
+
+describe('going back from a version that works', () => {
+  for (const action of [undoAction, rollbackAction])
+    for (const order of ['start-first', undefined] as const)
+      it(`keeps requests from a version that hangs, when ${action} ${order ?? 'stop-first'}`, async () => {
+        const cluster = await running('both', { replicas: 3, order, hurries: true });
+        const outcome = await cluster.release('loads9999', { isUndo: true, action, untilS: 10 });
+        expect([outcome, cluster.isServing]).to.deep.equal(['running', true]);
+        expect(await cluster.follow()).to.match(/^rolled-back/);
+        expect([cluster.isServing, cluster.isStable]).to.deep.equal([true, true]);
+      });
 });

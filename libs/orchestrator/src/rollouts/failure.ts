@@ -3,7 +3,7 @@ import { isWanted, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { givesUpUndo } from './careful-undo.js';
 import { refutationOf } from './lookup.js';
-import { amended, holdsEarlierPorts, latestOf, rolloutRules, type Failure } from './record.js';
+import { amended, holdsEarlierPorts, latestOf, leavesProven, rolloutRules, type Failure } from './record.js';
 import { isOnTrial, taskFailure } from './status.js';
 
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
@@ -31,7 +31,7 @@ export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = f
   const goesBack =
     service.previousSpec !== undefined &&
     (latestOf(service).kind === 'rollback'
-      ? givesUpUndo(board) || (mustGoBack && holdsEarlierPorts(service))
+      ? givesUpUndo(board) || (mustGoBack && (leavesProven(service) || holdsEarlierPorts(service)))
       : mustGoBack || isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
   const rollback = goesBack ? input.planRollback(service, failure) : undefined;
   if (rollback?.refusals.length === 0) board.writeSpec(rollback.changes);

@@ -32,7 +32,7 @@ export {
   type Failure,
 } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
-export { undoAction, undoesProven } from './record.js';
+export { isRescue, rollbackAction, undoAction, undoesProven } from './record.js';
 export { restoredSpec } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
 export { refutation, rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';

@@ -18,8 +18,10 @@ import {
   amended,
   holdsEarlierPorts,
   isProven,
+  isRescue,
   keepsTasks,
   latestOf,
+  leavesProven,
   rolloutRules,
   type Failure,
 } from './record.js';
@@ -112,8 +114,8 @@ function noteMovedPorts(board: ServiceBoard, entrances: readonly Entrance[]): vo
 export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortVerdict {
   const { input, service } = board;
   const entrances = input.entrancesOf === undefined ? [] : input.entrancesOf(input.view, service);
-  // A rollback must not wait, or the restart planner would bring the failed version back.
-  const mayWait = moment === 'end' || latestOf(service).kind !== 'rollback';
+  // A rescue must not wait, or the restart planner would bring the failed version back.
+  const mayWait = moment === 'end' || !isRescue(service);
   if (entrances === undefined) return { is: mayWait ? 'waiting' : 'open' };
   recordServedPorts(board, entrances);
   noteMovedPorts(board, entrances);
@@ -206,7 +208,7 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
     };
     if (finding.is === 'portless') return fail(portless);
     const isListening = finding.is === 'mismatch' || finding.is === 'mute';
-    if (isListening && moment === 'during' && latestOf(board.service).kind === 'rollback') return [];
+    if (isListening && moment === 'during' && isRescue(board.service)) return [];
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
       if (!isPast(board, finding.sinceMs + unansweredMsMax)) return blocks;
@@ -289,7 +291,7 @@ function limitMsOf(
     kind === 'running' &&
     entrance.knowsOldPorts &&
     hasServed(entrance) &&
-    latestOf(board.service).kind === 'update';
+    (latestOf(board.service).kind === 'update' || leavesProven(board.service));
   return (mayBeSlow ? deadlineMs : undefined) ?? (hasMoved ? movedMsMax : closedMsMax[kind][is]);
 }
 

@@ -40,15 +40,28 @@ export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): b
 
 /** The verb with which the `cause` of an undo begins. */
 export const undoAction = 'undone';
+/** The same for `docker service rollback`. */
+export const rollbackAction = 'rolled back';
 
 /**
- * True while an undo leaves a version that is proven and has not failed since. The earlier version may no longer work,
- * as on a migrated schema, so this is an update rather than a rescue.
+ * True while a user's undo or rollback leaves a version that is proven and has not failed since. The earlier version may
+ * no longer work, as on a migrated schema, so this is an update rather than a rescue.
  */
-export function undoesProven({ rollouts = [], revisionId, stableRevisionId }: Readonly<Service>): boolean {
-  const { kind, cause, from } = rollouts.at(-1) ?? {};
-  if (kind !== 'rollback' || !cause?.startsWith(undoAction) || revisionId === stableRevisionId) return false;
+export function leavesProven({ rollouts = [], revisionId, stableRevisionId }: Readonly<Service>): boolean {
+  const { kind, cause = '', from } = rollouts.at(-1) ?? {};
+  const isRequested = cause.startsWith(undoAction) || cause.startsWith(rollbackAction);
+  if (kind !== 'rollback' || !isRequested || revisionId === stableRevisionId) return false;
   return from?.revisionId === stableRevisionId && rollouts.at(-2)?.state !== 'failed';
+}
+
+/** As `leavesProven`, but not for `docker service rollback`, which keeps Swarm's pace and failure action. */
+export function undoesProven(service: Readonly<Service>): boolean {
+  return leavesProven(service) && latestOf(service).cause!.startsWith(undoAction);
+}
+
+/** True if the latest rollout leaves a version that is not known to work. It must arrive, so its tasks are not held back. */
+export function isRescue(service: Readonly<Service>): boolean {
+  return service.rollouts?.at(-1)?.kind === 'rollback' && !leavesProven(service);
 }
 
 const programOf = ({ TaskTemplate }: ServiceSpec): string =>

@@ -23,6 +23,7 @@ import {
 import {
   archiveAll,
   keptDigestWarnings,
+  rollbackAction,
   rolloutCheck,
   restoredSpec,
   rolloutSettings,
@@ -125,7 +126,7 @@ export function rollbackTarget(
     throw new EnxameError('failed-precondition', `service ${id} does not have a previous spec`);
   return {
     spec: withEarlierImage(view, restoredSpec('rollback', spec, previousSpec)),
-    action: 'rolled back',
+    action: rollbackAction,
   };
 }
 

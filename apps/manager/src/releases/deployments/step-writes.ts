@@ -34,6 +34,7 @@ import { doubtAbout } from './final-verdict.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
+import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored, plainly, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
@@ -371,19 +372,6 @@ export function stopAwaitedJob(transaction: Transaction, step: Step): Step {
   );
 }
 
-/**
- * Whether a service may return to the version that a failed undo was taking back. That version must be proven, and the
- * data must not have been set back under it.
- */
-function mayGiveUpUndo(
-  view: ClusterView,
-  { stack }: Readonly<Deployment>,
-  service: Readonly<Service>,
-): boolean {
-  const { revisionId = service.revisionId } = stableVersion(view, service) ?? {};
-  return revisionId !== service.revisionId && !isDataRestored(view, stack);
-}
-
 /** Ends a step whose rollout is still open, so that its version does not go live later with nobody watching. */
 export function withdraw(
   transaction: Transaction,
@@ -404,7 +392,7 @@ export function withdraw(
   if (kind === 'undo') {
     if (state === 'failed') return withdrawUndo(transaction, deployment, service, ended());
     const { isNew: _isNew, ...staying } = ended();
-    return staying;
+    return withdrawUndo(transaction, deployment, service, staying);
   }
   // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
   const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);
@@ -435,22 +423,30 @@ export function withdraw(
 }
 
 /**
- * The user wants an undo's version, so it stays even if the undo is cancelled. It is given up if it cannot start,
- * because it would otherwise go live whenever the obstacle is gone.
+ * Returns a service to the version that worked before an unfinished undo, unless the data was set back under it. An
+ * undo that cannot start would otherwise go live whenever the obstacle is gone.
  */
 function withdrawUndo(
   transaction: Transaction,
-  deployment: Readonly<Deployment>,
+  { stack }: Readonly<Deployment>,
   service: Readonly<Service>,
   step: Step,
 ): Step {
   const { view, context } = transaction;
   const { id, state, code } = latestRollout(view, service);
-  const isStuck = code === 'no-node' || state === 'running';
-  if (!step.hasWritten || id !== step.rolloutId || !isStuck || !mayGiveUpUndo(view, deployment, service))
-    return step;
-  const { changes, refusals } = planAutomaticRollback(context, service, { reason: step.text });
-  if (refusals.length > 0) return step;
-  transaction.add(changes);
-  return { ...step, state: 'rolled-back', text: `rolled back: ${step.text}` };
+  const isOpen = id === step.rolloutId && (code === 'no-node' || state === 'running');
+  const proven = servedBefore(view, service);
+  if (!step.hasWritten || !isOpen || proven === undefined || isDataRestored(view, stack)) return step;
+  const isCancelled = step.state === 'cancelled';
+  const target = rollbackTarget(view, service);
+  const order = undoOrder(service.spec, target.spec);
+  const { changes, refusals } = isCancelled
+    ? planRestore(context, service, { ...target, action: 'cancelled', order })
+    : planAutomaticRollback(context, service, { reason: step.text });
+  if (refusals.length > 0)
+    return { ...step, text: `${step.text}; cannot roll back: ${plainly(refusals[0]!)}` };
+  transaction.add(changes.map((change) => withStableVersion(change, proven)));
+  return isCancelled
+    ? { ...step, text: `${step.text}; the update is rolled back` }
+    : { ...step, state: 'rolled-back', text: `rolled back: ${step.text}` };
 }

@@ -12,7 +12,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { specHistory } from '#libs/orchestrator';
+import { rollbackAction, specHistory } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { awaitsPorts } from '../../../../../libs/orchestrator/src/rollouts/status.js';
@@ -61,8 +61,10 @@ export interface Events {
   untilS?: number;
   /** Node n1 is drained at this time. */
   drainAtS?: number;
-  /** The spec is written as `undo` does it. */
+  /** The spec is written as a rollback. */
   isUndo?: true;
+  /** That rollback's verb, if it is not `docker service rollback`. */
+  action?: string;
 }
 
 /** The real leader loops, watch and adviser, with nodes whose programs listen as their image's tag says. */
@@ -267,16 +269,16 @@ export class Cluster {
     if (this.#options.canSleep) spec.Labels!['enxame.scale'] = '0..2';
     if (strategy)
       Object.assign(spec.Labels!, { 'enxame.rollout': strategy, 'enxame.rollout.step-time': '10s' });
-    if (more.isUndo) this.#restore(spec);
+    if (more.isUndo) this.#restore(spec, more.action);
     else if (world.view.services.get(web)) world.updateService(web, spec);
     else world.createService(spec);
-    return this.#follow(more);
+    return this.follow(more);
   }
 
   /** As `docker service rollback`. */
   rollBack(): Promise<string> {
     this.#restore(rollbackTarget(this.#world.view, this.#world.service(web)).spec);
-    return this.#follow({});
+    return this.follow();
   }
 
   /** Crashes the newest task, if a rollout is still watching it. Returns how that rollout ended. */
@@ -285,19 +287,20 @@ export class Cluster {
     const task = this.#alive().findLast(({ rolloutId }) => rolloutId === id);
     if (task !== undefined && state === 'running') this.#world.failTask(task);
     this.#world.settle();
-    return this.#follow({});
+    return this.follow();
   }
 
-  #restore(spec: ServiceSpec): void {
+  #restore(spec: ServiceSpec, action = rollbackAction): void {
     const world = this.#world;
     const context = { view: world.view, access: rootAccess(), nowMs: world.nowMs, newId: world.newId };
-    const { changes, refusals } = planRestore(context, world.service(web), { spec, action: 'rolled back' });
+    const { changes, refusals } = planRestore(context, world.service(web), { spec, action });
     expect(refusals).to.deep.equal([]);
     world.commit(changes);
     world.settle();
   }
 
-  async #follow(more: Events): Promise<string> {
+  /** Lets the latest rollout go on, and returns how it ended. */
+  async follow(more: Events = {}): Promise<string> {
     const world = this.#world;
     const latest = world.service(web).rollouts!.at(-1)!;
     // The leader may have rolled the change back already.

@@ -110,6 +110,7 @@ function serviceOf(text: string): ServiceRequestDto {
         ? { Global: {} }
         : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
+    ...(has('continue') && { UpdateConfig: { FailureAction: 'continue' } }),
     ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
   };
   if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
