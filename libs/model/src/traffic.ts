@@ -21,6 +21,8 @@ export interface RevisionTraffic {
   streaming?: number;
   /** Of a revision's `requests`: those whose client left before the response headers. */
   abandoned?: number;
+  /** Of a route's `errors`: those that no task's program sent. Gateways up to 0.9.0 do not report it. */
+  unanswered?: number;
 }
 
 export interface ServiceTraffic {

@@ -67,6 +67,7 @@ export class RequestMonitor {
       method: record.method,
       protocol: status === 101 ? 'websocket' : 'http',
       status,
+      isFromTask: taskId !== undefined && record.responseMs !== undefined && !record.isTaskFailure,
       latencyMs,
       durationMs,
       requestBytes: record.requestBytes,

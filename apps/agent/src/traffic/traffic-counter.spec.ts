@@ -53,6 +53,13 @@ describe('the traffic counter', () => {
     expect(reports[0]!.services).to.deep.equal(reports[1]!.services);
   });
 
+  it("tells the gateway's own errors from those that a task sent", () => {
+    counter.record({ ...request, status: 503, isFromTask: true });
+    counter.record({ ...request, status: 504, count: 2 });
+    counter.report();
+    expect(reports[0]!.services[web.serviceId]!.routes!['shop']).to.include({ errors: 3, unanswered: 2 });
+  });
+
   it('counts what clients saw by route, and every attempt by revision', async () => {
     counter.recordRetry({ ...web, revisionId: canary, latencyMs: 1 });
     counter.record(request);

@@ -25,6 +25,8 @@ export interface FinishedRequest {
   protocol: 'http' | 'websocket' | 'sse';
   /** 0 if there was no response, and 499 if the client disconnected first. */
   status: number;
+  /** The status came from a task, not from the gateway. */
+  isFromTask?: boolean;
   /** The time until the response headers. */
   latencyMs: number;
   durationMs: number;
@@ -118,6 +120,8 @@ export class TrafficCounter {
     // Count at most one period, because the earlier part of a long request was already reported as an open request.
     counts.busyMs += request.count * Math.min(request.durationMs, trafficPeriodsMs.busy);
     count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
+    if (isError && !request.isFromTask)
+      add(entryOf(counts.routes, request.route), 'unanswered', request.count);
     if (revisionId === undefined) return;
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
@@ -218,7 +222,7 @@ function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number, ti
 
 function add(
   traffic: RevisionTraffic,
-  field: 'open' | 'waiting' | 'streaming' | 'abandoned',
+  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered',
   amount: number,
 ): void {
   if (amount > 0) traffic[field] = (traffic[field] ?? 0) + amount;

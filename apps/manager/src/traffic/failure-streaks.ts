@@ -3,6 +3,8 @@ import type { ClusterView, RevisionId, ServiceId, TrafficReport } from '#libs/mo
 
 export interface FailureStreak {
   count: number;
+  /** How many of the latest got no answer from the program. Any answer, even an error page, shows that it serves. */
+  unanswered: number;
   /** By the leader's clock. */
   lastAtMs: number;
 }
@@ -21,10 +23,13 @@ export class FailureStreaks {
       if (service === undefined) continue;
       const counts = Object.values(routes);
       const count = counts.reduce((sum, { errors }) => sum + errors, 0);
+      const unanswered = counts.reduce((sum, each) => sum + (each.unanswered ?? 0), 0);
+      const before = this.#streaks.get(service.id);
       if (counts.some(({ requests, errors }) => requests > errors)) this.#streaks.delete(service.id);
       else if (count > 0)
         this.#streaks.set(service.id, {
-          count: count + (this.#streaks.get(service.id)?.count ?? 0),
+          count: count + (before?.count ?? 0),
+          unanswered: unanswered < count ? 0 : unanswered + (before?.unanswered ?? 0),
           lastAtMs: nowMs,
           revisionId: service.revisionId,
         });

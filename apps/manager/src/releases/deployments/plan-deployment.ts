@@ -20,7 +20,13 @@ import { withLostWork } from './lost-work.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { awaitedPromotions } from './promotion-order.js';
-import { failureBeforePruning, requestFailure, routeFailure, type Streaks } from './route-outcome.js';
+import {
+  failureBeforePruning,
+  requestFailure,
+  routeFailure,
+  withErrorWarning,
+  type Streaks,
+} from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
 import {
@@ -116,6 +122,7 @@ export function planDeployment(
     const isOverdue = input.nowMs - watches.get(routesKey)! >= unreached.waitMs;
     outcome = isOverdue ? { state: 'failed', reason: unreached.reason, steps: steps.map(closed) } : {};
   }
+  if (outcome.state === 'succeeded') outcome.steps = steps.map((step) => withErrorWarning(input, step));
   const fields: Fields = { steps, state: 'running', ...outcome };
   // Once another step has failed, failing requests may be only its consequence.
   if (fields.state === 'failed' || fields.state === 'cancelled')

@@ -60,7 +60,7 @@ describe("the requests in a deployment's proof", () => {
       world.createService(specOf('demo:1'));
       const streaks = new FailureStreaks();
       for (const [atS, requests, errors] of reports) {
-        const routes = { web: { ...emptyTraffic(), requests, errors } };
+        const routes = { web: { ...emptyTraffic(), requests, errors, unanswered: errors } };
         const services = { [web]: { open: 0, held: 0, revisions: {}, routes } };
         streaks.add(world.view, { periodMs: 1_000, services }, atS * 1_000);
       }
@@ -77,7 +77,7 @@ describe("the requests in a deployment's proof", () => {
       };
       const failure = requestFailure({ view: world.view, nowMs: 110_000, streaks }, [step], 100_000);
       expect(failure?.reason ?? '').to.match(
-        fails ? /^the last \d+ requests to service web all got a 5xx/ : /^$/,
+        fails ? /^the last \d+ requests to service web got no answer/ : /^$/,
       );
     });
 });

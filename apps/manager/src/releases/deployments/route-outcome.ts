@@ -68,7 +68,7 @@ export function routeFailure(
 }
 
 /**
- * Undefined unless all recent requests to one of the services have failed. `sinceMs` is when the deployment began to wait
+ * Undefined unless one of the services has answered none of its recent requests. `sinceMs` is when the deployment began to wait
  * for one to succeed. If it has changed anything, that may have been the cure, so only later failures count against it.
  */
 export function requestFailure(
@@ -80,13 +80,25 @@ export function requestFailure(
   const needsLater = nowMs - sinceMs >= waitMs && steps.some(({ hasWritten }) => hasWritten);
   for (const service of servicesOf(view, steps)) {
     const streak = streaks?.of(view, service.id, nowMs);
-    if (streak === undefined || streak.count < countMin || wantedReplicas(service) === 0) continue;
+    if (streak === undefined || streak.unanswered < countMin || wantedReplicas(service) === 0) continue;
     if (needsLater && streak.lastAtMs <= sinceMs + lateMs) continue;
     const { Name: name } = service.spec;
-    const reason = `the last ${streak.count} requests to service ${name} all got a 5xx status or no response. See "enxame logs ${name}"`;
+    const reason = `the last ${streak.unanswered} requests to service ${name} got no answer from it. See "enxame logs ${name}"`;
     return { reason, waitMs };
   }
   return undefined;
+}
+
+/** Errors that the program sends may be meant, as a maintenance page is, so they only earn a warning. */
+export function withErrorWarning(
+  { view, nowMs, streaks }: { view: ClusterView; nowMs: number; streaks?: Streaks },
+  step: Step,
+): Step {
+  const [service] = servicesOf(view, [step]);
+  const count = (service && streaks?.of(view, service.id, nowMs)?.count) ?? 0;
+  if (count < failingRequests.countMin) return step;
+  const warning = `its last ${count} requests all got a 5xx status. See "enxame logs ${step.name}"`;
+  return { ...step, warnings: [...(step.warnings ?? []), warning] };
 }
 
 function servicesOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
