@@ -151,7 +151,7 @@ function withComposeAdvice(cause: Cause): Cause {
 /** Names the version that served before an undo that failed. It may not fit the data if that was replaced since. */
 export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): string[] {
   const { stack, number, kind, state, restores } = undo;
-  if (kind !== 'undo' || state !== 'failed') return [];
+  if (kind !== 'undo' || state !== 'failed' || undo.undoneBy !== undefined) return [];
   const earlier = history.filter((each) => each.number < number);
   const served = Math.max(0, ...earlier.flatMap((each) => (each.state === 'succeeded' ? each.number : [])));
   const hasData = [undo, ...earlier.filter((each) => each.number > served)].some(

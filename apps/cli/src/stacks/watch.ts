@@ -70,7 +70,7 @@ export async function watchToEnd(
     const isBack = ended.state === 'succeeded';
     if (isBack) terminal.print(...ended.notes);
     throw new UserError(
-      `the deployment of ${stack} failed, and ${isBack ? `the stack ${undoResult(ended)}` : `so did the return to deployment ${ended.restores}`}`,
+      `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} failed, and ${isBack ? `the stack ${undoResult(ended)}` : `so did the return to deployment ${ended.restores}`}`,
     );
   }
   if (ended.state === 'failed')

@@ -209,3 +209,12 @@ describe('going back from a version that works', () => {
         expect([cluster.isServing, cluster.isStable]).to.deep.equal([true, true]);
       });
 });
+
+describe('an undo that only moves a published port', () => {
+  it('keeps the working target while an added replica is still monitored', async () => {
+    const cluster = await running('both', { isPublished: true });
+    await cluster.release('both', { replicas: 2, untilS: 2 });
+    expect(await cluster.release('both', { replicas: 2, port: 81, isUndo: true })).to.match(/^rolled-back/);
+    expect([cluster.isServing, ...cluster.cut]).to.deep.equal([true]);
+  });
+});

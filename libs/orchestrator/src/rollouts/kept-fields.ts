@@ -2,12 +2,11 @@
 import type { ServiceSpec } from '#libs/model';
 
 /**
- * - `rollback`: `docker service rollback`, and the automatic rollback of an ordinary update, as in Swarm.
- * - `trial`: the automatic rollback of a canary or blue-green rollout.
+ * - `rollback`: `docker service rollback`, and the automatic rollback of an update, as in Swarm.
  * - `undo`: `enxame rollout undo` and `abort`.
  * - `stack-undo`: `enxame stack undo`.
  */
-export type WayBack = 'rollback' | 'trial' | 'undo' | 'stack-undo';
+export type WayBack = 'rollback' | 'undo' | 'stack-undo';
 
 interface KeptField {
   keptBy: readonly WayBack[];
@@ -21,7 +20,7 @@ export const keptFields: readonly KeptField[] = [
   // The number of replicas follows the load, not the version. A stack's undo restores it all the same, because the
   // stack's deployment set it.
   {
-    keptBy: ['trial', 'undo'],
+    keptBy: ['undo'],
     keepsNew: true,
     read: ({ Mode }) => Mode?.Replicated?.Replicas,
     copy: ({ Mode }, to) => (Mode?.Replicated === undefined ? to : { ...to, Mode }),

@@ -76,12 +76,22 @@ export function keepsTasks(service: Readonly<Service>): boolean {
   // Leaving a failure must not wait. But a rollback that leaves working ports must try its own, like any change.
   if (kind === 'rollback')
     return (
-      rollouts!.at(-2)?.state === 'succeeded' &&
+      leavesWorkingPorts(rollouts!) &&
       !isJob(spec) &&
       movesPorts(previousSpec, spec) &&
       programOf(previousSpec) === programOf(spec)
     );
   return kind === 'check' && from?.number !== to?.number && previousRevisionId === revisionId;
+}
+
+/** True if the spec that the latest rollout leaves had no failure, and no ports that were still to be tried. */
+function leavesWorkingPorts(rollouts: readonly Rollout[]): boolean {
+  const [left, latest] = [rollouts.at(-2), rollouts.at(-1)!];
+  if (left === undefined || left.state === 'succeeded') return left !== undefined;
+  const verdict = rollouts.slice(0, -1).findLast(({ state }) => state === 'succeeded' || state === 'failed');
+  if (verdict?.state === 'failed' || left.to.number !== latest.from?.number) return false;
+  const keptSpec = left.kind === 'check' && left.from?.number === left.to.number;
+  return keptSpec || left.arePortsChecked === true || (left.kind === 'rollback' && left.author === 'enxame');
 }
 
 /** True until such a change's ports are checked. Meanwhile clients are sent to the ports of the previous spec. */

@@ -26,7 +26,6 @@ import {
   rollbackAction,
   rolloutCheck,
   restoredSpec,
-  rolloutSettings,
   specCreation,
   specUpdate,
   splitUpdate,
@@ -146,15 +145,9 @@ export function planAutomaticRollback(
   failure: Failure,
 ): ServiceWrite {
   const { spec } = rollbackTarget(context.view, service);
-  const hasStrategy = rolloutSettings(service.spec).strategy !== undefined;
-  return writeSpec(
-    { ...context, access: rootAccess(), author: 'enxame' },
-    service,
-    hasStrategy
-      ? withEarlierImage(context.view, restoredSpec('trial', service.spec, service.previousSpec!))
-      : spec,
-    { rollback: { ...failure, isAutomatic: true } },
-  );
+  return writeSpec({ ...context, access: rootAccess(), author: 'enxame' }, service, spec, {
+    rollback: { ...failure, isAutomatic: true },
+  });
 }
 
 /** Starts a rollout that checks the service as it is. It writes no spec, so a job does not run again. */

@@ -18,6 +18,7 @@ import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
 import { halt } from './step-writes.js';
 import type { Transaction } from './transaction.js';
+import { originOf } from './undo-order.js';
 
 /**
  * Rolls back the paused update of a failed step, or else stops the service. An undo is taken back whichever check has
@@ -80,12 +81,8 @@ function willBeUndone(view: ClusterView, deployment: Readonly<Deployment>, steps
 /** True for an undo to a version that the data has already been through. An undo can also lead forward again. */
 function goesToOlder(view: ClusterView, { stack, restores }: Readonly<Deployment>): boolean {
   const history = historyOf(view, stack);
-  const originOf = (number: number): number => {
-    const earlier = history.find((row) => row.number === number)?.restores;
-    return earlier === undefined ? number : originOf(earlier);
-  };
   const serving = history.findLast(({ state }) => state === 'succeeded')?.number ?? 0;
-  return restores !== undefined && originOf(restores) < originOf(serving);
+  return restores !== undefined && originOf(history, restores) < originOf(history, serving);
 }
 
 /** A new image, such as a database's, may have converted its files. Running the old one on them is the user's decision. */

@@ -15,6 +15,7 @@ import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil } from './final-verdict.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { takesUndoBack } from './late-undo-failure.js';
 import { removeParked } from './parked-services.js';
 import { withLostWork } from './lost-work.js';
 import { endPausedUpdate } from './paused-update.js';
@@ -137,7 +138,10 @@ export function planDeployment(
   if (fields.state === deployment.state && transaction.changes.length + holds.length === 0)
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
-  if (fields.state === 'failed' && deployment.onFailure === 'rollback')
+  if (
+    fields.state === 'failed' &&
+    (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))
+  )
     return { changes: withUndo(transaction, deployment, steps, fields), watches };
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }

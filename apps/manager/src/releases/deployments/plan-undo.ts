@@ -49,7 +49,7 @@ import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
-import { withUndoOrder } from './undo-order.js';
+import { leadsForward, withUndoOrder } from './undo-order.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
 
 export interface UndoRequest extends Origin {
@@ -127,7 +127,10 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
         services.map((service) => serviceStep(view, stack, service)),
         services,
         [target, ...since].flatMap((row) => row.content.services),
-        Boolean(dataUndo?.volumes.length),
+        {
+          restarts: Boolean(dataUndo?.volumes.length),
+          isForward: leadsForward(historyOf(before, stack), target.number),
+        },
       ),
     ),
     ...removals.filter(({ stage }) => stage === 'prune'),

@@ -1,7 +1,7 @@
 /**
  * Orders the steps of an undo. A deployment updates a service after its dependencies, so an old service has run with
  * its new dependencies, but a new service may never have run with the old ones. An undo therefore uses the reverse
- * order. Pure.
+ * order, unless it leads to a newer deployment. Pure.
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
 import type { ClusterView } from '#libs/model';
@@ -19,7 +19,7 @@ export function withUndoOrder(
   steps: readonly Step[],
   wanted: readonly DeployedService[],
   versions: readonly DeployedService[],
-  restarts: boolean,
+  { restarts, isForward }: { restarts: boolean; isForward: boolean },
 ): Step[] {
   const changing = steps.filter(({ action }) => restarts || action !== 'keep');
   const after = new Map<string, Dependency[]>(steps.map(({ name }) => [name, []]));
@@ -57,9 +57,22 @@ export function withUndoOrder(
   order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
   // The old versions may also need a pruned service without declaring that.
   order(needsPruned, true);
-  // If a service stays at its new version, so do its dependencies.
-  order((first, second) => needs.get(first.name)!.has(second.name), true);
+  // A service has its newer version only while its dependencies have theirs.
+  const needsOther = (one: Step, other: Step): boolean => needs.get(one.name)!.has(other.name);
+  order((first, second) => (isForward ? needsOther(second, first) : needsOther(first, second)), true);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
+}
+
+/** The deployment that first brought the specs of deployment `number`, which may be an undo. */
+export function originOf(history: readonly Readonly<Deployment>[], number: number): number {
+  const earlier = history.find((row) => row.number === number)?.restores;
+  return earlier === undefined ? number : originOf(history, earlier);
+}
+
+/** True if deployment `target` is newer than what was last written to the stack, as after an undo. */
+export function leadsForward(history: readonly Readonly<Deployment>[], target: number): boolean {
+  const last = history.findLast(({ steps }) => steps.some(({ hasWritten }) => hasWritten));
+  return last !== undefined && originOf(history, target) > originOf(history, last.number);
 }
 
 /**

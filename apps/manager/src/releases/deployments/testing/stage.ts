@@ -78,6 +78,7 @@ function serviceOf(text: string): ServiceRequestDto {
         'enxame.rollout.promote': 'manual',
         'enxame.rollout.step-time': '1s',
       }),
+      ...(has('canary') && { 'enxame.rollout': 'canary' }),
       ...(has('volume') && { 'enxame.volumes': 'pinned' }),
       ...(has('sleeps') && { 'enxame.scale': '0..3' }),
       ...(has('cron') && { 'enxame.cron': '* * * * *' }),
