@@ -15,6 +15,8 @@ const specOf = (Image: string, Replicas = 1): ServiceSpec => ({
 
 interface Case {
   reports: [atS: number, requests: number, errors: number][];
+  /** The program has sent the errors. */
+  isAnswered?: true;
   hasWritten?: true;
   /** The service gets this spec after the reports. */
   becomes?: ServiceSpec;
@@ -31,6 +33,7 @@ const cases: Record<string, Case> = {
     ],
     fails: true,
   },
+  'errors that the program has sent': { reports: [[90, 9, 9]], isAnswered: true, fails: false },
   'a few failures': { reports: [[90, 4, 4]], fails: false },
   'failures long ago': { reports: [[40, 9, 9]], fails: false },
   'a success among the failures': {
@@ -54,13 +57,13 @@ const cases: Record<string, Case> = {
 };
 
 describe("the requests in a deployment's proof", () => {
-  for (const [what, { reports, hasWritten, becomes, fails }] of Object.entries(cases))
+  for (const [what, { reports, isAnswered, hasWritten, becomes, fails }] of Object.entries(cases))
     it(`${fails ? 'fail' : 'pass'} it after ${what}`, () => {
       const world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
       world.createService(specOf('demo:1'));
       const streaks = new FailureStreaks();
       for (const [atS, requests, errors] of reports) {
-        const routes = { web: { ...emptyTraffic(), requests, errors, unanswered: errors } };
+        const routes = { web: { ...emptyTraffic(), requests, errors, unanswered: isAnswered ? 0 : errors } };
         const services = { [web]: { open: 0, held: 0, revisions: {}, routes } };
         streaks.add(world.view, { periodMs: 1_000, services }, atS * 1_000);
       }

@@ -3,7 +3,6 @@
  * `cluster/leader/testing/agents.ts`.
  */
 import {
-  emptyTraffic,
   failedAtStart,
   isEnxameError,
   isWanted,
@@ -39,7 +38,6 @@ import {
   planUpdate,
   rollbackTarget,
 } from '../../../objects/services/service-changes.js';
-import { FailureStreaks } from '../../../traffic/failure-streaks.js';
 import { presentRoutes } from '../../../traffic/gateway/route-list.js';
 import { serviceStatus } from '../../../objects/services/service.presenter.js';
 import { serviceHealth } from '../../../problems/health/service-health.js';
@@ -139,17 +137,16 @@ export class Stage {
   skewMs = 0;
   readonly #startMs: number;
   readonly #lines: string[] = [];
-  readonly #streaks = new FailureStreaks();
-  /** The images whose requests fail, and whether the `program` or the `gateway` sends the error. */
-  readonly #errors = new Map<string, string | undefined>();
   #watches: Watches = new Map();
-  /** The tags whose requests all fail. */
-  readonly #erring = new Set<string>();
+  /** The tags whose requests get no answer (`fail`), or an error from the program (`err`). */
+  readonly #erring = new Map<string, string | undefined>();
   readonly #streaks: Streaks = {
-    of: (view, id, nowMs) =>
-      this.#erring.has(view.services.get(id)!.spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!)
-        ? { count: 9, lastAtMs: nowMs }
-        : undefined,
+    of: (view, id, nowMs) => {
+      const { Image } = view.services.get(id)!.spec.TaskTemplate.ContainerSpec!;
+      const how = this.#erring.get(Image.split(/[:@]/)[1]!);
+      if (how !== 'fail' && how !== 'err') return undefined;
+      return { count: 9, unanswered: how === 'fail' ? 9 : 0, lastAtMs: nowMs };
+    },
   };
 
   constructor(
@@ -269,15 +266,13 @@ export class Stage {
         return void this.#lines.push(`stable: ${Image}; history: ${history.join(', ')}${held}`);
       }
       case 'requests':
-        return void (words[1] === 'fail' ? this.#erring.add(first) : this.#erring.delete(first));
+        return void this.#erring.set(first, words[1]);
       case 'tag':
         world.agents.taggedImage = first;
         return;
       case 'spoil':
         world.agents.spoiled.set(first, words[1] as Behaviour);
         return;
-      case 'errors':
-        return void this.#errors.set(`demo:${first}${digest}`, words[1]);
       case 'spec':
         return void this.#lines.push(`spec: ${service().spec.TaskTemplate.ContainerSpec!.Image}`);
       case 'outsider':
@@ -404,7 +399,6 @@ export class Stage {
       case 'quietly':
         for (let tick = 0; tick < (Number(first) * 1_000) / tickMs; tick++) {
           world.runFor(tickMs);
-          if (this.#errors.size > 0) this.#sendRequests();
           this.#commit([]);
         }
         if (name === 'quietly')
@@ -416,16 +410,6 @@ export class Stage {
         return this.#show();
       default:
         throw new Error(`unknown command ${name}`);
-    }
-  }
-
-  #sendRequests(): void {
-    const { view, leaderMs } = this.world;
-    for (const { id, spec } of view.services.all()) {
-      const sender = this.#errors.get(spec.TaskTemplate.ContainerSpec!.Image);
-      const counts = { requests: 1, errors: sender ? 1 : 0, unanswered: sender === 'gateway' ? 1 : 0 };
-      const traffic = { open: 0, held: 0, revisions: {}, routes: { site: { ...emptyTraffic(), ...counts } } };
-      this.#streaks.add(view, { periodMs: tickMs, services: { [id]: traffic } }, leaderMs);
     }
   }
 
