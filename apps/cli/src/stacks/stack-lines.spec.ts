@@ -75,6 +75,7 @@ describe("a cancel's output", () => {
     ['recreate', 'cancelled', 'cancelled; it never started, and was removed', true],
     ['create', 'cancelled', 'cancelled; it never started, and was removed', false],
     ['update', 'cancelled', 'cancelled; the update is rolled back', false],
+    ['recreate', 'cancelled', 'cancelled; the update is rolled back', false],
     ['update', 'skipped', '', false],
     ['keep', 'cancelled', 'cancelled', false],
   ];

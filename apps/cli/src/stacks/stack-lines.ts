@@ -199,7 +199,6 @@ export function cancelResult({ stack, steps }: Pick<Deployment, 'stack' | 'steps
 function staysChanged({ kind, action, state, text }: Step): boolean {
   if (kind === 'volume' || action === 'keep' || text === 'not removed') return false;
   if (state !== 'cancelled' && state !== 'failed') return state === 'done';
-  return (
-    action === 'recreate' || !/the update is rolled back|, and was removed$|stopped and removed$/.test(text)
-  );
+  if (text.includes('the update is rolled back')) return false;
+  return action === 'recreate' || !/, and was removed$|stopped and removed$/.test(text);
 }

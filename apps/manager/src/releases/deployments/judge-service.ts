@@ -77,7 +77,12 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
       // A service with nothing to run has no progress to show. Its rollout is open only until the leader evaluates it.
       const isAtRest =
         isScheduled(view, service) || (!step.hasWritten && liveTasks(view, service).length === 0);
-      return isAtRest ? { state: 'running', text: 'checking' } : progressOf(view, service, rollout);
+      if (isAtRest) return { state: 'running', text: 'checking' };
+      const progress = progressOf(view, service, rollout);
+      // As with an update, the dependents wait, because a change of mode may still be rolled back.
+      return step.action === 'recreate' && progress.state === 'ready'
+        ? { ...progress, state: 'running' }
+        : progress;
     }
     case 'succeeded':
       return {

@@ -79,7 +79,7 @@ function willBeUndone(view: ClusterView, deployment: Readonly<Deployment>, steps
 }
 
 /** True for an undo to a version that the data has already been through. An undo can also lead forward again. */
-function goesToOlder(view: ClusterView, { stack, restores }: Readonly<Deployment>): boolean {
+export function goesToOlder(view: ClusterView, { stack, restores }: Readonly<Deployment>): boolean {
   const history = historyOf(view, stack);
   const serving = history.findLast(({ state }) => state === 'succeeded')?.number ?? 0;
   return restores !== undefined && originOf(history, restores) < originOf(history, serving);
@@ -109,7 +109,7 @@ export function mayHaveUpgradedData(
  * False if the task's program certainly never started. A script that exits with 127 counts as a bad command, but has
  * run.
  */
-function mayHaveRun({ status }: Readonly<Task>): boolean {
+export function mayHaveRun({ status }: Readonly<Task>): boolean {
   const { state, message, error = '' } = status;
   const hasNoProgram =
     message === failedAtStart && failureOf(status)?.kind === 'command' && withoutExitCode(error) === error;

@@ -16,6 +16,7 @@ import { crashesJudgedUntil } from './final-verdict.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
+import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
 import { removeParked } from './parked-services.js';
 import { withLostWork } from './lost-work.js';
 import { endPausedUpdate } from './paused-update.js';
@@ -83,16 +84,16 @@ export function planDeployment(
   const watches = new Map<string, number>();
   const judged = deployment.steps.map((step) => {
     if (!isWatched(step)) return withLostWork(input.view, step);
-    const { isBlocked, ...verdict } = judgeService(input.view, step);
+    const { isBlocked, ...verdict } = (hasReturned(step) ? judgeReturn : judgeService)(input.view, step);
     // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
-    const key = `${step.name} ${countArrived(deployment.steps)}`;
+    const key = `${step.objectId} ${countArrived(deployment.steps)}`;
     if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
     const isOverdue = input.nowMs - (watches.get(key) ?? input.nowMs) >= blockedMsMax;
     return withRerunWarning(input.view, {
       ...withInterruptionWarning(input.view, step),
       ...verdict,
       ...(verdict.state === 'done' && { doneAtIndex: crashesJudgedUntil(input.view, step) }),
-      ...(isOverdue && { state: 'failing' }),
+      ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });
   // A missing gateway is not the fault of any service.
@@ -107,6 +108,7 @@ export function planDeployment(
       ? advanced
       : advanced.map(
           (step) =>
+            returnToOldMode(transaction, deployment, advanced, step) ??
             endPausedUpdate(transaction, deployment, advanced, step) ??
             stopIfGivenUp(transaction, advanced, step) ??
             step,
@@ -243,7 +245,7 @@ function cancel(
     const waitsForJob =
       step.state === 'queued' && awaitedBy(deployment, step, steps, transaction.view)[0] === jobWait;
     if (waitsForJob && deployment.cancel?.stopsJobs) return stopAwaitedJob(transaction, step);
-    if (!isWatched(step)) return step;
+    if (!isWatched(step) || hasReturned(step)) return step;
     const job = transaction.view.services.get(step.objectId ?? '');
     if (isRunningJob(transaction.view, job) && !deployment.cancel?.stopsJobs)
       return {

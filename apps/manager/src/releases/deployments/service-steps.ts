@@ -2,6 +2,7 @@
  * Plans a deployment's steps for services, and writes them. The dry run at submission and the leader use the same
  * writes. Pure.
  */
+import { modeChangeRefusal } from '#libs/compose/changes';
 import {
   EnxameError,
   isEnxameError,
@@ -10,7 +11,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { undoAction } from '#libs/orchestrator';
+import { undoAction, usesAnonymousVolumes } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { modeOf } from '../../objects/services/admission/defaults.js';
 import {
@@ -64,6 +65,9 @@ export function writeService(
 ): ServiceWrite {
   let live = transaction.view.serviceByName(spec.Name);
   if (live !== undefined && modeOf(live.spec) !== modeOf(spec)) {
+    // The volumes would go with the service, before the new one is proven. An undo's plan has a check of its own.
+    if (kind === 'deploy' && usesAnonymousVolumes(transaction.view, live.id))
+      throw new EnxameError('failed-precondition', modeChangeRefusal(spec.Name));
     transaction.add(planRemoval(transaction.context, live));
     live = undefined;
   }
