@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { awaitsEarlierRun } from './awaited-jobs.js';
+import { withFailedRuns } from './cron-outcome.js';
 import { planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
@@ -82,7 +83,7 @@ export function planDeployment(
     : rootAccess();
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
-  const judged = deployment.steps.map((step) => {
+  const watched = deployment.steps.map((step) => {
     if (!isWatched(step)) return withLostWork(input.view, step);
     const { isBlocked, ...verdict } = (hasReturned(step) ? judgeReturn : judgeService)(input.view, step);
     // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
@@ -96,13 +97,19 @@ export function planDeployment(
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });
+  const judged = watched.map((step) => withFailedRuns(input.view, deployment, step));
   // A missing gateway is not the fault of any service.
   const trafficFault: TrafficFault = (step) =>
     (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))
       ?.reason;
+  const unanswered = isAboutToPrune(deployment, judged)
+    ? requestFailure(input, judged, earlier.get(routesKey))
+    : undefined;
   const advanced = deployment.cancel
     ? cancel(transaction, deployment, judged, trafficFault)
-    : advance(transaction, deployment, judged);
+    : unanswered
+      ? judged
+      : advance(transaction, deployment, judged);
   const steps =
     transaction.changes.length > 0
       ? advanced
@@ -119,7 +126,7 @@ export function planDeployment(
       ? (routeFailure(input.view, steps) ?? requestFailure(input, steps, earlier.get(routesKey)))
       : outcome.state === 'waiting'
         ? failureBeforePruning(input.view, steps)
-        : undefined;
+        : unanswered;
   if (unreached !== undefined) {
     watches.set(routesKey, earlier.get(routesKey) ?? input.nowMs);
     const isOverdue = input.nowMs - watches.get(routesKey)! >= unreached.waitMs;
@@ -165,6 +172,16 @@ function awaitData(view: ClusterView, deployment: Readonly<Deployment>): Change[
     ...planHolds(view, { ...deployment, ...fields }),
     deployments.patch(deployment, { ...fields, notes, steps: steps.map(closed) }),
   ];
+}
+
+/** What is pruned may be all that still works, so it stays while the new versions do not answer. */
+function isAboutToPrune({ kind, cancel }: Readonly<Deployment>, steps: readonly Step[]): boolean {
+  return (
+    kind === 'deploy' &&
+    cancel === undefined &&
+    steps.some(({ stage }) => stage === 'prune') &&
+    steps.every(({ stage, state }) => state === (stage === 'prune' ? 'queued' : 'done'))
+  );
 }
 
 const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);
