@@ -30,6 +30,8 @@ import {
 } from '#libs/orchestrator';
 import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
+import { hasTakenBackRestore } from './lost-restores.js';
+import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { storePromotion } from './promotion-rules.js';
 import { hasSpareNode, isInactive, takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
@@ -312,7 +314,7 @@ function planGroup(
       to,
       dueAtMs: nextRoundAtMs(
         updated,
-        hasGivenUpFailover(input, updated) || isOfReplacedData(input, updated)
+        hasGivenUpFailover(input, updated) || isOutdated(input, updated)
           ? { ...group, intervalMs: 0 }
           : group,
         nowMs,
@@ -327,8 +329,8 @@ function hasGivenUpFailover({ view, nowMs }: Input, { id, copy }: Readonly<Stand
   return cause === 'failover' && copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;
 }
 
-const isOfReplacedData = ({ view, nowMs }: Input, { copy }: Readonly<Standby>): boolean =>
-  copy !== undefined && replacedVolumesOf(view, copy, nowMs).length > 0;
+const isOutdated = ({ view, nowMs }: Input, { copy }: Readonly<Standby>): boolean =>
+  copy !== undefined && (replacedVolumesOf(view, copy, nowMs).length > 0 || lacksJob(view, copy, nowMs));
 
 function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {
   const verdict = judgeFailover(view, group, { home: from, nowMs });
@@ -348,8 +350,12 @@ function expiredPromotions({ view, nowMs }: Input): Change[] {
       (a, b) => Number(b.diverged !== undefined) - Number(a.diverged !== undefined) || b.version - a.version,
     )
     .filter(
-      ({ diverged, updatedAtMs }, index) =>
-        index >= promotionsKeptMax || (!diverged && nowMs > updatedAtMs + outcomeLifeMs),
+      (row, index) =>
+        index >= promotionsKeptMax ||
+        (!row.diverged &&
+          nowMs > row.updatedAtMs + outcomeLifeMs &&
+          !hasTakenBackJob(view, row) &&
+          !hasTakenBackRestore(view, row)),
     )
     .map(({ id, version }) => promotions.delete(id, version));
 }

@@ -4,6 +4,7 @@ import {
   formatSpan,
   isTerminal,
   serviceLabels,
+  stackLabel,
   type Change,
   type ClusterView,
   type Service,
@@ -33,6 +34,7 @@ import {
   type StandbyCopy,
 } from '#libs/orchestrator';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
+import { jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
@@ -117,6 +119,11 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     );
   if (source.state === 'usable') {
     if (obstacle !== undefined) throw refuse(cannotRun);
+    const [job] = jobsCutShortBy(view, services);
+    if (job !== undefined)
+      throw refuse(
+        `that would cut job ${job.spec.Name} short. Try again when it has ended: enxame stack status ${job.spec.Labels![stackLabel]} --watch`,
+      );
     return {
       ...plan,
       request: { ...request, cause: 'request' },

@@ -21,6 +21,7 @@ import {
   type SnapshotCopy,
   type StackSnapshot,
 } from '#libs/orchestrator';
+import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { changesIn, snapshotsWithout, takenBack, writtenBy } from './data-history.js';
 import { historyOf, type DataStep, type DataVolume, type Deployment, type Step } from './deployment-table.js';
@@ -67,9 +68,10 @@ export function planDataUndo(
   const lastChange = history.findLastIndex(
     (row) => row.restores !== target.number && (writtenBy([row]).length > 0 || row.data?.isStopping),
   );
-  const earlier = history
+  const last = history
     .slice(lastChange + 1)
     .findLast(({ data }) => data?.snapshotId === snapshot.id && data.volumes.some(isTouched));
+  const earlier = last && whyRestoreIsLost(view, last) === undefined ? last : undefined;
   if (earlier?.data?.state === 'done' && !isChangedByHand(view, earlier)) {
     const note = `Deployment ${earlier.number} has already restored the data, so the data stays as it is. To restore it once more, export and import ${copies.map(({ name }) => name).join(', ')}.`;
     return { snapshot, volumes: [], jobs, notes: [note, ...notes] };

@@ -1,18 +1,60 @@
-/** Reports failed deployments, and undos that keep services stopped, for `enxame status` and the alerts. Pure. */
+/** Reports failed deployments, lost migrations, and undos that keep services stopped, for `enxame status` and the alerts. Pure. */
 import type { ClusterView } from '#libs/model';
-import { dataNodesOf, lostVolumes, resolveNode } from '#libs/orchestrator';
+import { dataNodesOf, lostVolumes, promotions, resolveNode } from '#libs/orchestrator';
 import { about, problem, type Identified } from '#libs/status';
+import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
+import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { finishCommand, hasOwnSnapshot, mustFinish } from './data-undo.js';
-import { historyOf, latestDeployments, type Deployment } from './deployment-table.js';
+import { historyOf, isUndoneJob, latestDeployments, type Deployment } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
 import { restoredDataAdvice } from './restored-data.js';
-import { isSameContent, servicesOf } from './stack-content.js';
+import { isSameContent, isSameSpec, servicesOf } from './stack-content.js';
 
 /** An undo that stops its services for a moment is no problem. */
 const stalledMs = 15_000;
 
-/** A failed deployment is a problem until somebody deploys or undoes the stack, or updates one of its services by other means. */
 export function deploymentFindings(view: ClusterView, nowMs: number): Identified[] {
+  return [
+    ...failures(view, nowMs),
+    ...latestDeployments(view).flatMap((row) => [...lostMigrations(view, row), ...lostRestore(view, row)]),
+  ];
+}
+
+/** A problem until the data is restored again, or a deployment succeeds on it. */
+function lostRestore(view: ClusterView, { stack }: Readonly<Deployment>): Identified[] {
+  const undo = historyOf(view, stack).findLast(
+    ({ kind, state, data }) =>
+      (kind === 'deploy' && state === 'succeeded') || (data?.action === 'restore' && data.state === 'done'),
+  );
+  const cause = undo && whyRestoreIsLost(view, undo);
+  if (undo === undefined || cause === undefined || servicesOf(view, stack).length === 0) return [];
+  const found = problem(
+    `The data of stack ${stack} may no longer be that of deployment ${undo.restores}: ${cause}.`,
+    `${finishCommand(undo)}   # to restore it again`,
+  );
+  return [about('lost-restore', { type: 'stack', name: stack }, { ...found, stack })];
+}
+
+/** A problem until the job has run again, or an undo has returned to a version that does not need it. */
+function lostMigrations(view: ClusterView, { stack }: Readonly<Deployment>): Identified[] {
+  if (promotions.rows(view).size === 0) return [];
+  const released = historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services;
+  return servicesOf(view, stack).flatMap((job) => {
+    const { Name: name } = job.spec;
+    const cause = whyWorkIsLost(view, job);
+    if (cause === undefined) return [];
+    const isReleased = released?.some(({ spec }) => spec.Name === name && isSameSpec(view, job.spec, spec));
+    if (isUndoneJob(view, job) && !isReleased) return [];
+    const found = problem(
+      `The migration or other work of job ${name} may be missing: ${cause}. Deploying ${stack} again runs the job again.`,
+      `enxame deploy -p ${stack}   # with the stack's Compose file`,
+    );
+    return about('lost-job', { type: 'stack', name: stack }, { ...found, stack }, name);
+  });
+}
+
+/** A failed deployment is a problem until somebody deploys or undoes the stack, or updates one of its services by other means. */
+function failures(view: ClusterView, nowMs: number): Identified[] {
   return latestDeployments(view).flatMap((row) => {
     if (row.state === 'running') return stalledUndo(view, row, nowMs);
     if (row.state !== 'failed') return [];

@@ -300,6 +300,19 @@ function jobsNeeding(view: ClusterView, { spec }: Readonly<Service>): Readonly<S
 export const isNeededByJob = (view: ClusterView, service: Readonly<Service>): boolean =>
   jobsNeeding(view, service).length > 0;
 
+/** The running jobs of deployments that would be cut short if these services stopped. */
+export function jobsCutShortBy(
+  view: ClusterView,
+  services: readonly Readonly<Service>[],
+): Readonly<Service>[] {
+  const jobs = services.flatMap((service) =>
+    view.tasksOfService(service.id).some((task) => finishesOnItsNode(view, task))
+      ? service
+      : jobsNeeding(view, service),
+  );
+  return [...new Set(jobs)];
+}
+
 /** The jobs that a drained node still runs, or still runs a dependency of. */
 export function jobsAwaitedBy(view: ClusterView, { id, spec }: Readonly<Node>): Readonly<Service>[] {
   if (spec.Availability !== 'drain') return [];

@@ -29,9 +29,9 @@ import {
   TemplateComparison,
   takesRequests,
 } from '#libs/orchestrator';
+import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { jobsAwaitedBy, type Step } from './deployment-table.js';
 import { hasCrashedSince, replicasOf } from './final-verdict.js';
-import { volumesWithoutWorkOf } from './lost-work.js';
 import { runsOnce } from './stack-content.js';
 
 export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
@@ -94,7 +94,7 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
     case 'failed': {
       const hasEnded =
         step.isJob && rollout.to.revisionId === service.revisionId && !mayRunAgain(view, service);
-      if (hasEnded && hasCompletedTask(view, service) && !needsAnotherTry(view, service))
+      if (hasEnded && hasCompletedTask(view, service) && !isUnfinished(view, service))
         return { state: 'done', text: 'completed after failed tries' };
       const mayRecover = step.isJob
         ? mayRunAgain(view, service)
@@ -269,10 +269,13 @@ export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<
     );
 }
 
-/** A paused update, a halted service, or a job that has failed or lost its work, is retried only if its spec is written again. */
+/** A paused update, a halted service, or a job that failed or lost its work is retried only if its spec is written again. */
 export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
   if (!runsOnce(view, service.spec)) return isPaused(service) || isHalted(service);
-  if (liveTasks(view, service).length === 0 && volumesWithoutWorkOf(view, service).length > 0) return true;
+  return isUnfinished(view, service) || whyWorkIsLost(view, service) !== undefined;
+}
+
+function isUnfinished(view: ClusterView, service: Readonly<Service>): boolean {
   const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
   const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
   const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));

@@ -8,9 +8,10 @@ import { hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/o
 import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
+import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { awaitsEarlierRun } from './awaited-jobs.js';
 import { withFailedRuns } from './cron-outcome.js';
-import { planHolds } from './data-undo.js';
+import { finishCommand, planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil } from './final-verdict.js';
@@ -18,8 +19,8 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
+import { withLostWork } from './lost-jobs.js';
 import { removeParked } from './parked-services.js';
-import { withLostWork } from './lost-work.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { awaitedPromotions } from './promotion-order.js';
@@ -84,7 +85,7 @@ export function planDeployment(
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
   const watched = deployment.steps.map((step) => {
-    if (!isWatched(step)) return withLostWork(input.view, step);
+    if (!isWatched(step)) return step;
     const { isBlocked, ...verdict } = (hasReturned(step) ? judgeReturn : judgeService)(input.view, step);
     // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
     const key = `${step.objectId} ${countArrived(deployment.steps)}`;
@@ -97,7 +98,9 @@ export function planDeployment(
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });
-  const judged = watched.map((step) => withFailedRuns(input.view, deployment, step));
+  const judged = watched.map((step) =>
+    withFailedRuns(input.view, deployment, withLostWork(input.view, step)),
+  );
   // A missing gateway is not the fault of any service.
   const trafficFault: TrafficFault = (step) =>
     (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))
@@ -376,6 +379,9 @@ function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], vie
     return { state: 'failed', reason, steps: steps.map(closed), notes: [...deployment.notes, ...kept] };
   }
   if (steps.some(({ state }) => state !== 'done')) return { state: 'waiting' };
+  const loss = whyRestoreIsLost(view, deployment);
+  if (loss !== undefined)
+    return { state: 'failed', reason: `${loss}. To restore it again, run "${finishCommand(deployment)}"` };
   return { state: 'succeeded', content: withRunningImages(view, deployment.content) };
 }
 

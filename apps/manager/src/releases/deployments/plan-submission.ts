@@ -42,6 +42,7 @@ import {
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
+import { rerunNotes } from './lost-jobs.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { withSitesOf } from './site-handover.js';
 import { planSnapshot } from './snapshot-rules.js';
@@ -123,7 +124,7 @@ export function planSubmission(
       commit: request.commit,
       onFailure: request.onFailure ?? 'stop',
       ...snapshot,
-      notes: [...unrecorded, ...snapshot.notes],
+      notes: [...unrecorded, ...snapshot.notes, ...rerunNotes(view, steps)],
       steps,
       content: {
         services: [...services, ...others.map((service) => lastProven(view, service))],

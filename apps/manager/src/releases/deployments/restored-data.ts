@@ -1,5 +1,6 @@
 /** What users must know after an undo has set a stack's data back, until a deployment succeeds on it. Pure. */
 import { stackLabel, type ClusterView, type Service } from '#libs/model';
+import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { historyOf, type Deployment } from './deployment-table.js';
 
 /** The undo that restored the data. A deployment that has succeeded since then has proven its versions on that data. */
@@ -7,7 +8,7 @@ function restoringUndo(view: ClusterView, stack: string): Readonly<Deployment> |
   const last = historyOf(view, stack).findLast(
     ({ state, data }) => state === 'succeeded' || (data?.action === 'restore' && data.state === 'done'),
   );
-  return last?.state === 'succeeded' ? undefined : last;
+  return last === undefined || last.state === 'succeeded' || whyRestoreIsLost(view, last) ? undefined : last;
 }
 
 const doubtAbout = ({ stack, restores }: Readonly<Deployment>): string =>

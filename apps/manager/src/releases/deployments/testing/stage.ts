@@ -18,9 +18,12 @@ import {
   keptSnapshots,
   pauseSchedule,
   resumeSchedule,
+  promotions,
+  referenceTo,
   specHistory,
   stableVersion,
   stackSnapshots,
+  standbys,
 } from '#libs/orchestrator';
 import { serviceFacts } from '#libs/status';
 import { expect } from 'chai';
@@ -29,6 +32,7 @@ import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story
 import { rootAccess } from '../../../api/routing/index.js';
 import { imageVolume, type Behaviour } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
+import { planPromotion } from '../../../data/standbys/promotion-rules.js';
 import { explainService } from '../../../problems/why/explain-service.js';
 import { describePromotion } from '../../rollouts/promotion-plan.js';
 import { promotion, undoTarget } from '../../rollouts/rollout-commands.js';
@@ -369,6 +373,23 @@ export class Stage {
         );
       case 'drain':
         return world.patchNode(first as NodeId, { spec: { Role: 'worker', Availability: 'drain' } });
+      case 'standby': {
+        const [volume, node] = [`${stack}_data`, referenceTo(view.nodes.get(first)!)];
+        const copy = { atMs: nowMs, volumes: { [volume]: 0 }, pauseMs: 0, durationMs: 0, sentBytes: 0 };
+        return this.#commit([standbys.put({ id: newId(), volumes: [volume], epoch: 1, node, copy })]);
+      }
+      case 'plan-promote-standby':
+        return void this.#lines.push(planPromotion(view, `${stack}_data`).lossReason ?? 'nothing is lost');
+      // Records a promotion to n2. With a number, it is a failover to a copy that is so many seconds old.
+      case 'standby-takes-over': {
+        const [from, to] = ['n1', 'n2'].map((id) => referenceTo(view.nodes.get(id)!));
+        const volumes = [options.get('volume')?.[0] ?? `${stack}_data`];
+        const loss = first ? { sinceMs: nowMs - 1_000 * Number(first), untilMs: nowMs } : undefined;
+        const cause = loss ? 'failover' : 'drain';
+        return this.#commit([
+          promotions.put({ id: newId(), volumes, from: from!, to: to!, cause, state: 'done', loss }),
+        ]);
+      }
       case 'promote':
         return this.#commit([promotion(service(), 'root')]);
       case 'crash':

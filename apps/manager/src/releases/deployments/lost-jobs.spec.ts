@@ -33,7 +33,7 @@ describe('a failover after the migration of a deployment', () => {
   it('fails the deployment if the copy is older than its end, and the next one runs it once more', () => {
     failOver('shop_data', 5_000);
     expect(stage.run('run 20')).to.contain(
-      'Deployment 1 of shop failed: migrate: a failover set volume data back',
+      'Deployment 1 of shop failed: migrate: its work may be missing: a failover set volume data back',
     );
     const again = (): string => `${stage.run(deploy)}\n${stage.run('run 30')}`;
     expect(again()).to.contain('migrate is running: updating').and.contain('Deployment 2 of shop succeeded');

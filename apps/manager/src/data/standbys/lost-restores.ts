@@ -1,0 +1,31 @@
+/** Finds the undos whose restored data a failover has replaced with a copy from before the restore. Pure. */
+import type { ClusterView } from '#libs/model';
+import { findRollout, isNode, promotions, type Promotion } from '#libs/orchestrator';
+import { deployments, type Deployment } from '../../releases/deployments/deployment-table.js';
+
+function volumesTakenBack(
+  view: ClusterView,
+  { data, steps, createdAtMs, updatedAtMs }: Readonly<Deployment>,
+  { loss, volumes, to }: Readonly<Promotion>,
+): string[] {
+  if (loss === undefined || data?.action !== 'restore' || loss.untilMs < createdAtMs) return [];
+  // The restore's time is not stored, but no step starts before it.
+  const starts = steps.map(({ rolloutId = '' }) => findRollout(view, rolloutId)?.startedAtMs ?? Infinity);
+  if (loss.sinceMs > Math.min(updatedAtMs, ...starts)) return [];
+  return data.volumes.flatMap(({ name, swapId, replaced }) =>
+    // A restore on the new home came after the failover.
+    swapId !== undefined && volumes.includes(name) && !isNode(view, replaced?.node, to.id) ? name : [],
+  );
+}
+
+/** Why the data that this undo restored may be gone, if it may. */
+export function whyRestoreIsLost(view: ClusterView, undo: Readonly<Deployment>): string | undefined {
+  const volumes = [...promotions.rows(view).all()].flatMap((each) => volumesTakenBack(view, undo, each));
+  return volumes.length === 0
+    ? undefined
+    : `a failover set volume ${[...new Set(volumes)].join(', ')} back to a copy from before the restore`;
+}
+
+/** The promotion's record is the only evidence of the loss, so it must stay while this is true. */
+export const hasTakenBackRestore = (view: ClusterView, promotion: Readonly<Promotion>): boolean =>
+  [...deployments.rows(view).all()].some((row) => volumesTakenBack(view, row, promotion).length > 0);
