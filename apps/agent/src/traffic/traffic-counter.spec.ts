@@ -57,7 +57,11 @@ describe('the traffic counter', () => {
     counter.record({ ...request, status: 503, isFromTask: true });
     counter.record({ ...request, status: 504, count: 2 });
     counter.report();
-    expect(reports[0]!.services[web.serviceId]!.routes!['shop']).to.include({ errors: 3, unanswered: 2 });
+    expect(reports[0]!.services[web.serviceId]!.routes!['shop']).to.include({
+      errors: 3,
+      unanswered: 2,
+      declined: 1,
+    });
   });
 
   it('counts what clients saw by route, and every attempt by revision', async () => {

@@ -40,7 +40,9 @@ export async function printSuccess(
         : restores === undefined
           ? unconfirmed.length > 0
             ? 'is running, but not all its ports are confirmed'
-            : 'is up'
+            : steps.some(({ warnings }) => warnings?.some((each) => each.includes('all got a 5xx status')))
+              ? 'is running, but its recent requests have failed'
+              : 'is up'
           : undoResult({ restores, notes });
   const held = steps.filter(
     ({ action, state }) => state === 'queued' && action !== 'remove' && action !== 'keep',

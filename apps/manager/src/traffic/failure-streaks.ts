@@ -1,10 +1,13 @@
 /** Counts each service's requests that have failed at the gateways since the last one that succeeded. */
-import type { ClusterView, RevisionId, ServiceId, TrafficReport } from '#libs/model';
+import type { ClusterView, RevisionId, Service, ServiceId, TrafficReport } from '#libs/model';
+import { isRolloutActive } from '#libs/orchestrator';
 
 export interface FailureStreak {
   count: number;
   /** How many of the latest got no answer from the program. Any answer, even an error page, shows that it serves. */
   unanswered: number;
+  /** How many of the latest were failures of a new version, whose predecessor had none. */
+  regressed: number;
   /** By the leader's clock. */
   lastAtMs: number;
 }
@@ -12,28 +15,68 @@ export interface FailureStreak {
 /** Failures say nothing about the present once no request has followed them for this long. */
 const streakLifeMs = 60_000;
 
+/** A version is compared with its predecessor for this long, or until it has answered a request itself. */
+const comparisonMs = 600_000;
+
+interface Answers {
+  revisionId: RevisionId;
+  succeededAtMs?: number;
+  failedAtMs?: number;
+  /** When this version followed one whose recent requests had all succeeded. */
+  followedSoundAtMs?: number | undefined;
+}
+
 export class FailureStreaks {
+  readonly #answers = new Map<ServiceId, Answers>();
   readonly #streaks = new Map<ServiceId, FailureStreak & { revisionId: RevisionId }>();
 
   add(view: ClusterView, report: TrafficReport, nowMs: number): void {
     for (const id of this.#streaks.keys())
       if (this.of(view, id, nowMs) === undefined) this.#streaks.delete(id);
+    for (const id of this.#answers.keys()) if (view.services.get(id) === undefined) this.#answers.delete(id);
     for (const [id, { routes = {} }] of Object.entries(report.services)) {
       const service = view.services.get(id);
       if (service === undefined) continue;
       const counts = Object.values(routes);
       const count = counts.reduce((sum, { errors }) => sum + errors, 0);
       const unanswered = counts.reduce((sum, each) => sum + (each.unanswered ?? 0), 0);
+      const isDeclined = counts.some(({ declined }) => declined);
+      const hasSucceeded = counts.some(({ requests, errors }) => requests > errors);
+      const isNew = this.#followsSoundVersion(service, { hasSucceeded, hasFailed: count > 0 }, nowMs);
       const before = this.#streaks.get(service.id);
-      if (counts.some(({ requests, errors }) => requests > errors)) this.#streaks.delete(service.id);
+      if (hasSucceeded) this.#streaks.delete(service.id);
       else if (count > 0)
         this.#streaks.set(service.id, {
           count: count + (before?.count ?? 0),
           unanswered: unanswered < count ? 0 : unanswered + (before?.unanswered ?? 0),
+          regressed: isNew && !isDeclined ? count + (before?.regressed ?? 0) : 0,
           lastAtMs: nowMs,
           revisionId: service.revisionId,
         });
     }
+  }
+
+  /** Notes a report's outcome. True while the service's version is still compared with a sound predecessor. */
+  #followsSoundVersion(
+    service: Readonly<Service>,
+    { hasSucceeded, hasFailed }: { hasSucceeded: boolean; hasFailed: boolean },
+    nowMs: number,
+  ): boolean {
+    const isWithin = (ms: number, atMs = -Infinity): boolean => nowMs - atMs < ms;
+    const { id, revisionId } = service;
+    const known = this.#answers.get(id);
+    const wasSound =
+      isWithin(comparisonMs, known?.succeededAtMs) && !isWithin(streakLifeMs, known?.failedAtMs);
+    const answers: Answers =
+      known?.revisionId === revisionId
+        ? known
+        : { revisionId, ...(wasSound && { followedSoundAtMs: nowMs }) };
+    this.#answers.set(id, answers);
+    if (hasFailed) answers.failedAtMs = nowMs;
+    if (hasSucceeded) answers.succeededAtMs = nowMs;
+    // During the rollout, an old task may have answered.
+    if (hasSucceeded && !isRolloutActive(service)) answers.followedSoundAtMs = undefined;
+    return isWithin(comparisonMs, answers.followedSoundAtMs);
   }
 
   /** Undefined unless the latest requests to the service's current version have failed. */

@@ -84,3 +84,39 @@ describe("the requests in a deployment's proof", () => {
       );
     });
 });
+
+describe("a new version's own errors", () => {
+  const [good, broken, maintenance] = [{ errors: 0 }, { errors: 9 }, { errors: 9, declined: 9 }];
+  for (const [what, before, after, fails] of [
+    ['its predecessor had none', [good], [broken], true],
+    ['its predecessor had them too', [good, broken], [broken], false],
+    ['its predecessor had no request', [], [broken], false],
+    ['they are a maintenance page', [good], [maintenance], false],
+    ['it has answered other requests', [good], [good, broken], false],
+  ] as const)
+    it(`${fails ? 'fail' : 'do not fail'} the deployment if ${what}`, () => {
+      const world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
+      const streaks = new FailureStreaks();
+      const report = (counts: { errors: number }): void => {
+        const routes = { web: { ...emptyTraffic(), requests: 9, ...counts } };
+        const services = { [web]: { open: 0, held: 0, revisions: {}, routes } };
+        streaks.add(world.view, { periodMs: 1_000, services }, 0);
+      };
+      world.createService(specOf('demo:1', 0));
+      before.forEach(report);
+      world.updateService(web, specOf('demo:2'));
+      after.forEach(report);
+      const step: Step = {
+        stage: 'services',
+        kind: 'service',
+        name: web,
+        objectId: web,
+        action: 'update',
+        state: 'done',
+        text: '',
+      };
+      expect(requestFailure({ view: world.view, nowMs: 0, streaks }, [step])?.reason ?? '').to.match(
+        fails ? /failed, and none to its previous version did/ : /^$/,
+      );
+    });
+});

@@ -80,16 +80,24 @@ export function requestFailure(
   const needsLater = nowMs - sinceMs >= waitMs && steps.some(({ hasWritten }) => hasWritten);
   for (const service of servicesOf(view, steps)) {
     const streak = streaks?.of(view, service.id, nowMs);
-    if (streak === undefined || streak.unanswered < countMin || wantedReplicas(service) === 0) continue;
+    if (
+      streak === undefined ||
+      Math.max(streak.unanswered, streak.regressed) < countMin ||
+      wantedReplicas(service) === 0
+    )
+      continue;
     if (needsLater && streak.lastAtMs <= sinceMs + lateMs) continue;
     const { Name: name } = service.spec;
-    const reason = `the last ${streak.unanswered} requests to service ${name} got no answer from it. See "enxame logs ${name}"`;
-    return { reason, waitMs };
+    const what =
+      streak.unanswered >= countMin
+        ? `the last ${streak.unanswered} requests to service ${name} got no answer from it`
+        : `the last ${streak.regressed} requests to service ${name} failed, and none to its previous version did`;
+    return { reason: `${what}. See "enxame logs ${name}"`, waitMs };
   }
   return undefined;
 }
 
-/** Errors that the program sends may be meant, as a maintenance page is, so they only earn a warning. */
+/** Other errors that the program sends may be old, or meant, as a maintenance page is. They only earn a warning. */
 export function withErrorWarning(
   { view, nowMs, streaks }: { view: ClusterView; nowMs: number; streaks?: Streaks },
   step: Step,

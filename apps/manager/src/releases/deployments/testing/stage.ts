@@ -149,7 +149,7 @@ export class Stage {
       const { Image } = view.services.get(id)!.spec.TaskTemplate.ContainerSpec!;
       const how = this.#erring.get(Image.split(/[:@]/)[1]!);
       if (how !== 'fail' && how !== 'err') return undefined;
-      return { count: 9, unanswered: how === 'fail' ? 9 : 0, lastAtMs: nowMs };
+      return { count: 9, unanswered: how === 'fail' ? 9 : 0, regressed: 0, lastAtMs: nowMs };
     },
   };
 
