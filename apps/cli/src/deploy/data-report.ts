@@ -39,7 +39,7 @@ function describe({ kind, state, nodes, isPerNode, hasFirstFiles, isUnchecked }:
     case 'shared':
       return 'kept by its volume driver; not pinned to a node';
     case 'anonymous':
-      return `${fate}; anonymous, so it is lost if the service is renamed or changes nodes`;
+      return `${fate}; anonymous, so it is lost if the service is renamed, or changes its mode or node`;
     case 'host-path':
       if (isPerNode) return 'a host path; it must exist on each node, and each node has its own files';
       return state === 'kept'

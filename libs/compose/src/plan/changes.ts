@@ -9,7 +9,6 @@ import { lostGuards, lostPortGuards } from './label-consequences.js';
 
 export { mountedDataOf };
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
-export { modeChangeRefusal } from './data.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
 

@@ -48,6 +48,9 @@ export function consequencesOfChange(change: ServiceChange): string[] {
       after.Mode?.Global &&
       hasNewConstraint(change) &&
       'stops on the nodes that do not meet its new constraints',
+    change.isRecreated &&
+      mountedDataOf(before).some(({ kind }) => kind === 'anonymous') &&
+      'loses the data of its anonymous volumes once the deployment has succeeded',
     to !== 0 && downtimeOf(change, to ?? tasks),
     ...secondWriterLines(before, after),
     ...(to === 0 ? [] : [...hostPortLines(before, after, replacesTasks), ...lostNames(change)]),

@@ -154,20 +154,6 @@ export function refuseSplitTakeover({ data: name, by }: Takeover, { volumes }: C
   );
 }
 
-/** The cluster refuses in the same words. */
-export function modeChangeRefusal(name: string): string {
-  return `a change of mode would delete its anonymous volumes, even if the deployment failed. First move their data to a named volume, or, if you do not need it, run "docker service rm ${name}"`;
-}
-
-/** Throws if the plan would create a service again, and so delete the anonymous volumes that it has on a node. */
-export function refuseLossyModeChange({ action, service, spec }: ServicePlan, cluster: ClusterState): void {
-  if (action === 'recreate' && cluster.withAnonymousVolumes?.includes(spec.Name))
-    throw new ComposeError(
-      service.at,
-      `service ${service.key}: ${modeChangeRefusal(spec.Name)}. Nothing was changed`,
-    );
-}
-
 /**
  * A service that takes over data from another service of the project is deployed after that service, unless that
  * service depends on it.

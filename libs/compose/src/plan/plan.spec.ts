@@ -435,16 +435,6 @@ describe('planning a stack', () => {
     expect(() => summary(project('pg'), cluster)).to.throw('different files on n1 and n2');
   });
 
-  it('refuses a change of mode while the service has anonymous volumes on a node', () => {
-    const [before, after] = [stackOf(withWeb('')), stackOf(withWeb('deploy: {mode: global}'))];
-    const cluster = { ...deployed(before), withAnonymousVolumes: ['shop_web'] };
-    expect(summary(before, cluster)).to.deep.equal(['unchanged']);
-    expect(summary(after, deployed(before))[0]).to.match(/^recreate/);
-    expect(() => summary(after, cluster)).to.throw(
-      /delete its anonymous volumes.*docker service rm shop_web/,
-    );
-  });
-
   it("shows that a rename loses an image's volumes, and that a scheduled service keeps no anonymous ones", () => {
     const project = (name: string): Stack =>
       stackOf(withWeb('volumes: [/a]\nlabels: {enxame.cron: "@daily"}', `  ${name}: {image: a}`));

@@ -14,7 +14,6 @@ import { isBackedUp } from './consequences.js';
 import {
   findTakeover,
   planData,
-  refuseLossyModeChange,
   refuseSplitTakeover,
   withHandovers,
   type DataPlan,
@@ -87,7 +86,6 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
     const spec = pinned && images.unmoved?.has(pinned) ? withPinKept(wanted, live.Spec, names) : wanted;
     return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
   });
-  for (const each of planned) refuseLossyModeChange(each, cluster);
   const leftovers = leftoversOf(stack, planned, cluster);
   for (const { takeover } of leftovers) if (takeover) refuseSplitTakeover(takeover, cluster);
   const departed = cluster.services.filter(({ ID }) => leftovers.some(({ id }) => id === ID));

@@ -1,6 +1,6 @@
 /**
  * A change of mode removes the service and creates another, which has no previous version to roll back to. If that one
- * fails, the old version is created again from the stack's history. Pure.
+ * fails, the old version comes back from the stack's history, with its anonymous volumes if it was parked. Pure.
  */
 import type { ClusterView, Service, ServiceId } from '#libs/model';
 import {
@@ -13,9 +13,10 @@ import {
 } from '#libs/orchestrator';
 import { rootAccess } from '../../api/routing/index.js';
 import { modeOf } from '../../objects/services/admission/defaults.js';
-import { planCreate, planRemoval } from '../../objects/services/service-changes.js';
+import { planCreate, planRemoval, planRestore } from '../../objects/services/service-changes.js';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { isRunningJob, judgeService, type Verdict } from './judge-service.js';
+import { onFormerService } from './parked-services.js';
 import { endedPause } from './paused-schedules.js';
 import { goesToOlder, mayHaveRun } from './paused-update.js';
 import { isDataRestored, plainly } from './service-steps.js';
@@ -76,9 +77,12 @@ export function returnToOldMode(
   const isExact = fingerprintOf(old.spec) === step.fingerprint;
   const draft = new Transaction({ ...context, ...(isExact && { access: rootAccess() }), author: 'enxame' });
   if (failed !== undefined) draft.add(planRemoval(draft.context, failed));
-  const objectId = context.newId<ServiceId>();
   const { spec } = withRecordedImage(draft.view, old, []);
-  const { changes, refusals } = planCreate(draft.context, objectId, spec, old.auth);
+  const former = onFormerService(draft.context, spec, (renamed, service) =>
+    planRestore(renamed, service, { spec, auth: old.auth, action: 'restored' }),
+  );
+  const objectId = former?.id ?? context.newId<ServiceId>();
+  const { changes, refusals } = former ?? planCreate(draft.context, objectId, spec, old.auth);
   if (refusals.length > 0) return staying(plainly(refusals[0]!));
   draft.add(changes);
   const pause = endedPause(view, [deployment], step.name);
@@ -119,8 +123,8 @@ function dataRisk(
   failed: Readonly<Service>,
   old: DeployedService,
 ): string | undefined {
-  if (usesAnonymousVolumes(view, failed.id) && stableVersion(view, failed) !== undefined)
-    return 'its anonymous volumes would be lost';
+  const hasServed = failed.createdAtMs < deployment.createdAtMs || stableVersion(view, failed) !== undefined;
+  if (hasServed && usesAnonymousVolumes(view, failed.id)) return 'its anonymous volumes would be lost';
   const tasks = view.tasksOfService(failed.id);
   const ran = tasks.flatMap(({ status }) => status.container?.image?.id ?? []);
   const isOtherImage =

@@ -3,6 +3,7 @@ import { mountedDataOf } from '#libs/compose/changes';
 import type { ClusterView, ServiceSpec } from '#libs/model';
 import { dataNodesOf, isPerNode, usesAnonymousVolumes } from '#libs/orchestrator';
 import type { DeployedService, Step } from './deployment-table.js';
+import { formerService } from './parked-services.js';
 
 /** `replaced`: the volumes that the undo restores from a snapshot. They have a note of their own. */
 export function mountNotes(
@@ -23,7 +24,7 @@ export function mountNotes(
       all.filter((data) => !isAnonymous(data) && !replaced.includes(data.name));
     return [
       ...(hasAnonymous ? anonymousNotes(name, action, dropped.some(isAnonymous)) : []),
-      ...(added.some(isAnonymous) && !hasAnonymous
+      ...(added.some(isAnonymous) && !hasAnonymous && formerService(view, wanted!) === undefined
         ? [`Service ${name} starts with empty anonymous volumes.`]
         : []),
       ...named(dropped).map(

@@ -9,14 +9,21 @@ import {
   tokenStackLabel,
   wantedReplicas,
   type Change,
+  type ClusterView,
   type Service,
   type ServiceSpec,
 } from '#libs/model';
 import { isHalted } from '#libs/orchestrator';
 import { requireInScope, rootAccess } from '../../api/routing/index.js';
-import { planRemoval, planRestore, type WriteContext } from '../../objects/services/service-changes.js';
+import { modeOf } from '../../objects/services/admission/defaults.js';
+import {
+  planRemoval,
+  planRestore,
+  type ServiceWrite,
+  type WriteContext,
+} from '../../objects/services/service-changes.js';
 import type { Step } from './deployment-table.js';
-import type { Transaction } from './transaction.js';
+import { Transaction } from './transaction.js';
 
 export function isParked(service: Readonly<Service>): boolean {
   const isStopped = wantedReplicas(service) === 0 || isHalted(service);
@@ -26,6 +33,10 @@ export function isParked(service: Readonly<Service>): boolean {
 /** Removes the services that the steps have parked. Call it in the transaction that records the deployment's success. */
 export function removeParked(transaction: Transaction, steps: readonly Step[]): Step[] {
   return steps.map((step) => {
+    for (const mode of step.stage === 'services' ? ['replicated', 'global'] : []) {
+      const former = transaction.view.serviceByName(formerName(step.name, mode));
+      if (former !== undefined && isParked(former)) transaction.add(planRemoval(transaction.context, former));
+    }
     const service = step.action === 'remove' ? transaction.view.services.get(step.objectId ?? '') : undefined;
     if (service === undefined || !isParked(service)) return step;
     transaction.add(planRemoval(transaction.context, service));
@@ -66,4 +77,46 @@ export function planParking(context: WriteContext, service: Readonly<Service>): 
       },
     } as Change;
   });
+}
+
+const formerName = (name: string, mode: string): string => `${name}-was-${mode}`;
+
+/** The service of this name and mode that was parked aside, if there is one. */
+export function formerService(view: ClusterView, spec: ServiceSpec): Readonly<Service> | undefined {
+  const former = view.serviceByName(formerName(spec.Name, modeOf(spec)));
+  return former !== undefined && isParked(former) ? former : undefined;
+}
+
+/** Parks a service under another name, because its successor in another mode needs this one. */
+export function planParkingAside(context: WriteContext, service: Readonly<Service>): Change[] {
+  const Name = formerName(service.spec.Name, modeOf(service.spec));
+  return planParking(context, service).map((change) => {
+    const spec =
+      change.table === 'services' && change.op === 'patch' && (change.fields as Partial<Service>).spec;
+    return spec ? ({ ...change, fields: { ...change.fields, spec: { ...spec, Name } } } as Change) : change;
+  });
+}
+
+/**
+ * If a service of this name and mode was parked aside, plans `write` on it as if it had its name again. The name must be
+ * free.
+ */
+export function onFormerService(
+  context: WriteContext,
+  spec: ServiceSpec,
+  write: (context: WriteContext, former: Readonly<Service>) => ServiceWrite,
+): (ServiceWrite & { id: Service['id'] }) | undefined {
+  const former = formerService(context.view, spec);
+  if (former === undefined) return undefined;
+  const { id, version } = former;
+  const renamed = new Transaction(context);
+  renamed.add([
+    { op: 'patch', table: 'services', id, fields: { spec: { ...former.spec, Name: spec.Name } } },
+  ]);
+  const planned = write(renamed.context, renamed.view.services.get(id)!);
+  // The write's own spec carries the name, so the store sees only that change.
+  const changes = planned.changes.map((change) =>
+    change.table === 'services' && 'ifVersion' in change ? { ...change, ifVersion: version } : change,
+  );
+  return { ...planned, changes, id };
 }

@@ -2,12 +2,13 @@
  * Plans a deployment's steps for services, and writes them. The dry run at submission and the leader use the same
  * writes. Pure.
  */
-import { modeChangeRefusal } from '#libs/compose/changes';
 import {
   EnxameError,
   isEnxameError,
+  isJob,
   stackLabel,
   type ClusterView,
+  type Service,
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
@@ -20,7 +21,9 @@ import {
   planRestore,
   planUpdate,
   type ServiceWrite,
+  type WriteContext,
 } from '../../objects/services/service-changes.js';
+import { onFormerService, planParkingAside } from './parked-services.js';
 import { undoOrder } from '../rollouts/rollout-commands.js';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { differencesOf, fingerprintOf, isPartOf, runsOnce, withAutoscaledCount } from './stack-content.js';
@@ -65,26 +68,30 @@ export function writeService(
 ): ServiceWrite {
   let live = transaction.view.serviceByName(spec.Name);
   if (live !== undefined && modeOf(live.spec) !== modeOf(spec)) {
-    // The volumes would go with the service, before the new one is proven. An undo's plan has a check of its own.
-    if (kind === 'deploy' && usesAnonymousVolumes(transaction.view, live.id))
-      throw new EnxameError('failed-precondition', modeChangeRefusal(spec.Name));
-    transaction.add(planRemoval(transaction.context, live));
+    // The deployment may still fail, so the volumes must outlast it. An undo's plan has a check of its own.
+    const keepsData =
+      kind === 'deploy' && !isJob(live.spec) && usesAnonymousVolumes(transaction.view, live.id);
+    transaction.add((keepsData ? planParkingAside : planRemoval)(transaction.context, live));
     live = undefined;
   }
+  const update = (context: WriteContext, service: Readonly<Service>): ServiceWrite => {
+    const wanted = withAutoscaledCount(spec, service.spec);
+    return kind === 'undo'
+      ? planRestore(context, service, {
+          spec: wanted,
+          // On restored data the newer version is no longer proven, so it is neither spared nor returned to.
+          action: isDataRestored(context.view, spec.Labels?.[stackLabel] ?? '') ? 'restored' : undoAction,
+          auth,
+          order: undoOrder(service.spec, wanted),
+        })
+      : planUpdate(context, service, wanted, { version: service.version, auth });
+  };
   const { context } = transaction;
-  const wanted = live ? withAutoscaledCount(spec, live.spec) : spec;
   const write =
     live === undefined
-      ? planCreate(context, context.newId<ServiceId>(), wanted, auth)
-      : kind === 'undo'
-        ? planRestore(context, live, {
-            spec: wanted,
-            // On restored data the newer version is no longer proven, so it is neither spared nor returned to.
-            action: isDataRestored(context.view, spec.Labels?.[stackLabel] ?? '') ? 'restored' : undoAction,
-            auth,
-            order: undoOrder(live.spec, wanted),
-          })
-        : planUpdate(context, live, wanted, { version: live.version, auth });
+      ? (onFormerService(context, spec, update) ??
+        planCreate(context, context.newId<ServiceId>(), spec, auth))
+      : update(context, live);
   if (write.refusals.length > 0) throw write.refusals[0];
   transaction.add(write.changes);
   return write;
