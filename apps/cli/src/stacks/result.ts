@@ -40,9 +40,7 @@ export async function printSuccess(
         : restores === undefined
           ? unconfirmed.length > 0
             ? 'is running, but not all its ports are confirmed'
-            : steps.some(({ warnings }) => warnings?.some((each) => each.includes('all got a 5xx status')))
-              ? 'is running, but its recent requests have failed'
-              : 'is up'
+            : upResult(steps)
           : undoResult({ restores, notes });
   const held = steps.filter(
     ({ action, state }) => state === 'queued' && action !== 'remove' && action !== 'keep',
@@ -54,6 +52,15 @@ export async function printSuccess(
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
   terminal.print(`${name} ${result}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);
+}
+
+/** The cluster only warns of some failures, but a stack that has them is not called up. */
+function upResult(steps: readonly Step[]): string {
+  const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
+  if (warnings.includes('all got a 5xx status')) return 'is running, but its recent requests have failed';
+  return warnings.includes('runs have all failed')
+    ? 'is running, but the recent runs of a job have failed'
+    : 'is up';
 }
 
 /** True if no step explains the failure, as when the gateway does not serve a route. */

@@ -1,6 +1,12 @@
 /** Counts each service's requests that have failed at the gateways since the last one that succeeded. */
-import type { ClusterView, RevisionId, Service, ServiceId, TrafficReport } from '#libs/model';
-import { isRolloutActive } from '#libs/orchestrator';
+import type {
+  ClusterView,
+  RevisionId,
+  RevisionTraffic,
+  Service,
+  ServiceId,
+  TrafficReport,
+} from '#libs/model';
 
 export interface FailureStreak {
   count: number;
@@ -34,7 +40,7 @@ export class FailureStreaks {
     for (const id of this.#streaks.keys())
       if (this.of(view, id, nowMs) === undefined) this.#streaks.delete(id);
     for (const id of this.#answers.keys()) if (view.services.get(id) === undefined) this.#answers.delete(id);
-    for (const [id, { routes = {} }] of Object.entries(report.services)) {
+    for (const [id, { routes = {}, revisions }] of Object.entries(report.services)) {
       const service = view.services.get(id);
       if (service === undefined) continue;
       const counts = Object.values(routes);
@@ -42,7 +48,11 @@ export class FailureStreaks {
       const unanswered = counts.reduce((sum, each) => sum + (each.unanswered ?? 0), 0);
       const isDeclined = counts.some(({ declined }) => declined);
       const hasSucceeded = counts.some(({ requests, errors }) => requests > errors);
-      const isNew = this.#followsSoundVersion(service, { hasSucceeded, hasFailed: count > 0 }, nowMs);
+      const isNew = this.#followsSoundVersion(
+        service,
+        { hasSucceeded, hasFailed: count > 0, own: revisions[service.revisionId] },
+        nowMs,
+      );
       const before = this.#streaks.get(service.id);
       if (hasSucceeded) this.#streaks.delete(service.id);
       else if (count > 0)
@@ -59,7 +69,11 @@ export class FailureStreaks {
   /** Notes a report's outcome. True while the service's version is still compared with a sound predecessor. */
   #followsSoundVersion(
     service: Readonly<Service>,
-    { hasSucceeded, hasFailed }: { hasSucceeded: boolean; hasFailed: boolean },
+    {
+      hasSucceeded,
+      hasFailed,
+      own,
+    }: { hasSucceeded: boolean; hasFailed: boolean; own: RevisionTraffic | undefined },
     nowMs: number,
   ): boolean {
     const isWithin = (ms: number, atMs = -Infinity): boolean => nowMs - atMs < ms;
@@ -74,8 +88,8 @@ export class FailureStreaks {
     this.#answers.set(id, answers);
     if (hasFailed) answers.failedAtMs = nowMs;
     if (hasSucceeded) answers.succeededAtMs = nowMs;
-    // During the rollout, an old task may have answered.
-    if (hasSucceeded && !isRolloutActive(service)) answers.followedSoundAtMs = undefined;
+    // During the rollout, an old task may have answered, so only the version's own requests count.
+    if (own !== undefined && own.requests > own.errors) answers.followedSoundAtMs = undefined;
     return isWithin(comparisonMs, answers.followedSoundAtMs);
   }
 

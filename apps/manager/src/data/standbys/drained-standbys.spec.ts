@@ -49,6 +49,17 @@ describe('drains and the standby on n2 of a database on n1', () => {
       expect(cluster.places).to.deep.equal(['n3', 'n3']);
     });
 
+  it('keeps the old standby for as long as a lease names it as the witness', async () => {
+    await start(automatic);
+    cluster.setAvailability('n2', 'pause');
+    for (let second = 0; second < 40; second++) {
+      await cluster.runFor(1_000);
+      for (const { standbyId } of leases.rows(view()).all())
+        expect(rows().find(({ id }) => id === standbyId)).to.exist.and.not.include({ isDiscarded: true });
+    }
+    expect(holders()).to.deep.equal(['n3']);
+  });
+
   it('updates the old copy until the new one is whole, and keeps it if the drain ends first', async () => {
     await start();
     const { id } = rowOn('n2')!;

@@ -275,8 +275,11 @@ function planGroup(
   }
   const isComplete = volumes.every((name) => Object.hasOwn(active.copy?.volumes ?? {}, name));
   const others = newestFirst(rows.filter((row) => row !== active));
+  // A standby that witnesses a lease stays until the home has given that up, or a cut-off home would stop for nothing.
+  const witnesses = new Set(Array.from(leases.rows(view).all(), ({ standbyId }) => standbyId));
   for (const row of others)
-    if (isComplete || (row.copy ?? row.handedOver) === undefined) plan.changes.push(discard(row));
+    if ((isComplete && !witnesses.has(row.id)) || (row.copy ?? row.handedOver) === undefined)
+      plan.changes.push(discard(row));
     else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
 
   const target = active.node && resolveNode(view, active.node);

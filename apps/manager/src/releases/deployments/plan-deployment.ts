@@ -98,9 +98,7 @@ export function planDeployment(
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });
-  const judged = watched.map((step) =>
-    withFailedRuns(input.view, deployment, withLostWork(input.view, step)),
-  );
+  const judged = watched.map((step) => withLostWork(input.view, step));
   // A missing gateway is not the fault of any service.
   const trafficFault: TrafficFault = (step) =>
     (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))
@@ -135,7 +133,8 @@ export function planDeployment(
     const isOverdue = input.nowMs - watches.get(routesKey)! >= unreached.waitMs;
     outcome = isOverdue ? { state: 'failed', reason: unreached.reason, steps: steps.map(closed) } : {};
   }
-  if (outcome.state === 'succeeded') outcome.steps = steps.map((step) => withErrorWarning(input, step));
+  if (outcome.state === 'succeeded')
+    outcome.steps = steps.map((step) => withFailedRuns(input.view, withErrorWarning(input, step)));
   const fields: Fields = { steps, state: 'running', ...outcome };
   // Once another step has failed, failing requests may be only its consequence.
   if (fields.state === 'failed' || fields.state === 'cancelled')

@@ -99,7 +99,8 @@ describe("a new version's own errors", () => {
       const streaks = new FailureStreaks();
       const report = (counts: { errors: number }): void => {
         const routes = { web: { ...emptyTraffic(), requests: 9, ...counts } };
-        const services = { [web]: { open: 0, held: 0, revisions: {}, routes } };
+        const revisions = { [world.service(web).revisionId]: routes.web };
+        const services = { [web]: { open: 0, held: 0, revisions, routes } };
         streaks.add(world.view, { periodMs: 1_000, services }, 0);
       };
       world.createService(specOf('demo:1', 0));
