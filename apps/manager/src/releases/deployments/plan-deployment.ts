@@ -29,6 +29,7 @@ import {
   requestFailure,
   routeFailure,
   withErrorWarning,
+  withoutRegressions,
   type Streaks,
 } from './route-outcome.js';
 import { plainly } from './service-steps.js';
@@ -72,10 +73,11 @@ type Fields = Partial<
 >;
 
 export function planDeployment(
-  input: DeploymentInput,
+  given: DeploymentInput,
   deployment: Readonly<Deployment>,
   earlier: Watches,
 ): { changes: Change[]; watches: Watches } {
+  const input = deployment.kind === 'undo' ? { ...given, streaks: withoutRegressions(given.streaks) } : given;
   if (deployment.data !== undefined && deployment.data.state !== 'done')
     return { changes: awaitData(input.view, deployment), watches: earlier };
   const { token, role, stacks } = deployment.caller;

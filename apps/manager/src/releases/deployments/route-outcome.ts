@@ -97,6 +97,16 @@ export function requestFailure(
   return undefined;
 }
 
+/** For an undo: open pages of the newer version may go on to ask for what the older one lacks. */
+export function withoutRegressions(streaks: Streaks | undefined): Streaks {
+  return {
+    of: (...question) => {
+      const streak = streaks?.of(...question);
+      return streak && { ...streak, regressed: 0 };
+    },
+  };
+}
+
 /** Other errors that the program sends may be old, or meant, as a maintenance page is. They only earn a warning. */
 export function withErrorWarning(
   { view, nowMs, streaks }: { view: ClusterView; nowMs: number; streaks?: Streaks },

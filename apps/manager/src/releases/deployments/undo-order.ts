@@ -52,8 +52,12 @@ export function withUndoOrder(
   // Recreate pruned services early. If one of them fails, the versions that work without it stay.
   const needsPruned = (first: Step, second: Step): boolean => missing.has(first) && !down.has(second);
   order((first, second) => needsPruned(first, second) && needs.get(second.name)!.has(first.name), true);
-  // A service cannot start without its dependencies, so restore the dependencies that are down first.
-  order((first, second) => down.has(first) && needs.get(second.name)!.has(first.name), false);
+  // A service cannot start without its dependencies, so they go first if they are down. They also do if the service
+  // itself is down: it has nothing to lose, and their new versions may be the cause.
+  order(
+    (first, second) => (down.has(first) || down.has(second)) && needs.get(second.name)!.has(first.name),
+    false,
+  );
   order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
   // The old versions may also need a pruned service without declaring that.
   order(needsPruned, true);
