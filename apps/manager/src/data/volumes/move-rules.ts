@@ -11,6 +11,7 @@ import {
   type Draft,
   type Node,
   type TransferFacts,
+  stackLabel,
 } from '#libs/model';
 import {
   fixedVolumesOf,
@@ -33,6 +34,7 @@ import {
   type NodeReference,
   type VolumeMove,
 } from '#libs/orchestrator';
+import { jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 
 export type MoveRequest = Pick<VolumeMove, 'id' | 'moveId' | 'from' | 'to' | 'replace'>;
 
@@ -123,6 +125,15 @@ export function checkTarget(view: ClusterView, move: MoveRequest, target: Readon
       `service ${spec.Name} also writes to ${claim.path} on node ${claim.node?.hostname}, and Enxame cannot move a host path. First copy it yourself and add the constraint node.hostname==${hostname}`,
     );
   }
+}
+
+/** Throws while a deployment's job runs on the volume or on a service that mounts it, because a move stops them. */
+export function checkNoJobRuns(view: ClusterView, volume: string): void {
+  const [job] = jobsCutShortBy(view, servicesMounting(view, volume));
+  if (job !== undefined)
+    throw refuse(
+      `moving volume ${volume} would cut job ${job.spec.Name} short. Try again when it has ended: enxame stack status ${job.spec.Labels![stackLabel]} --watch`,
+    );
 }
 
 /** Checks what the two nodes report. Returns the source volume. */

@@ -28,6 +28,7 @@ import { planForgetting, planNewHome } from './home-changes.js';
 import {
   canTransfer,
   checkNodes,
+  checkNoJobRuns,
   checkTarget,
   checkVolumes,
   planFailure,
@@ -187,6 +188,7 @@ export class VolumesService {
     const move = { id: volume, moveId, from, to, replace: request.replace ?? false };
     checkNodes(view, move);
     checkTarget(view, move, target);
+    checkNoJobRuns(view, move.id);
     const signal = AbortSignal.timeout(answerWaitMs);
     const [source, there] = await Promise.all([
       this.nodes.facts(from, volume, signal),

@@ -33,6 +33,7 @@ import { rootAccess } from '../../../api/routing/index.js';
 import { imageVolume, type Behaviour } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
 import { planPromotion } from '../../../data/standbys/promotion-rules.js';
+import { checkNoJobRuns } from '../../../data/volumes/move-rules.js';
 import { explainService } from '../../../problems/why/explain-service.js';
 import { describePromotion } from '../../rollouts/promotion-plan.js';
 import { promotion, undoTarget } from '../../rollouts/rollout-commands.js';
@@ -318,6 +319,8 @@ export class Stage {
           { op: 'patch', table: 'services', id: service().id, fields: { scaleDecisions } },
         ]);
       }
+      case 'plan-move':
+        return checkNoJobRuns(view, `${stack}_data`);
       case 'mounts':
         this.#lines.push(
           ...(service().spec.TaskTemplate.ContainerSpec!.Mounts ?? []).map(({ Target }) => Target ?? ''),
