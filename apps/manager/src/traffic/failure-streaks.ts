@@ -12,7 +12,7 @@ export interface FailureStreak {
   count: number;
   /** How many of the latest got no answer from the program. Any answer, even an error page, shows that it serves. */
   unanswered: number;
-  /** How many of the latest were failures of a new version, whose predecessor had none. */
+  /** How many of the latest were failures of a new version, whose predecessor worked. */
   regressed: number;
   /** By the leader's clock. */
   lastAtMs: number;
@@ -24,11 +24,16 @@ const streakLifeMs = 60_000;
 /** A version is compared with its predecessor for this long, or until it has answered a request itself. */
 const comparisonMs = 600_000;
 
+/** Every site has a few. More mean that the version had a fault of its own. */
+const strayFailuresMax = 2;
+
 interface Answers {
   revisionId: RevisionId;
   succeededAtMs?: number;
   failedAtMs?: number;
-  /** When this version followed one whose recent requests had all succeeded. */
+  /** Since the last minute without one. */
+  failures: number;
+  /** When this version followed one whose recent requests had succeeded. */
   followedSoundAtMs?: number | undefined;
 }
 
@@ -50,7 +55,7 @@ export class FailureStreaks {
       const hasSucceeded = counts.some(({ requests, errors }) => requests > errors);
       const isNew = this.#followsSoundVersion(
         service,
-        { hasSucceeded, hasFailed: count > 0, own: revisions[service.revisionId] },
+        { hasSucceeded, failures: count, own: revisions[service.revisionId] },
         nowMs,
       );
       const before = this.#streaks.get(service.id);
@@ -71,22 +76,28 @@ export class FailureStreaks {
     service: Readonly<Service>,
     {
       hasSucceeded,
-      hasFailed,
+      failures,
       own,
-    }: { hasSucceeded: boolean; hasFailed: boolean; own: RevisionTraffic | undefined },
+    }: { hasSucceeded: boolean; failures: number; own: RevisionTraffic | undefined },
     nowMs: number,
   ): boolean {
     const isWithin = (ms: number, atMs = -Infinity): boolean => nowMs - atMs < ms;
     const { id, revisionId } = service;
     const known = this.#answers.get(id);
+    const recentFailures = isWithin(streakLifeMs, known?.failedAtMs) ? known!.failures : 0;
+    // A version that never answered passes its comparison on, so that an attempted fix is judged like it.
     const wasSound =
-      isWithin(comparisonMs, known?.succeededAtMs) && !isWithin(streakLifeMs, known?.failedAtMs);
+      isWithin(comparisonMs, known?.followedSoundAtMs) ||
+      (isWithin(comparisonMs, known?.succeededAtMs) && recentFailures <= strayFailuresMax);
     const answers: Answers =
       known?.revisionId === revisionId
         ? known
-        : { revisionId, ...(wasSound && { followedSoundAtMs: nowMs }) };
+        : { revisionId, failures: 0, ...(wasSound && { followedSoundAtMs: nowMs }) };
     this.#answers.set(id, answers);
-    if (hasFailed) answers.failedAtMs = nowMs;
+    if (failures > 0) {
+      answers.failures = failures + (answers === known ? recentFailures : 0);
+      answers.failedAtMs = nowMs;
+    }
     if (hasSucceeded) answers.succeededAtMs = nowMs;
     // During the rollout, an old task may have answered, so only the version's own requests count.
     if (own !== undefined && own.requests > own.errors) answers.followedSoundAtMs = undefined;

@@ -89,6 +89,8 @@ describe("a new version's own errors", () => {
   const [good, broken, maintenance] = [{ errors: 0 }, { errors: 9 }, { errors: 9, declined: 9 }];
   for (const [what, before, after, fails] of [
     ['its predecessor had none', [good], [broken], true],
+    ['its predecessor had a stray one', [good, { errors: 1 }], [broken], true],
+    ['it follows another broken version', [good], [broken, 'update', broken], true],
     ['its predecessor had them too', [good, broken], [broken], false],
     ['its predecessor had no request', [], [broken], false],
     ['they are a maintenance page', [good], [maintenance], false],
@@ -97,7 +99,8 @@ describe("a new version's own errors", () => {
     it(`${fails ? 'fail' : 'do not fail'} the deployment if ${what}`, () => {
       const world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
       const streaks = new FailureStreaks();
-      const report = (counts: { errors: number }): void => {
+      const report = (counts: { errors: number } | 'update'): void => {
+        if (counts === 'update') return void world.updateService(web, specOf('demo:3'));
         const routes = { web: { ...emptyTraffic(), requests: 9, ...counts } };
         const revisions = { [world.service(web).revisionId]: routes.web };
         const services = { [web]: { open: 0, held: 0, revisions, routes } };
@@ -117,7 +120,7 @@ describe("a new version's own errors", () => {
         text: '',
       };
       expect(requestFailure({ view: world.view, nowMs: 0, streaks }, [step])?.reason ?? '').to.match(
-        fails ? /failed, and none to its previous version did/ : /^$/,
+        fails ? /failed, although its earlier version worked/ : /^$/,
       );
     });
 });

@@ -91,7 +91,7 @@ export function requestFailure(
     const what =
       streak.unanswered >= countMin
         ? `the last ${streak.unanswered} requests to service ${name} got no answer from it`
-        : `the last ${streak.regressed} requests to service ${name} failed, and none to its previous version did`;
+        : `the last ${streak.regressed} requests to service ${name} failed, although its earlier version worked`;
     return { reason: `${what}. See "enxame logs ${name}"`, waitMs };
   }
   return undefined;
