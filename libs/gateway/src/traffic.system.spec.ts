@@ -345,6 +345,13 @@ describe('traffic through a real HAProxy', () => {
       for (let request = 0; request < 10; request++) expect(await sideOf({})).to.equal('old');
     });
 
+    it('does not hide from such a request that the new version refuses connections', async () => {
+      const closePorts = (file: string): string => file.replace(/(server \S+\.new \S+):\d+/g, '$1:1');
+      await gateway.serve({ services: canary, tasks, percent: 100 }, closePorts);
+      expect((await send({ headers: { 'enxame-version': 'new' } })).status).to.equal(502);
+      expect(await sideOf({})).to.equal('old');
+    });
+
     it('needs no reload for tasks, weights, certificates or more names', () => {
       const before = renderGateway(gateway.inputOf({ services: canary }));
       const services = { web: { ...canary.web, 'enxame.http': 'a.test,*.b.test/x' } };

@@ -107,6 +107,9 @@ function newSideLines({ sticky }: Target): string[] {
     `http-request ${answer(503, 'The new version has no running task')} if { var(req.count) -m int eq 0 } { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.pick) ${sticky ? 'var(req.bucket)' : `rand(${bucketCount})`},mod(req.count)`,
     `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.picks})`,
+    // A refused connection is still retried on the old version. The tester must not take that answer for the new one's.
+    `http-request set-var(txn.tests_new) bool(1) if { req.hdr(${versionHeader}) -m found } { var(txn.picked) -m found }`,
+    `http-response ${answer(502, 'The new version does not accept connections')} if { var(txn.tests_new) -m found } !{ srv_name -m end ${newSide} }`,
     'use-server %[var(txn.picked)] if TRUE',
   ];
 }
