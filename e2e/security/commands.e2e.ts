@@ -228,9 +228,11 @@ describe('exec, run, forward and private ports', function () {
         }),
       );
     const settlesAt = (...ways: string[]): Promise<unknown> =>
-      eventually('the ports follow the labels', 30_000, async () =>
-        Boolean(expect(await openWays()).to.deep.equal(ways)),
-      );
+      eventually(`only ${JSON.stringify(ways)} are open`, 30_000, async () => {
+        const open = await openWays();
+        if (open.join() !== ways.join()) throw new Error(JSON.stringify(open));
+        return true;
+      });
     try {
       for (const node of [2, 3] as const) await onNode(node, adding(node));
       await client.run('sh', ['-c', `${adding(7)} && ${adding(8)}`]);
