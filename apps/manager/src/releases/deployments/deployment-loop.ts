@@ -12,10 +12,10 @@ import {
 import type { TrafficFeed } from '../../inspection/stats/traffic-feed.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
-import { FailureStreaks } from '../../traffic/failure-streaks.js';
 import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
 import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
+import { RecentRequests } from './recent-requests.js';
 
 const restMs = 20;
 /**
@@ -31,7 +31,7 @@ export class DeploymentLoop extends LeaderLoop {
    * clock.
    */
   #watches = new Map<string, Watches>();
-  #streaks = new FailureStreaks();
+  #requests = new RecentRequests(0);
   #sweptAtMs = 0;
 
   constructor(
@@ -55,9 +55,11 @@ export class DeploymentLoop extends LeaderLoop {
 
   protected override begin(): (() => void)[] {
     this.#watches = new Map();
-    this.#streaks = new FailureStreaks();
+    this.#requests = new RecentRequests(this.clock.nowMs());
     return [
-      this.traffic.subscribe((_, report) => this.#streaks.add(this.store.view(), report, this.clock.nowMs())),
+      this.traffic.subscribe((_, report) =>
+        this.#requests.add(this.store.view(), report, this.clock.nowMs()),
+      ),
     ];
   }
 
@@ -80,7 +82,7 @@ export class DeploymentLoop extends LeaderLoop {
     const view = this.store.view();
     const deployment = deployments.rows(view).get(id);
     if (deployment === undefined || !isOpen(deployment)) return;
-    const input = { view, nowMs: this.clock.nowMs(), newId: this.newId, streaks: this.#streaks };
+    const input = { view, nowMs: this.clock.nowMs(), newId: this.newId, requests: this.#requests };
     const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
     try {
       if (changes.length > 0) await this.store.propose(changes);

@@ -24,14 +24,8 @@ import { removeParked } from './parked-services.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { awaitedPromotions } from './promotion-order.js';
-import {
-  failureBeforePruning,
-  requestFailure,
-  routeFailure,
-  withErrorWarning,
-  withoutRegressions,
-  type Streaks,
-} from './route-outcome.js';
+import { requestFailure, uncountedRequests, withErrorWarning, type Requests } from './request-outcome.js';
+import { failureBeforePruning, routeFailure, type RouteFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
 import {
@@ -56,7 +50,7 @@ export interface DeploymentInput {
   view: ClusterView;
   nowMs: number;
   newId: IdSource;
-  streaks?: Streaks;
+  requests?: Requests;
 }
 
 const blockedMsMax = 60_000;
@@ -77,7 +71,7 @@ export function planDeployment(
   deployment: Readonly<Deployment>,
   earlier: Watches,
 ): { changes: Change[]; watches: Watches } {
-  const input = deployment.kind === 'undo' ? { ...given, streaks: withoutRegressions(given.streaks) } : given;
+  const input = { ...given, isUndo: deployment.kind === 'undo' };
   if (deployment.data !== undefined && deployment.data.state !== 'done')
     return { changes: awaitData(input.view, deployment), watches: earlier };
   const { token, role, stacks } = deployment.caller;
@@ -105,9 +99,9 @@ export function planDeployment(
   const trafficFault: TrafficFault = (step) =>
     (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))
       ?.reason;
-  const unanswered = isAboutToPrune(deployment, judged)
-    ? requestFailure(input, judged, earlier.get(routesKey))
-    : undefined;
+  const requestDoubt = (current: readonly Step[]): RouteFailure | undefined =>
+    requestFailure(input, current, earlier.get(routesKey)) ?? uncountedRequests(input, current);
+  const unanswered = isAboutToPrune(deployment, judged) ? requestDoubt(judged) : undefined;
   const advanced = deployment.cancel
     ? cancel(transaction, deployment, judged, trafficFault)
     : unanswered
@@ -126,7 +120,7 @@ export function planDeployment(
   let outcome = transaction.changes.length === 0 ? outcomeOf(deployment, steps, input.view) : {};
   const unreached =
     outcome.state === 'succeeded'
-      ? (routeFailure(input.view, steps) ?? requestFailure(input, steps, earlier.get(routesKey)))
+      ? (routeFailure(input.view, steps) ?? requestDoubt(steps))
       : outcome.state === 'waiting'
         ? failureBeforePruning(input.view, steps)
         : unanswered;

@@ -1,9 +1,8 @@
 /**
- * The last part of a deployment's proof: whether the gateway serves the routes of its services, and whether requests
- * succeed there. Their rollouts have already shown that the tasks listen. Pure.
+ * Part of a deployment's proof: whether the gateway serves the routes of its services. Their rollouts have already shown
+ * that the tasks listen. Pure.
  */
-import { hostNetwork, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
-import type { FailureStreaks } from '../../traffic/failure-streaks.js';
+import { hostNetwork, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import type { RouteDto } from '../../traffic/gateway/gateway.dto.js';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import type { Step } from './deployment-table.js';
@@ -11,13 +10,8 @@ import type { Step } from './deployment-table.js';
 /** A gateway starts with the cluster's first route, and takes a port a few seconds after it has become free. */
 const gatewayWaitMs = { starting: 60_000, down: 10_000, disabled: 0, traefik: 0 };
 
-/** `lateMs` is how long after a failed request its gateway may report it. */
-const failingRequests = { countMin: 5, waitMs: 10_000, lateMs: 3_000 };
-
-export type Streaks = Pick<FailureStreaks, 'of'>;
-
 /** The deployment fails with `reason`, once that has been so for `waitMs`. */
-interface RouteFailure {
+export interface RouteFailure {
   reason: string;
   waitMs: number;
 }
@@ -67,59 +61,7 @@ export function routeFailure(
   };
 }
 
-/**
- * Undefined unless one of the services has answered none of its recent requests. `sinceMs` is when the deployment began to wait
- * for one to succeed. If it has changed anything, that may have been the cure, so only later failures count against it.
- */
-export function requestFailure(
-  { view, nowMs, streaks }: { view: ClusterView; nowMs: number; streaks?: Streaks },
-  steps: readonly Step[],
-  sinceMs = nowMs,
-): RouteFailure | undefined {
-  const { countMin, waitMs, lateMs } = failingRequests;
-  const needsLater = nowMs - sinceMs >= waitMs && steps.some(({ hasWritten }) => hasWritten);
-  for (const service of servicesOf(view, steps)) {
-    const streak = streaks?.of(view, service.id, nowMs);
-    if (
-      streak === undefined ||
-      Math.max(streak.unanswered, streak.regressed) < countMin ||
-      wantedReplicas(service) === 0
-    )
-      continue;
-    if (needsLater && streak.lastAtMs <= sinceMs + lateMs) continue;
-    const { Name: name } = service.spec;
-    const what =
-      streak.unanswered >= countMin
-        ? `the last ${streak.unanswered} requests to service ${name} got no answer from it`
-        : `the last ${streak.regressed} requests to service ${name} failed, although its earlier version worked`;
-    return { reason: `${what}. See "enxame logs ${name}"`, waitMs };
-  }
-  return undefined;
-}
-
-/** For an undo: open pages of the newer version may go on to ask for what the older one lacks. */
-export function withoutRegressions(streaks: Streaks | undefined): Streaks {
-  return {
-    of: (...question) => {
-      const streak = streaks?.of(...question);
-      return streak && { ...streak, regressed: 0 };
-    },
-  };
-}
-
-/** Other errors that the program sends may be old, or meant, as a maintenance page is. They only earn a warning. */
-export function withErrorWarning(
-  { view, nowMs, streaks }: { view: ClusterView; nowMs: number; streaks?: Streaks },
-  step: Step,
-): Step {
-  const [service] = servicesOf(view, [step]);
-  const count = (service && streaks?.of(view, service.id, nowMs)?.count) ?? 0;
-  if (count < failingRequests.countMin) return step;
-  const warning = `its last ${count} requests all got a 5xx status. See "enxame logs ${step.name}"`;
-  return { ...step, warnings: [...(step.warnings ?? []), warning] };
-}
-
-function servicesOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
+export function servicesOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
   return steps.flatMap(({ stage, objectId = '' }) =>
     stage === 'services' ? (view.services.get(objectId) ?? []) : [],
   );

@@ -59,7 +59,7 @@ import { judgeService } from '../judge-service.js';
 import { planDeployment, type Watches } from '../plan-deployment.js';
 import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
-import type { Streaks } from '../route-outcome.js';
+import type { Requests } from '../request-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
 
 const stack = 'shop';
@@ -145,12 +145,13 @@ export class Stage {
   #watches: Watches = new Map();
   /** The tags whose requests get no answer (`fail`), or an error from the program (`err`). */
   readonly #erring = new Map<string, string | undefined>();
-  readonly #streaks: Streaks = {
-    of: (view, id, nowMs) => {
-      const { Image } = view.services.get(id)!.spec.TaskTemplate.ContainerSpec!;
-      const how = this.#erring.get(Image.split(/[:@]/)[1]!);
-      if (how !== 'fail' && how !== 'err') return undefined;
-      return { count: 9, unanswered: how === 'fail' ? 9 : 0, regressed: 0, lastAtMs: nowMs };
+  readonly #requests: Requests = {
+    countedSinceMs: -Infinity,
+    of: ({ spec }, atMs) => {
+      const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
+      const faults = how === 'fail' ? 9 : 0;
+      const batch = { atMs, requests: 9, errors: 9, faults, unanswered: faults };
+      return { recent: how === 'fail' || how === 'err' ? [batch] : [], before: [] };
     },
   };
 
@@ -468,7 +469,7 @@ export class Stage {
       if (open === undefined) return;
       const { view, leaderMs: nowMs, newId } = world;
       ({ changes: next, watches: this.#watches } = planDeployment(
-        { view, nowMs, newId, streaks: this.#streaks },
+        { view, nowMs, newId, requests: this.#requests },
         open,
         this.#watches,
       ));

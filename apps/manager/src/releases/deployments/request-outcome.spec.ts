@@ -1,0 +1,127 @@
+import {
+  emptyTraffic,
+  stackLabel,
+  type RevisionTraffic,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
+import { expect } from 'chai';
+import { World } from '../../cluster/leader/testing/world.js';
+import { deployments, historyOf, type Deployment, type Step } from './deployment-table.js';
+import { RecentRequests } from './recent-requests.js';
+import { requestFailure, uncountedRequests, withErrorWarning } from './request-outcome.js';
+
+const web = 'web' as ServiceId;
+const specOf = (Image: string, Replicas = 1): ServiceSpec => ({
+  Name: web,
+  Labels: { 'enxame.http': 'a.test:80', [stackLabel]: 'shop' },
+  Mode: { Replicated: { Replicas } },
+  TaskTemplate: { ContainerSpec: { Image } },
+});
+const webStep: Step = {
+  stage: 'services',
+  kind: 'service',
+  name: web,
+  objectId: web,
+  action: 'keep',
+  state: 'done',
+  text: '',
+};
+
+const answers: Record<string, Partial<RevisionTraffic>> = {
+  '.': {},
+  x: { errors: 1 },
+  m: { errors: 1, declined: 1 },
+  u: { errors: 1, unanswered: 1 },
+};
+
+/**
+ * Plays one request a second: `.` succeeds, `x` gets 500, `m` a maintenance page, `u` no answer, and `_` is not sent.
+ * `[` starts a deployment, `!` fails it, `W` changes the service, `0` stops it, and `D` changes another one. The steps
+ * are done at `|`. Returns the verdict, and how many seconds after that it came.
+ */
+function verdictOf(timeline: string, isUndo = false): string {
+  const world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
+  world.createService(specOf('demo:0'));
+  const requests = new RecentRequests(0);
+  let [nowMs, number, steps] = [0, 0, [webStep]];
+  const play = (sign: string): void => {
+    if (sign === '!')
+      world.commit([deployments.patch(historyOf(world.view, 'shop').at(-1)!, { state: 'failed' })]);
+    else if (sign === '[') {
+      const row = {
+        id: `d${++number}`,
+        stack: 'shop',
+        number,
+        state: 'running',
+        steps: [],
+        content: { services: [] },
+      };
+      world.commit([deployments.put(row as unknown as Deployment)]);
+      steps = [webStep];
+    } else if (sign === 'W' || sign === '0') {
+      world.updateService(web, sign === 'W' ? specOf(`demo:${number}`) : specOf('demo:0', 0));
+      steps = [{ ...webStep, hasWritten: true }];
+    } else if (sign === 'D') steps = [...steps, { ...webStep, name: 'db', objectId: 'db', hasWritten: true }];
+    else nowMs += 1_000;
+    if (answers[sign] === undefined) return;
+    const routes = { web: { ...emptyTraffic(), requests: 1, ...answers[sign] } };
+    const services = { [web]: { open: 0, held: 0, revisions: {}, routes } };
+    requests.add(world.view, { periodMs: 1_000, services }, nowMs);
+  };
+  const [past = '', future = ''] = timeline.split('|');
+  for (const sign of past) play(sign);
+  const sinceMs = nowMs;
+  for (let seconds = 0; ; play(future[seconds++ % future.length] ?? '_')) {
+    const input = { view: world.view, nowMs, requests, isUndo };
+    const failure = requestFailure(input, steps, sinceMs);
+    if (failure === undefined)
+      return `${withErrorWarning(input, steps[0]!).warnings ? 'warning' : 'up'} ${seconds}`;
+    if (nowMs - sinceMs >= failure.waitMs)
+      return `${failure.reason.includes('no answer') ? 'silent' : 'broken'} ${seconds}`;
+  }
+}
+
+describe("the requests in a deployment's proof", () => {
+  // What follows `|` repeats.
+  for (const [what, timeline, verdict] of [
+    ['no request', '[W|', 'up 0'],
+    ['a few errors', '.....[Wxxxx|', 'up 0'],
+    ['a new version that answers nothing', '.....[Wuuuuu|u', 'silent 10'],
+    ['an unchanged service that answers nothing', 'uuuuu[|', 'silent 10'],
+    ['failures long ago', `uuuuu${'_'.repeat(60)}[|`, 'up 0'],
+    ['failures of another version', 'uuuuu[W|', 'up 0'],
+    ['failures of a stopped service', 'uuuuu[0|', 'warning 0'],
+    ['failures that a change may have cured', 'uuuuu[D|', 'warning 10'],
+    ['a new version with only errors', '.....[W..xxxxx|x', 'broken 10'],
+    ['errors with an occasional 404', '.....[Wxx.xxx|x.xxx', 'broken 10'],
+    ['errors without earlier requests', '[Wxxxxx|x', 'broken 10'],
+    ['errors after a stray one', '....x[Wxxxxx|x', 'broken 10'],
+    ['errors after another broken version', '.....[Wxxxxxxxx!xxxxx[Wxxxxx|x', 'broken 10'],
+    ['errors in a repeated deployment', '.....[Wxxxxxxxx!xxxxx[|x', 'broken 10'],
+    ['errors since a dependency changed', '.....[Dxxxxx|x', 'broken 60'],
+    ['errors while a dependency starts', `.....[Dxxxxx|${'x'.repeat(30)}${'.'.repeat(30)}`, 'warning 36'],
+    ['errors that end at the last moment', '.....[Wxxxxx|xxxxxxxx..', 'warning 10'],
+    ['errors that are over', `.....[Dxxxxx${'.'.repeat(21)}|.`, 'up 0'],
+    ['errors in a third of the requests', `.....[W${'x..'.repeat(5)}|x..`, 'warning 0'],
+    ['a polled URL that was broken before', '.....xxxxx[Wxxxxx|x', 'warning 0'],
+    ['a maintenance page', '.....[Wmmmmm|m', 'warning 0'],
+  ] as const)
+    it(`end as "${verdict}" for ${what}`, () => expect(verdictOf(timeline)).to.equal(verdict));
+
+  it('fail an undo only if they get no answer', () => {
+    expect(verdictOf('.....[Wxxxxx|x', true)).to.equal('warning 0');
+    expect(verdictOf('.....[Wuuuuu|u', true)).to.equal('silent 10');
+  });
+
+  it('are awaited by a new leader if a service has a route', () => {
+    const world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
+    const waitsAt = (nowMs: number): boolean =>
+      uncountedRequests({ view: world.view, nowMs, requests: new RecentRequests(0) }, [webStep]) !==
+      undefined;
+    world.createService(specOf('demo:0'));
+    expect([waitsAt(9_000), waitsAt(10_000)]).to.deep.equal([true, false]);
+    world.updateService(web, { ...specOf('demo:0'), Labels: {} });
+    expect(waitsAt(0)).to.equal(false);
+  });
+});

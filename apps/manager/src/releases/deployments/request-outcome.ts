@@ -1,0 +1,99 @@
+/** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
+import { wantedReplicas, type ClusterView, type Service } from '#libs/model';
+import { presentRoutes } from '../../traffic/gateway/route-list.js';
+import type { Step } from './deployment-table.js';
+import { roundMs, type Batch, type RecentRequests, type ServiceRequests } from './recent-requests.js';
+import { servicesOf, type RouteFailure } from './route-outcome.js';
+
+export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
+
+interface Input {
+  view: ClusterView;
+  nowMs: number;
+  requests?: Requests;
+  /** Open pages of the newer version may go on to ask for what the older one lacks, so an undo allows error pages. */
+  isUndo?: boolean;
+}
+
+/** Every site has a few errors. */
+const countMin = 5;
+/** The shares of failed requests that fail a deployment, and that show a service to have a problem. */
+const shares = { failure: 0.5, problem: 0.2 };
+/** How long a service gets to recover. One that is unchanged may depend on another that is still starting. */
+const waitsMs = { usual: 10_000, bystander: 60_000 };
+/** Less than the wait by the time that a gateway may take to report a request. */
+const stillFailingMs = 7_000;
+
+/** Undefined if the requests give no reason to hold the deployment back. `sinceMs` is when it began to wait for them. */
+export function requestFailure(
+  input: Input,
+  steps: readonly Step[],
+  sinceMs = input.nowMs,
+): RouteFailure | undefined {
+  const { view, nowMs, requests, isUndo } = input;
+  const hasWritten = steps.some((step) => step.hasWritten);
+  const failures = steps.flatMap((step) => {
+    const [service] = servicesOf(view, [step]);
+    if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return [];
+    const counted = requests.of(service, nowMs);
+    const silence = whySilent(service, counted);
+    const what = silence ?? (isUndo ? undefined : whyBroken(service, counted));
+    if (what === undefined) return [];
+    const waitMs =
+      silence === undefined && hasWritten && !step.hasWritten ? waitsMs.bystander : waitsMs.usual;
+    // The deployment's changes may have been the cure, so only requests that still fail count against it.
+    const failedAtMs = counted.recent.find(({ errors }) => errors > 0)!.atMs;
+    const isOver =
+      counted.recent[0]!.atMs - failedAtMs >= roundMs || (hasWritten && nowMs - failedAtMs >= stillFailingMs);
+    if (nowMs - sinceMs >= waitMs && isOver) return [];
+    return { reason: `${what}. See "enxame logs ${service.spec.Name}"`, waitMs };
+  });
+  return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
+}
+
+/** A new leader has counted no requests yet, which does not show that none fails. */
+export function uncountedRequests(
+  { view, nowMs, requests }: Input,
+  steps: readonly Step[],
+): RouteFailure | undefined {
+  const isEarly = requests !== undefined && Math.abs(nowMs - requests.countedSinceMs) < waitsMs.usual;
+  return isEarly && presentRoutes(view, servicesOf(view, steps)).length > 0
+    ? { reason: 'no requests have been counted', waitMs: Infinity }
+    : undefined;
+}
+
+/** Errors that are fewer, older than the deployment or meant only earn a warning. */
+export function withErrorWarning({ view, nowMs, requests }: Input, step: Step): Step {
+  const [service] = servicesOf(view, [step]);
+  const failed = service && requests && latest(requests.of(service, nowMs).recent, 'errors', shares.problem);
+  if (failed === undefined) return step;
+  const warning = `${failed.count} of its last ${failed.requests} requests got a 5xx status. See "enxame logs ${step.name}"`;
+  return { ...step, warnings: [...(step.warnings ?? []), warning] };
+}
+
+/** Any answer, even an error page, shows that the program serves. */
+function whySilent({ spec }: Readonly<Service>, { recent }: ServiceRequests): string | undefined {
+  const failed = latest(recent, 'unanswered', 1);
+  return failed && `the last ${failed.count} requests to service ${spec.Name} got no answer from it`;
+}
+
+function whyBroken({ spec }: Readonly<Service>, { recent, before }: ServiceRequests): string | undefined {
+  const failed = latest(recent, 'faults', shares.failure);
+  if (failed === undefined || latest(before, 'faults', shares.problem) !== undefined) return undefined;
+  return `${failed.count} of the last ${failed.requests} requests to service ${spec.Name} got a 5xx status`;
+}
+
+/** The latest few failures and the number of requests that they are among, if they make up the given share of those. */
+function latest(
+  batches: readonly Batch[],
+  kind: 'errors' | 'faults' | 'unanswered',
+  shareMin: number,
+): { count: number; requests: number } | undefined {
+  const sum = { count: 0, requests: 0 };
+  for (const batch of batches) {
+    sum.count += batch[kind];
+    sum.requests += batch.requests;
+    if (sum.count >= countMin) return sum.count >= shareMin * sum.requests ? sum : undefined;
+  }
+  return undefined;
+}
