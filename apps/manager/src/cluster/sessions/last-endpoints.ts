@@ -2,7 +2,8 @@
  * Keeps a service reachable when its only running tasks are on nodes that count as down because their agents are slow
  * to restart. Those containers still serve, so they stay endpoints until another task runs, and are not stopped before
  * that, also if their agent returns first. A task that its successor cannot run beside is kept only while its node is
- * down, and one that writes data only while no other copy of that data can come into use.
+ * down, and one that writes data only while no other copy of that data can come into use. One that reads data is
+ * kept until that data is about to be replaced.
  */
 import {
   heartbeatFailure,
@@ -16,7 +17,7 @@ import {
   type Task,
   type TaskId,
 } from '#libs/model';
-import { isWriter } from '#libs/orchestrator';
+import { dataMountsOf, hasStandbyOrLease, isWriter, lockHolding } from '#libs/orchestrator';
 import { mayBalanceTo } from './assignment-items.js';
 
 /** The longest time that a task is kept, counted from when this leader first saw its node down. */
@@ -39,6 +40,10 @@ interface Candidate {
   /** Set if an earlier leader declared the node down. */
   isInherited: boolean;
 }
+
+/** A standby also covers the volumes of services that have no label themselves. */
+const sharesStandby = (view: ClusterView, task: Readonly<Task>): boolean =>
+  dataMountsOf(view, task).some(({ localVolume }) => localVolume && hasStandbyOrLease(view, localVolume));
 
 export class LastEndpoints {
   readonly #options: LastEndpointsOptions;
@@ -102,7 +107,7 @@ export class LastEndpoints {
     const isPlaced = coming.some(({ status }) => status.state !== 'pending');
     // A global service gets its next task only when the node is back.
     const isComing = coming.length > 0 || spec?.Mode?.Global !== undefined;
-    const hasStandby = spec !== undefined && settingsOf(spec).standby.intervalMs !== undefined;
+    const asksForStandby = spec !== undefined && settingsOf(spec).standby.intervalMs !== undefined;
     const kept = new Set<TaskId>();
     for (const [id, candidate] of candidates) {
       const task = view.tasks.get(id);
@@ -113,7 +118,9 @@ export class LastEndpoints {
         nodeId !== undefined && nodeId !== task?.nodeId && !isTerminal(status.state);
       if (
         task === undefined ||
-        (writes && (hasStandby || tasks.some(isElsewhere))) ||
+        (writes && (asksForStandby || sharesStandby(view, task) || tasks.some(isElsewhere))) ||
+        // A promotion waits until all tasks of its volumes have left the load balancers.
+        lockHolding(view, task) !== undefined ||
         // On the host network, the successor needs the same ports.
         (!isDown && (writes || task.networks.length === 0)) ||
         nowMs - candidate.sinceMs >= keptMsMax ||
