@@ -13,6 +13,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import {
+  Autoscaler,
   cronPauses,
   heldSpecOf,
   keptSnapshots,
@@ -29,6 +30,7 @@ import { serviceFacts } from '#libs/status';
 import { expect } from 'chai';
 import { serviceStates } from '../../../../../../libs/status/src/findings/services.js';
 import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story-file.js';
+import { accessOfToken } from '../../../access/tokens/policy/token-policy.js';
 import { rootAccess } from '../../../api/routing/index.js';
 import { imageVolume, type Behaviour } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
@@ -43,6 +45,7 @@ import {
   planUpdate,
   rollbackTarget,
 } from '../../../objects/services/service-changes.js';
+import { routesIn } from '../../../traffic/gateway/cluster-routes.js';
 import { presentRoutes } from '../../../traffic/gateway/route-list.js';
 import { serviceStatus } from '../../../objects/services/service.presenter.js';
 import { serviceHealth } from '../../../problems/health/service-health.js';
@@ -84,6 +87,8 @@ function serviceOf(text: string): ServiceRequestDto {
       ...(has('canary') && { 'enxame.rollout': 'canary' }),
       ...(has('volume') && { 'enxame.volumes': 'pinned' }),
       ...(has('sleeps') && { 'enxame.scale': '0..3' }),
+      ...(has('range') && { 'enxame.scale': values('range')[0]! }),
+      ...(has('login') && { 'enxame.http.auth': `${stack}_${values('login')[0]}` }),
       ...(has('cron') && { 'enxame.cron': '* * * * *' }),
       ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
       ...(has('site') && {
@@ -107,6 +112,7 @@ function serviceOf(text: string): ServiceRequestDto {
           : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
       ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
+      ...(has('spread') && { Placement: { MaxReplicas: 1 } }),
       ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
     },
     EndpointSpec: { Ports: values('port').map((port) => ({ TargetPort: 80, PublishedPort: Number(port) })) },
@@ -143,6 +149,7 @@ export class Stage {
   readonly #startMs: number;
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
+  #access = rootAccess();
   /** The tags whose requests get no answer (`fail`), or an error from the program (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #requests: Requests = {
@@ -195,7 +202,7 @@ export class Stage {
   #do({ name, words, options }: ReturnType<typeof parseCommand>): void {
     const world = this.world;
     const { view, nowMs, newId } = world;
-    const context = { view, nowMs: nowMs + this.skewMs, newId, access: rootAccess() };
+    const context = { view, nowMs: nowMs + this.skewMs, newId, access: this.#access };
     const [first = ''] = words;
     const service = () => view.serviceByName(`${stack}_${first.split(':')[0]}`)!;
     const pairs = (option: string) => (options.get(option) ?? []).map((text) => text.split(':'));
@@ -204,7 +211,10 @@ export class Stage {
         const request = {
           services: words.map(serviceOf),
           networks: pairs('network').map(([key]) => ({ Name: `${stack}_${key}`, Driver: 'overlay' })),
-          secrets: pairs('secret').map(([key, data = '']) => ({ Name: `${stack}_${key}`, Data: btoa(data) })),
+          secrets: [
+            ...pairs('secret'),
+            ...pairs('user').map(([user]) => ['users', `${user}:{SHA}${'A'.repeat(27)}=`]),
+          ].map(([key, data = '']) => ({ Name: `${stack}_${key}`, Data: btoa(data) })),
           remove: pairs('prune').map(([kind, key, when]) => ({
             kind,
             name: `${stack}_${key}`,
@@ -314,8 +324,22 @@ export class Stage {
         if (refusals.length > 0) throw refusals[0];
         return this.#commit(changes);
       }
+      case 'token': {
+        const token = { id: 'ci', name: 'ci', role: 'deployer' as const, stacks: [stack] };
+        this.#access = accessOfToken(token, () => world.view);
+        return;
+      }
+      case 'autoscaler':
+        return this.#commit(
+          new Autoscaler().plan(view, { latestReports: () => [], silentGateways: () => [] }, nowMs),
+        );
+      case 'users':
+        for (const each of routesIn(view).get(service().id)!.routes[0]!.middlewares)
+          if (each.kind === 'basic-auth') this.#lines.push(...each.users.map((user) => user.name));
+        return;
+      case 'load':
       case 'sleep': {
-        const scaleDecisions = [{ from: 1, to: 0, reason: 'idle', atMs: nowMs }];
+        const scaleDecisions = [{ from: 1, to: Number(words[1] ?? 0), reason: name, atMs: nowMs }];
         return this.#commit([
           { op: 'patch', table: 'services', id: service().id, fields: { scaleDecisions } },
         ]);
