@@ -24,7 +24,7 @@ import {
 import { usesEarlierPorts } from '../rollouts/lookup.js';
 import { retriesFailure } from '../rollouts/record.js';
 import { awaitsPorts, isRolloutActive } from '../rollouts/status.js';
-import { withDecision } from './replica-count.js';
+import { rangeChanged, withDecision } from './replica-count.js';
 import { ServiceScaler, type Verdict } from './service-scaler.js';
 import { scaleSettingsOf, type ScaleSettings } from './settings.js';
 import type { Tasks } from './task-metrics.js';
@@ -125,7 +125,7 @@ export class Autoscaler {
           scaleTo(
             service,
             replicas,
-            `the replica range changed to ${serviceLabels.scale.range.textIn(service.spec)}`,
+            `${rangeChanged} to ${serviceLabels.scale.range.textIn(service.spec)}`,
             nowMs,
           ),
         );

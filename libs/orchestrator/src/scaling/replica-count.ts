@@ -16,6 +16,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 const decisionsMax = 10;
 const byHand = 'set by hand';
+export const rangeChanged = 'the replica range changed';
 
 /** False if a user chose the current count, in the spec or by scaling. */
 export function isScaledAutomatically({ scaleDecisions }: Readonly<Service>): boolean {
@@ -29,6 +30,19 @@ export function withDecision(
   const earlier = service.scaleDecisions ?? [];
   const from = earlier.at(-1)?.to ?? wantedReplicas(service) ?? 0;
   return [...earlier, { ...decision, from }].slice(-decisionsMax);
+}
+
+/**
+ * The changes that give a service back the replicas that a narrower range has cut, when it returns to `restored`. Any
+ * later decision has followed the load, and stays.
+ */
+export function restoredCount(service: Readonly<Service>, restored: ServiceSpec, nowMs: number): Change[] {
+  const [range, last] = [scaleRangeOf(restored), service.scaleDecisions?.at(-1)];
+  if (range === undefined || !last?.reason.startsWith(rangeChanged)) return [];
+  const to = withinRange(range, last.from);
+  if (to <= last.to) return [];
+  const scaleDecisions = withDecision(service, { to, reason: 'the replica range was restored', atMs: nowMs });
+  return [{ op: 'patch', table: 'services', id: service.id, fields: { scaleDecisions } }];
 }
 
 export function withReplicas(spec: ServiceSpec, replicas: number | undefined): ServiceSpec {
@@ -62,8 +76,10 @@ export function splitUpdate(
     ({ op: 'patch', table: 'services', id: service.id, fields: { scaleDecisions } }) as const;
   const count = sent.Mode?.Replicated?.Replicas;
   const range = scaleRangeOf(sent);
-  if (count === undefined || range === undefined || scaleRangeOf(service.spec) === undefined)
+  if (scaleRangeOf(service.spec) === undefined)
     return { spec: sent, countChanges: service.scaleDecisions === undefined ? [] : [patch(undefined)] };
+  // The count outlasts the update that ends autoscaling, because that update may be rolled back.
+  if (count === undefined || range === undefined) return { spec: sent, countChanges: [] };
   const declared = service.spec.Mode?.Replicated?.Replicas;
   const shownEarlier = version < service.version ? service.scaleDecisions?.at(-1)?.from : undefined;
   const isRequest = ![isScaling ? undefined : declared, wantedReplicas(service), shownEarlier].includes(

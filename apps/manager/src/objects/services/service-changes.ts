@@ -25,6 +25,7 @@ import {
   keptDigestWarnings,
   rollbackAction,
   rolloutCheck,
+  restoredCount,
   restoredSpec,
   specCreation,
   specUpdate,
@@ -182,7 +183,7 @@ function writeSpec(
     admission.warnings.push(...countWarnings(view, service, admission.spec, isScaling));
     admission.warnings.push(...keptDigestWarnings(view, service, admission.spec));
     count = splitUpdate(service, admission.spec, { version, nowMs, isScaling });
-  }
+  } else count.countChanges = restoredCount(service, admission.spec, nowMs);
   if (count.isCountOnly && intent.auth === undefined) {
     const { changes, rolloutId } = rolloutCheck(view, service, stampOf(context));
     return { ...admission, rolloutId, changes: [...changes, ...count.countChanges] };
