@@ -14,7 +14,8 @@ const stepsPerRouteMax = 50;
 /** Lookups in the rest of the cluster. The route table records each lookup, to know which services a change affects. */
 export interface Others {
   traefik: TraefikSetup;
-  secretText(name: string): string | undefined;
+  /** With `id`, reads that version of the secret. */
+  secretText(name: string, id?: string): string | undefined;
   holderOf(claim: string): ServiceFacts;
   /** Services that offer a key of `offersOf`. */
   offering(key: string): readonly ServiceFacts[];
@@ -116,8 +117,8 @@ function maySendCredentials(middleware: Middleware): boolean {
   );
 }
 
-function secretAuth(name: string, { stack }: ServiceFacts, others: Others): BasicAuth {
-  const text = others.secretText(name);
+function secretAuth(name: string, { stack, passwordsId }: ServiceFacts, others: Others): BasicAuth {
+  const text = others.secretText(name, passwordsId);
   if (text === undefined) {
     const advice =
       stack !== undefined && others.secretText(`${stack}_${name}`) !== undefined

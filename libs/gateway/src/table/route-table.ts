@@ -147,9 +147,9 @@ export class RouteTable {
     const keys: string[] = [];
     const resolved = resolveService(service, {
       traefik: this.reading.traefik ?? unknownSetup,
-      secretText: (name) => {
+      secretText: (name, secretId) => {
         keys.push(secretsKey);
-        return secretText(name);
+        return secretText(name, secretId);
       },
       holderOf: (claim) => {
         keys.push(claim);

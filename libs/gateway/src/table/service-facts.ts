@@ -28,6 +28,8 @@ export interface Reading {
 export interface ServiceFacts extends Declaration, Origin, Pick<Service, 'createdAtMs' | 'routeClaims'> {
   id: ServiceId;
   limitedMiddlewares: readonly string[] | undefined;
+  /** The version of the password file that the spec mounts, if it does. It goes back with the spec. */
+  passwordsId: string | undefined;
   holds: boolean;
   splits: boolean;
   /** The longest time for which a backup may freeze the service's tasks. */
@@ -65,6 +67,9 @@ export function factsOf(service: RoutedService, reading: Reading): ServiceFacts 
     createdAtMs,
     routeClaims,
     limitedMiddlewares: settingsOf(spec).http.limitedMiddlewares,
+    passwordsId: spec.TaskTemplate.ContainerSpec?.Secrets?.find(
+      ({ SecretName = '' }) => SecretName === settingsOf(spec).http.auth,
+    )?.SecretID,
     holds: canScaleToZero(spec),
     // The strategy label enables splitting in advance, so that starting and ending a rollout needs no reload.
     splits: traffic !== undefined || serviceLabels.rollout.strategy.isSetOn(spec),

@@ -27,8 +27,8 @@ export const widestReading: Reading = { readsTraefikLabels: true, traefik: wides
 
 /** Returns the services whose routes may have changed. */
 export function settle(table: RouteTable, view: ClusterView): Set<ServiceId> {
-  return table.settle((name) => {
-    const secret = view.secretByName(name);
+  return table.settle((name, id = '') => {
+    const secret = view.secrets.get(id) ?? view.secretByName(name);
     return secret && Buffer.from(secret.spec.Data ?? '', 'base64').toString();
   });
 }
