@@ -348,7 +348,10 @@ describe('traffic through a real HAProxy', () => {
     it('does not hide from such a request that the new version refuses connections', async () => {
       const closePorts = (file: string): string => file.replace(/(server \S+\.new \S+):\d+/g, '$1:1');
       await gateway.serve({ services: canary, tasks, percent: 100 }, closePorts);
-      expect((await send({ headers: { 'enxame-version': 'new' } })).status).to.equal(502);
+      const executed: string[] = [];
+      gateway.intercept = ({ revision }) => executed.push(revision) < 0;
+      expect((await send({ method: 'POST', headers: { 'enxame-version': 'new' } })).status).to.equal(502);
+      expect(executed).to.deep.equal([]);
       expect(await sideOf({})).to.equal('old');
     });
 

@@ -103,11 +103,13 @@ function newSideLines({ sticky }: Target): string[] {
     'retry-on conn-failure empty-response junk-response 500 501 502 503 504',
     // A tester who asks for the new version wants to see its errors.
     `http-request disable-l7-retry if { req.hdr(${versionHeader}) -m found }`,
+    // This turns off `redispatch`, which would send the request to an old task after a refused connection.
+    `force-persist if { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.count) be_name,map_str_int(${mapFiles.splits},1)`,
     `http-request ${answer(503, 'The new version has no running task')} if { var(req.count) -m int eq 0 } { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.pick) ${sticky ? 'var(req.bucket)' : `rand(${bucketCount})`},mod(req.count)`,
     `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.picks})`,
-    // A refused connection is still retried on the old version. The tester must not take that answer for the new one's.
+    // If the picked server was removed a moment ago, an old task answers. The tester must not take it for a new one.
     `http-request set-var(txn.tests_new) bool(1) if { req.hdr(${versionHeader}) -m found } { var(txn.picked) -m found }`,
     `http-response ${answer(502, 'The new version does not accept connections')} if { var(txn.tests_new) -m found } !{ srv_name -m end ${newSide} }`,
     'use-server %[var(txn.picked)] if TRUE',
