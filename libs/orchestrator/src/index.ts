@@ -17,6 +17,7 @@ export * from './volumes/index.js';
 export {
   endedByItself,
   hasLostLease,
+  isDisplaced,
   mayBeRunning,
   mayRunUnseen,
   wasInterrupted,

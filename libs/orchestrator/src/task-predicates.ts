@@ -42,6 +42,11 @@ export function isUnplaceable(task: Readonly<Task>): boolean {
   return task.status.state === 'pending' && task.status.error !== undefined && task.status.error !== '';
 }
 
+/** True if the task replaces one whose node was drained or lost, and no other node can take it. */
+export function isDisplaced(task: Readonly<Task>): boolean {
+  return task.cause === 'drain' && isUnplaceable(task);
+}
+
 /** True if the task's node is down or removed, so that its last reported status may be stale. */
 export function isLost(view: ClusterView, task: Readonly<Task>): boolean {
   if (task.nodeId === undefined) return false;

@@ -3,7 +3,7 @@ import { isWanted, type Task } from '#libs/model';
 import { exitsOnPurpose } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { isWorker } from '../takes-requests.js';
-import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
+import { endedByItself, isDisplaced, isLive, isUnplaceable } from '../task-predicates.js';
 import { crashCause, latestOf, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
 
@@ -83,7 +83,11 @@ function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Slo
   const isLooping = ended.length >= (latestOf(board.service).cause === crashCause ? 1 : 2);
   const lifeMs = (isLooping && lifetimeMsOf(last!)) || 0;
   const neededMs = lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
-  if (hasProvenTask(board, wantedTasks(board, slot), neededMs)) return 'proven';
+  const wanted = wantedTasks(board, slot);
+  if (hasProvenTask(board, wanted, neededMs)) return 'proven';
+  // A check is of a version that is proven already, and a node's absence says nothing against it.
+  if (latestOf(board.service).kind === 'check' && wanted.length > 0 && wanted.every(isDisplaced))
+    return 'empty';
   const tries = ended.filter((task) => isOfRollout(board, task));
   return tries.length >= triesMax ? last! : judgeUnproven(board, slot);
 }

@@ -17,6 +17,7 @@ import {
   exitsOnPurpose,
   findRollout,
   hasLostLease,
+  isDisplaced,
   isScheduled,
   isWorker,
   latestRollout,
@@ -35,6 +36,8 @@ export interface Replicas {
   resting: number;
   /** Those that do not run because their last task failed. */
   failed: number;
+  /** Those that lost their node, and for which no other node has room. */
+  displaced: number;
 }
 
 /** Why a service must prove itself again, if it must. `index` is the store's index up to which crashes are judged. */
@@ -48,12 +51,12 @@ export function doubtAbout(
   // A service that has lost its schedule stays stopped, whatever its number of replicas.
   if (latestRollout(view, service).state === 'untried' && !tasksOf(view, service).some(isWanted))
     return undefined;
-  const { wanted, running, resting, failed } = replicasOf(view, service);
+  const { wanted, running, resting, failed, displaced } = replicasOf(view, service);
   // What the autoscaler adds follows the load, and may be starting at any moment.
   const needed = Math.min(wanted, Math.max(1, scaleRangeOf(service.spec)?.min ?? wanted));
   const { maxFailureRatio } = updateRules(service.spec.UpdateConfig);
   const tolerated =
-    running + resting === 0 ? 0 : Math.min(failed, Math.floor(maxFailureRatio * wanted + 1e-9));
+    running + resting === 0 ? 0 : displaced + Math.min(failed, Math.floor(maxFailureRatio * wanted + 1e-9));
   return running + resting + tolerated < needed ? 'incomplete' : undefined;
 }
 
@@ -66,7 +69,7 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
     slots.set(key, [...(slots.get(key) ?? []), task]);
   }
   const isCurrent = currentIn(view, service);
-  const counts = { running: 0, resting: 0, failed: 0 };
+  const counts = { running: 0, resting: 0, failed: 0, displaced: 0 };
   let occupied = 0;
   for (const tasks of slots.values()) {
     const wanted = tasks.filter((task) => isWanted(task) && !mayRunUnseen(view, task));
@@ -80,6 +83,7 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
     if (wanted.length > 0 || rests) occupied++;
     if (wanted.some(({ status }) => status.state === 'running')) counts.running++;
     else if (rests) counts.resting++;
+    else if (wanted.some(isDisplaced)) counts.displaced++;
     else if (last !== undefined) counts.failed++;
   }
   const wanted =
