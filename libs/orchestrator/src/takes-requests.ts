@@ -1,6 +1,6 @@
 /** Distinguishes servers, which must keep running, from programs that may exit when they are done. Pure. */
 import { hasTraefikLabels } from '#libs/gateway';
-import { isCommandRun, isJob, serviceLabels, type ClusterView, type Service } from '#libs/model';
+import { isCommandRun, isJob, memoized, serviceLabels, type ClusterView, type Service } from '#libs/model';
 import { isScheduled } from './cron/labels.js';
 import { dependenciesOf, findDependency } from './dependencies/label.js';
 
@@ -20,7 +20,15 @@ export function takesRequests(view: ClusterView, { spec }: Pick<Service, 'spec'>
  * jobs, in order to be restarted.
  */
 export function isWorker(view: ClusterView, service: Readonly<Service>): boolean {
-  const isNeededBy = ({ spec }: Readonly<Service>): boolean =>
-    dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.id === service.id);
-  return !takesRequests(view, service) && ![...view.services.all()].some(isNeededBy);
+  return !takesRequests(view, service) && !dependencyIdsIn(view).has(service.id);
 }
+
+/** The services that another one depends on. Memoized, because `isWorker` is asked for each slot and task. */
+const dependencyIdsIn = memoized(
+  (view: ClusterView): ReadonlySet<string> =>
+    new Set(
+      [...view.services.all()].flatMap(({ spec }) =>
+        dependenciesOf(spec).flatMap(({ name }) => findDependency(view, spec, name)?.id ?? []),
+      ),
+    ),
+);
