@@ -13,6 +13,7 @@ describe('the advice about a snapshot', () => {
   const job = (field?: string, Labels = {}) =>
     service('migrate', field, { Mode: { ReplicatedJob: {} }, Labels });
   const labelled = db(undefined, { Labels: { 'enxame.snapshot': 'true' } });
+  const pinned = { ...db('image'), keepsImage: true };
   const advice = (services: { action: string }[], asked?: boolean, state = 'kept'): string | undefined => {
     const plan = { services, data: [{ kind: 'volume', name: 'shop_db', state }] } as unknown as Plan;
     return snapshotAdvice(
@@ -36,7 +37,8 @@ describe('the advice about a snapshot', () => {
       advice([db('image')], undefined, 'new'),
       advice([db('image')], false),
       advice([labelled]),
-    ]).to.deep.equal(Array(5).fill(undefined));
+      advice([pinned]),
+    ]).to.deep.equal(Array(6).fill(undefined));
   });
 
   it('announces the one that the flag or the label asks for', () => {

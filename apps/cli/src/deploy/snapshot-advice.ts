@@ -31,12 +31,12 @@ export function snapshotAdvice(
       ({ Source, ReadOnly }) => !ReadOnly && volumes.some(({ name }) => name === Source),
     );
   const [reason] = services.flatMap((each) => {
-    const { action, needsBuild, spec, differences, service } = each;
+    const { action, needsBuild, keepsImage, spec, differences, service } = each;
     if (isJob(spec))
       return (action !== 'unchanged' || needsBuild) && settingsOf(spec).cron.schedule === undefined
         ? `Job ${service.key} will run`
         : [];
-    const hasNewImage = needsBuild || differences.some(({ field }) => field === 'image');
+    const hasNewImage = needsBuild || (!keepsImage && differences.some(({ field }) => field === 'image'));
     return hasNewImage && writes(each) ? `Service ${service.key} gets another image` : [];
   });
   return reason === undefined

@@ -259,6 +259,9 @@ describe('planning a stack', () => {
     expect(planOf('user: a\ndeploy: {replicas: 2}', [pinned])).to.deep.equal(['update, replicas']);
     expect(planOf('user: b', [pinned])).to.deep.equal(['update, image, user']);
     expect(planOf('user: a', [])).to.deep.equal(['update, image']);
+    const keepsImage = (unmoved: string[]) =>
+      planStack(before, cluster, { ...imagesOf(before), unmoved: new Set(unmoved) }).services[0]?.keepsImage;
+    expect([keepsImage([pinned]), keepsImage([])]).to.deep.equal([true, false]);
     const [looked] = planStack(before, cluster, imagesOf(before, { 'app:latest': 'sha256:1' })).services;
     expect(looked?.spec.TaskTemplate.ContainerSpec?.Image).to.equal(pinned);
     expect(looked?.spec.TaskTemplate.Placement?.Platforms).to.equal(undefined);

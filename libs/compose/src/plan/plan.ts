@@ -83,8 +83,15 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
     const image = chooseImage(service, live, cluster.services, images);
     const wanted = wantedSpec(service.spec, live?.Spec, image, idOf);
     const pinned = live && pinnedImageOf(service, live);
-    const spec = pinned && images.unmoved?.has(pinned) ? withPinKept(wanted, live.Spec, names) : wanted;
-    return { service, live, needsBuild: image.needsBuild ?? false, ...compare(spec, live, cluster, names) };
+    const keepsImage = pinned !== undefined && images.unmoved?.has(pinned) === true;
+    const spec = live && keepsImage ? withPinKept(wanted, live.Spec, names) : wanted;
+    return {
+      service,
+      live,
+      needsBuild: image.needsBuild ?? false,
+      keepsImage,
+      ...compare(spec, live, cluster, names),
+    };
   });
   const leftovers = leftoversOf(stack, planned, cluster);
   for (const { takeover } of leftovers) if (takeover) refuseSplitTakeover(takeover, cluster);

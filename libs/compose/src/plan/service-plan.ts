@@ -10,6 +10,8 @@ export interface ServicePlan {
   /** `recreate`: the mode changes, which an update cannot do. `retry`: the same spec, but its job failed or its update paused. */
   action: 'create' | 'update' | 'recreate' | 'retry' | 'unchanged';
   needsBuild: boolean;
+  /** An undo has pinned the image that the file's tag still means, so dropping that digest brings no other image. */
+  keepsImage: boolean;
   /** Complete once the images are built and the secrets and configs exist. */
   spec: ServiceSpec;
   differences: Difference[];
