@@ -16,7 +16,7 @@ import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
 import { whyUnsuitable } from './standby-nodes.js';
-import { sharedFailoverRule } from './standby-rule.js';
+import { sharedFailoverRule, sharedStandbyRule } from './standby-rule.js';
 import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -86,6 +86,25 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       expect([...sharedFailoverRule({ view: view(), spec: reader } as never)].join()).to.contain(
         'joins the standbys of db and web',
       );
+    });
+
+    it('is warned that "off" has no effect, whichever label comes last', () => {
+      const off = { 'enxame.standby': 'off' };
+      const warnings = (name: string, Labels: Record<string, string>): unknown[] => [
+        ...sharedStandbyRule({
+          view: view(),
+          spec: { ...view().serviceByName(name)!.spec, Labels },
+        } as never),
+      ];
+      const warning =
+        'enxame.standby=off has no effect on service web, because it shares a standby with db. Its volumes are still copied, and it moves with them';
+      expect([warnings('web', off), warnings('web', {}), warnings('db', off)]).to.deep.equal([
+        [warning],
+        [],
+        [],
+      ]);
+      update('web', () => ({ Labels: off }));
+      expect([warnings('db', labels), warnings('db', off)]).to.deep.equal([[warning], []]);
     });
 
     it('is warned that its own standby takes over by itself too', () => {

@@ -87,16 +87,32 @@ export function* failoverRule({ view, spec }: RuleInput): Objections {
     yield `service ${spec.Name} cannot fail over from or to every node, because ${old}. Run "enxame upgrade"`;
 }
 
+/** The spec, and those of the services that share volumes with it, directly or through others. */
+function groupWith({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): ServiceSpec[] {
+  const others = new Set(usersOf(view, [...fixedVolumesOf(spec.TaskTemplate).keys()]));
+  for (const other of others)
+    if (other.spec.Name !== spec.Name)
+      for (const next of usersOf(view, localVolumeNames(view, other))) others.add(next);
+  return [spec, ...[...others].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))];
+}
+
+/** Services that share volumes have one standby, so this warns if one of them asks for none. */
+export function* sharedStandbyRule({ view, spec }: RuleInput): Objections {
+  if (!label.isSetOn(spec) && labelledServices(view.services).length === 0) return;
+  if (isPerNode(spec)) return;
+  const asks = (each: ServiceSpec): boolean => settingsOf(each).standby.intervalMs !== undefined;
+  const group = groupWith({ view, spec });
+  const [asker, off] = [group.find(asks), group.find((each) => label.isSetOn(each) && !asks(each))];
+  if (asker !== undefined && off !== undefined)
+    yield `${label.name}=off has no effect on service ${off.Name}, because it shares a standby with ${asker.Name}. Its volumes are still copied, and it moves with them`;
+}
+
 /** Services that share volumes fail over together, so this warns if they ask for different things. */
 export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
   const isAuto = (each: ServiceSpec): boolean => settingsOf(each).standby.failover === 'auto';
   if (!isAuto(spec) && !labelledServices(view.services).some((each) => isAuto(each.spec))) return;
   const own = [...fixedVolumesOf(spec.TaskTemplate).keys()];
-  const others = new Set(usersOf(view, own));
-  for (const other of others)
-    if (other.spec.Name !== spec.Name)
-      for (const next of usersOf(view, localVolumeNames(view, other))) others.add(next);
-  const group = [spec, ...[...others].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))];
+  const group = groupWith({ view, spec });
   const auto = group.find(isAuto);
   if (auto === undefined) return;
   const joined = groupsOf(view).filter((each) => overlap(each, { volumes: own }));

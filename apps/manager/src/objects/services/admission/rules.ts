@@ -10,7 +10,12 @@ import { scaleRouteRule } from '../../../scheduling/autoscaling/label-rules.js';
 import { certificateRule } from '../../../traffic/certificates/own-certificate.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
-import { failoverRule, sharedFailoverRule, standbyRule } from '../../../data/standbys/standby-rule.js';
+import {
+  failoverRule,
+  sharedFailoverRule,
+  sharedStandbyRule,
+  standbyRule,
+} from '../../../data/standbys/standby-rule.js';
 import { backupRule } from '../../../data/volume-backups/backup-rule.js';
 import { heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
@@ -33,6 +38,7 @@ export const specRules: readonly ServiceRule[] = [
   cronRule,
   backupRule,
   standbyRule,
+  sharedStandbyRule,
   failoverRule,
   sharedFailoverRule,
   placementLabelRule,
