@@ -92,7 +92,7 @@ describe('a database with a standby', function () {
     await eventually('the image', waitMs, async () => (await docker('image ls -q', standby)) !== '');
   });
 
-  it('loses nothing in a drain, and reverses the direction', async () => {
+  it('runs on until the standby can take over, loses nothing in a drain, and reverses the direction', async () => {
     const old = home;
     writeFileSync(fileOn(old, 'uploads', 'photo'), 'cat');
     const inAnonymousVolume = async (): Promise<string> => {
@@ -100,7 +100,14 @@ describe('a database with a standby', function () {
       return `/proc/${task!.Status.ContainerStatus!.PID}/root/cache/file`;
     };
     writeFileSync(await inAnonymousVolume(), 'kept');
-    await docker(`node update --availability drain node-${old}`);
+    const [task] = await cluster.allRunning('db', 1, waitMs);
+    for (const node of [standby, old]) await docker(`node update --availability drain node-${node}`);
+    await eventually("the task's line", waitMs, async () =>
+      /the task moves when a standby .* it takes no tasks/.test(await docker('service ps --no-trunc db')),
+    );
+    await moreRows();
+    expect((await cluster.allRunning('db', 1, waitMs))[0]!.ID).to.equal(task!.ID);
+    await docker(`node update --availability active node-${standby}`);
     await eventually('the new home', waitMs, () => existsSync(fileOn(standby, 'uploads', 'photo')));
     await moreRows();
     expect(await client.lost()).to.deep.equal([]);

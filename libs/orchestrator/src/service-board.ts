@@ -28,7 +28,7 @@ import { isOnTrial } from './rollouts/status.js';
 import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive, isLost } from './task-predicates.js';
 import { TemplateComparison } from './template.js';
-import { awaitsHandover } from './volumes/standbys.js';
+import { awaitsHandover } from './volumes/handovers.js';
 import { mustFollowVolume } from './volumes/task-volumes.js';
 
 /** Slot number of a replicated service, node id of a global one. */
@@ -230,8 +230,7 @@ export class ServiceBoard {
     const availability = nodeAvailability(this.input.view, task.nodeId);
     if (availability === 'drained')
       return (
-        !(awaitsHandover(this.input.view, task) || this.staysForJob(task)) ||
-        mustFollowVolume(this.input.view, task)
+        !(this.#staysForHandover(task) || this.staysForJob(task)) || mustFollowVolume(this.input.view, task)
       );
     if (availability !== 'usable') return false;
     if (this.isCutOff(task) || mustFollowVolume(this.input.view, task)) return true;
@@ -239,6 +238,13 @@ export class ServiceBoard {
     const node = this.input.view.nodes.get(task.nodeId);
     // Check constraints only on ready nodes, because facts about other nodes may be stale.
     return node?.status.state === 'ready' && !this.allowsNode(node);
+  }
+
+  /** Another service's label may be what keeps the task. */
+  #staysForHandover(task: Readonly<Task>): boolean {
+    const stays = awaitsHandover(this.input.view, task);
+    this.waitsForOtherService ||= stays;
+    return stays;
   }
 
   /** True while a drain must spare the task, as a database under its migration. A machine that shuts down cannot wait. */

@@ -17,6 +17,7 @@ import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasEnded, isAssigned } from '../task-predicates.js';
 import { abandonedLeaseOf } from './abandoned-leases.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
+import { handoverWaitOf } from './handovers.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
@@ -279,12 +280,15 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
       wayOut: `Constrain the service to that node, or give each node its own directory with the label ${serviceLabels.volumes.policy.name}=per-node`,
     };
   }
+  const handover = tie.kind === 'volume' ? handoverWaitOf(view, task, home?.id) : undefined;
   return {
     nodeIds: home === undefined ? [] : [home.id],
     waitsFor: `waiting for ${hostname}, which has ${tie.kind} ${tie.name}`,
     wayOut: isGone(view, tie.node)
       ? howToDoWithoutNode(view, tie)
-      : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
+      : handover !== undefined
+        ? `The task starts ${handover}. To start it at once, run: docker node update --availability active ${hostname}`
+        : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
   };
 }
 

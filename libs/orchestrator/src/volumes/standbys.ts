@@ -7,10 +7,8 @@ import {
   type ErrorCode,
   type NodeId,
   type ObjectMeta,
-  type Task,
 } from '#libs/model';
-import { dataMountsOf } from '../task-data.js';
-import { homeOf, isNode, type NodeReference } from './tables.js';
+import { isNode, type NodeReference } from './tables.js';
 
 export interface StandbyCopy {
   /** The copy has every write from before this time, by the leader's clock. */
@@ -43,8 +41,6 @@ export interface Standby extends ObjectMeta {
   failure?: { atMs: number; error: string; code?: ErrorCode; isFull?: true } | undefined;
   /** Why the node lacks images. Read it with `missingImagesOf`, because the services may no longer use them. */
   imageError?: string | undefined;
-  /** The standby would be promoted if the home node were drained, so a drain leaves the tasks running until then. */
-  takesOver?: true | undefined;
   /** The row stays until the node has deleted the copy. */
   isDiscarded?: true | undefined;
   /** The copy may be the only one, so the node makes ordinary volumes of it instead of deleting it. */
@@ -159,7 +155,7 @@ export function recordedLossOf(
 /** Ends the volume's standbys without deleting their data, for a user who gives up a home that cannot send it any more. */
 export function planStandbysKept(view: ClusterView, volume: string): Change[] {
   return completeStandbysOf(view, volume).map((row) =>
-    standbys.patch(row, { isDiscarded: true, isKept: true, takesOver: undefined, failure: undefined }),
+    standbys.patch(row, { isDiscarded: true, isKept: true, failure: undefined }),
   );
 }
 
@@ -173,21 +169,5 @@ export function urgentPromotionOf(
       state === 'running' &&
       (isAutomatic || view.nodes.get(from.id)?.status.stopping !== undefined) &&
       own.some((name) => volumes.includes(name)),
-  );
-}
-
-/** True if a task on a drained node keeps running until a standby has caught up with its volumes. */
-export function awaitsHandover(view: ClusterView, task: Readonly<Task>): boolean {
-  const rows = standbys.rows(view);
-  if (rows.size === 0 || view.nodes.get(task.nodeId ?? '')?.status.stopping !== undefined) return false;
-  const mounted = dataMountsOf(view, task).flatMap(({ localVolume }) => localVolume ?? []);
-  // A standby's volumes are all on one node, also those that have no home of their own.
-  const isHere = (name: string): boolean => isNode(view, homeOf(view, name)?.node, task.nodeId);
-  return (
-    mounted.length > 0 &&
-    [...rows.all()].some(
-      ({ takesOver, volumes }) =>
-        takesOver && volumes.some((name) => mounted.includes(name)) && volumes.some(isHere),
-    )
   );
 }

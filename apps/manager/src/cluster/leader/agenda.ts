@@ -232,11 +232,7 @@ export class Agenda {
     for (const { before, after } of heldServices.changesIn({ changes }))
       this.#changed.add((after ?? before)!.id as ServiceId);
     for (const { before, after } of standbys.changesIn({ changes }))
-      if (
-        before?.takesOver !== after?.takesOver ||
-        before?.isDiscarded !== after?.isDiscarded ||
-        before?.volumes.join() !== after?.volumes.join()
-      )
+      if (before?.isDiscarded !== after?.isDiscarded || before?.volumes.join() !== after?.volumes.join())
         for (const name of [before, after].flatMap((row) => row?.volumes ?? []))
           for (const id of servicesAffectedBy(view, name)) this.#changed.add(id);
     for (const { before, after } of leases.changesIn({ changes }))

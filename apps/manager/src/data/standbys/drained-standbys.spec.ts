@@ -1,6 +1,8 @@
-import type { NodeId } from '#libs/model';
+import { isWanted, type NodeId } from '#libs/model';
 import { leases, standbys, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
+import { presentTask } from '../../objects/tasks/task.presenter.js';
+import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
 import { standbyFindings } from './standby-states.js';
 import { presentPromotion } from './standbys.controller.js';
@@ -129,6 +131,104 @@ describe('drains and the standby on n2 of a database on n1', () => {
         availability === 'drain' ? [end, [end], false] : [end, [], true],
       );
     });
+
+  describe('when the home is drained before a copy is ready', () => {
+    const line = () =>
+      (presentTask(view(), [...view().tasks.all()].find(isWanted)!)['Status'] as { Err?: string }).Err;
+    const drain = (...nodes: string[]) => nodes.forEach((node) => cluster.setAvailability(node, 'drain'));
+    const setStatus = (id: string, fields: object) =>
+      cluster.world.patchNode(id as NodeId, { status: { ...view().nodes.get(id)!.status, ...fields } });
+    const plan = () => planStandbys({ view: view(), nowMs: cluster.world.nowMs, newId: cluster.world.newId });
+
+    /** Lets no round succeed for a minute. */
+    async function stall(): Promise<void> {
+      cluster.disturb = (step) => {
+        if (step === 'before fetch') throw new Error('the link is slow');
+      };
+      cluster.world.runFor(5_000);
+      await cluster.runFor(60_000);
+      cluster.disturb = () => undefined;
+    }
+
+    const cases: Record<string, [begin: () => unknown, target: string]> = {
+      "the standby's node was drained first": [() => drain('n2', 'n1'), 'n3'],
+      "the standby's node is drained next": [() => drain('n1', 'n2'), 'n3'],
+      "the standby's node is lost": [() => (drain('n1'), cluster.kill('n2')), 'n3'],
+      "the standby's node reboots": [() => (drain('n1'), setStatus('n2', { stopping: 'reboot' })), 'n3'],
+      "the standby's node is full": [
+        async () => {
+          cluster.machines.get('n2')!.freeBytes = 0;
+          drain('n1');
+          cluster.disturb = () => rowOn('n3') && cluster.loseLeader();
+          await cluster.runFor(1);
+        },
+        'n3',
+      ],
+      'the label is new': [
+        async () => {
+          cluster.deploy({ 'enxame.standby': 'off' });
+          await cluster.runFor(30_000);
+          cluster.deploy();
+          drain('n1');
+        },
+        'n2',
+      ],
+    };
+    for (const [title, [begin, target]] of Object.entries(cases))
+      it(`the tasks run on, and say why, if ${title}`, async () => {
+        await start();
+        await begin();
+        await stall();
+        expect([cluster.places, line()]).to.deep.equal([
+          ['n1', 'n1'],
+          `the node is drained, and the task moves when the standby on ${target} has caught up (the last attempt failed: the link is slow)`,
+        ]);
+        await cluster.runFor(60_000);
+        expect([cluster.places, line()]).to.deep.equal([[target, target], undefined]);
+      });
+
+    it('the tasks run on while no node is free, and stop when the label is off', async () => {
+      await start();
+      drain('n3', 'n2', 'n1');
+      await cluster.runFor(60_000);
+      expect(cluster.places).to.deep.equal(['n1', 'n1']);
+      expect(line()).to.contain(
+        'a standby on another node has caught up (the last attempt failed: n2: it takes',
+      );
+      cluster.deploy({ 'enxame.standby': 'off' });
+      await cluster.runFor(30_000);
+      expect(cluster.busyNodes).to.deep.equal([]);
+    });
+
+    it('a new leader keeps the tasks and the unfinished copy while the nodes reconnect', async () => {
+      await start();
+      drain('n2', 'n1');
+      await stall();
+      for (const node of ['n1', 'n3']) setStatus(node, { state: 'disconnected' });
+      cluster.world.settle();
+      setStatus('n1', { state: 'ready' });
+      expect([cluster.places, plan().changes]).to.deep.equal([['n1', 'n1'], []]);
+    });
+
+    it('a reboot of the home stops the tasks, which then say what they wait for', async () => {
+      await start();
+      drain('n2', 'n1');
+      setStatus('n1', { stopping: 'reboot' });
+      await stall();
+      expect(cluster.busyNodes).to.deep.equal([]);
+      expect(line()).to.contain('The task starts when the standby on n3 has caught up');
+    });
+
+    it('a copy that is far behind gets a round before the handover', async () => {
+      await start({ 'enxame.standby': '1h' });
+      await cluster.runFor(600_000);
+      drain('n1');
+      const { changes, jobs } = plan();
+      expect([changes, jobs.map(({ kind, dueAtMs }) => [kind, dueAtMs])]).to.deep.equal([[], [['round', 0]]]);
+      await cluster.runFor(30_000);
+      expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    });
+  });
 
   it('keeps a service without labels running until the standby has caught up', async () => {
     await start(undefined, () => {

@@ -36,7 +36,7 @@ export function planAbandoned(view: ClusterView, lease: Readonly<Lease>): Change
   if (row === undefined || row.isDiscarded) return [];
   if (seemsStopped(view, lease)) return [leases.delete(lease.id, lease.version)];
   if ((view.nodes.get(lease.holderId)?.status.state ?? 'down') !== 'down') return [];
-  return [standbys.patch(row, { isDiscarded: true, isKept: true, takesOver: undefined, failure: undefined })];
+  return [standbys.patch(row, { isDiscarded: true, isKept: true, failure: undefined })];
 }
 
 /** Times the abandoned leases. Nobody grants a lease whose standby is gone, so the wait begins when that is first seen. */

@@ -62,6 +62,8 @@ interface Input {
 }
 
 const retryMs = 10_000;
+/** A drain's handover begins only this soon after a round. */
+const caughtUpMs = 60_000;
 /** Each round pauses the volumes' containers. Rounds are spaced at least this many times that pause apart. */
 const pauseFactor = 100;
 /** How long to keep the record of a promotion that left no diverged volumes on the old node. */
@@ -129,7 +131,6 @@ export function planStandbys(input: Input): StandbyPlan {
     // is safe: it asks the home node again, and keeps the data if this is the only copy.
     const isLossRecorded = state === 'missing' && recordedLossOf(view, row.volumes, home) === row;
     if (state === 'unclear' || isLossRecorded) plan.changes.push(discard(row, { isLast: true }));
-    else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
     else if (state === 'usable') plan.jobs.push({ kind: 'release', standbyId: row.id, to: home, dueAtMs: 0 });
   }
   for (const { id, from, diverged, isSetAside } of promotions.rows(view).all()) {
@@ -147,7 +148,7 @@ export function planStandbys(input: Input): StandbyPlan {
 }
 
 export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast'> = {}): Change =>
-  standbys.patch(row, { ...fields, isDiscarded: true, takesOver: undefined, failure: undefined });
+  standbys.patch(row, { ...fields, isDiscarded: true, failure: undefined });
 
 /** A failure in the future was recorded before the clock was set back, and must not delay the next attempt. */
 const afterFailure = ({ failure }: Readonly<Standby>, nowMs: number): number =>
@@ -253,7 +254,6 @@ function planGroup(
       plan.jobs.push({ kind: 'take-over', standbyId: row.id, to, dueAtMs: afterFailure(row, nowMs) });
   }
   if (source.state !== 'usable' || whyTooOld(source.node) !== undefined) {
-    if (source.state === 'busy') return;
     if (source.state === 'down') plan.changes.push(...planAutomatic(input, group, source.home));
     const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home);
     if (lost)
@@ -263,8 +263,6 @@ function planGroup(
         to: source.home,
         dueAtMs: afterFailure(lost, nowMs),
       });
-    for (const row of rows)
-      if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
     return;
   }
   const { home: from, node: home } = source;
@@ -280,14 +278,17 @@ function planGroup(
   for (const row of others)
     if ((isComplete && !witnesses.has(row.id)) || (row.copy ?? row.handedOver) === undefined)
       plan.changes.push(discard(row));
-    else if (row.takesOver) plan.changes.push(standbys.patch(row, { takesOver: undefined }));
 
   const target = active.node && resolveNode(view, active.node);
-  const canTakeOver = active.copy !== undefined && takesTasks(target);
-  const takesOver = (canTakeOver && active.failure === undefined) || undefined;
-  if (takesOver !== active.takesOver || volumes.join() !== active.volumes.join())
-    return void plan.changes.push(standbys.patch(active, { takesOver, volumes }));
-  if (canTakeOver && mustHandOver(view, home, volumes)) {
+  if (volumes.join() !== active.volumes.join())
+    return void plan.changes.push(standbys.patch(active, { volumes }));
+  if (active.copy !== undefined && takesTasks(target) && mustHandOver(view, home, volumes)) {
+    // A handover sends one round, and then stops the tasks for all that they wrote meanwhile, so that round must be short.
+    const isBehind = !isComplete || nowMs > active.copy.atMs + active.copy.durationMs + caughtUpMs;
+    if (isBehind && home.status.stopping === undefined) {
+      const [to, dueAtMs] = [referenceTo(target), active.failure ? nextRoundAtMs(active, group, nowMs) : 0];
+      return void plan.jobs.push({ kind: 'round', standbyId: active.id, group, from, to, dueAtMs });
+    }
     if (afterFailure(active, nowMs) > nowMs) return;
     // A handover stops the volumes' tasks, and a migration on this node may be using them.
     if (home.status.stopping === undefined && jobsAwaitedBy(view, home).length > 0) return;

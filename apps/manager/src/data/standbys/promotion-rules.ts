@@ -333,7 +333,6 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       .map((each) =>
         standbys.patch(each, {
           isDiscarded: true,
-          takesOver: undefined,
           failure: undefined,
           ...(hasLastCopy(each) && { isKept: true }),
         }),

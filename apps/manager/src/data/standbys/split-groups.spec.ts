@@ -44,7 +44,7 @@ describe('a database whose volumes are connected to those of services without a 
   function addStandby(): void {
     const copied = Object.fromEntries(volumes.map((name) => [name, 1]));
     const copy = { atMs: world.nowMs, volumes: copied, pauseMs: 1, durationMs: 1, sentBytes: 1 };
-    commit([standbys.put({ id: 'copy', volumes, epoch: 1, node: node('n3'), copy, takesOver: true })]);
+    commit([standbys.put({ id: 'copy', volumes, epoch: 1, node: node('n3'), copy })]);
   }
 
   const move = (names: string[], from: string, to: string): void =>

@@ -75,8 +75,9 @@ export function whyUnfit(
   if (node.id === home.id) return 'it is now the home of the volume';
   const atMs = (copy ?? handedOver)?.atMs ?? -Infinity;
   if (node.status.state === 'down' && nowMs > atMs + group.intervalMs + absenceMsMax) return 'it is down';
-  if (home.spec.Availability === 'drain' && !takesTasks(node))
-    return 'it takes no tasks, and the home is drained';
+  // A node that only reconnects, as after a change of the leader, keeps the copy that the drain waits for.
+  const isAway = node.status.state === 'down' || node.status.stopping !== undefined || isInactive(node);
+  if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
   return failure?.isFull ? 'its disk is full' : whyUnsuitable(view, group.services, node);
 }
 

@@ -92,11 +92,11 @@ describe('the standby of a database on n1', () => {
       expect(states).to.deep.equal(['serves', 'holds', 'serves']);
     });
 
-  it('does not block a drain while its copy fails, and takes over once the copy succeeds', async () => {
+  it('keeps the tasks on a drained node while its copy fails, and takes over once the copy succeeds', async () => {
     failAt('before fetch');
     cluster.setAvailability('n1', 'drain');
     await cluster.runFor(30_000);
-    expect(cluster.places[0]).to.contain('the node is drained');
+    expect(cluster.places).to.deep.equal(['n1', 'n1']);
     expect(cluster.findings.join()).to.match(/^wrong: .* is not ready: the connection was lost/);
     failAt('nothing');
     await cluster.runFor(30_000);

@@ -1,4 +1,4 @@
-import { taskErrorOf } from '#libs/orchestrator';
+import { handoverNoteOf, taskErrorOf } from '#libs/orchestrator';
 import { findNode, findService, taskName } from '#libs/docker-api';
 import {
   invalidArgument,
@@ -96,7 +96,8 @@ function summarize(view: ClusterView, task: Readonly<Task>): TaskSummaryDto {
     outdated: view.services.get(serviceId)?.revisionId !== task.revisionId,
     state: status.state,
     desiredState,
-    error: taskErrorOf(view, task) ?? (isWanted(task) ? task.waitsFor : undefined),
+    error:
+      taskErrorOf(view, task) ?? (isWanted(task) ? (task.waitsFor ?? handoverNoteOf(view, task)) : undefined),
     since: new Date(status.atMs).toISOString(),
   };
 }

@@ -12,7 +12,7 @@ import {
   type Task,
   type TaskSpec,
 } from '#libs/model';
-import { dataWarningOf, isOnTrial, phaseText, taskErrorOf } from '#libs/orchestrator';
+import { dataWarningOf, handoverNoteOf, isOnTrial, phaseText, taskErrorOf } from '#libs/orchestrator';
 import { presentMeta } from '../../api/edge/present.js';
 import { presentNetwork } from '../networks/network.presenter.js';
 import { shownAddresses } from '../services/service.presenter.js';
@@ -56,7 +56,9 @@ function presentStatus(
   // Show warnings as the task's error, because `docker service ps` has no other column for them.
   const error =
     taskErrorOf(view, task) ??
-    (isWanted(task) ? (task.waitsFor ?? dataWarningOf(view, task) ?? note) : undefined);
+    (isWanted(task)
+      ? (task.waitsFor ?? dataWarningOf(view, task) ?? handoverNoteOf(view, task) ?? note)
+      : undefined);
   return {
     Timestamp: rfc3339Nano(status.atMs),
     // Show a task on trial as starting. Otherwise the docker CLI would report success once every slot runs the new

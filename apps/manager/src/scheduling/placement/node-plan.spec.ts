@@ -70,10 +70,13 @@ describe('the plan of a change to a node', () => {
   });
 
   it('sends a service to its standby', () => {
-    start(pinned, { ...volume, Env: [imageVolume] });
+    start({ Labels: { 'enxame.standby': '1m' } }, { ...volume, Env: [imageVolume] });
+    expect(plan(drained).warnings).to.deep.equal([
+      'service app keeps running on this node until a standby on another has caught up. See "enxame status"',
+    ]);
     const copy = { atMs: 0, volumes: { data: 0 }, pauseMs: 0, durationMs: 0, sentBytes: 0 };
     const node = { id: 'n2' as NodeId, hostname: 'n2' };
-    world.commit([standbys.put({ id: 's', volumes: ['data'], epoch: 1, node, copy, takesOver: true })]);
+    world.commit([standbys.put({ id: 's', volumes: ['data'], epoch: 1, node, copy })]);
     expect(plan(drained)).to.deep.equal({
       effects: [noNewTasks, 'Tasks move: app to n2.'],
       warnings: [

@@ -30,6 +30,7 @@ import {
   isWriter,
   localVolumesOf,
   needsSeveralNodes,
+  resolveNode,
   rolloutRules,
   TemplateComparison,
 } from '#libs/orchestrator';
@@ -51,7 +52,7 @@ interface Departure {
   to?: string | undefined;
   /** Why the successor gets no node. */
   waits?: string | undefined;
-  /** The successor follows its volumes to their standby. */
+  /** The successor follows its volumes to their standby. Without `to`, that is not ready yet. */
   hasStandby?: true;
 }
 
@@ -143,13 +144,14 @@ function departuresOf({ view, nowMs, newId }: Input, node: Readonly<Node>): Depa
     changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'shutdown' } });
     if (isGlobal(service)) continue;
     if (isDrained && awaitsHandover(view, task)) {
-      const [standby] = localVolumesOf(view, task).flatMap(({ key }) =>
-        completeStandbysOf(view, key.volume).filter(({ takesOver }) => takesOver),
-      );
-      if (standby !== undefined) {
-        Object.assign(departure, { to: standby.node.hostname, hasStandby: true });
-        continue;
-      }
+      const standby = localVolumesOf(view, task)
+        .flatMap(({ key }) => completeStandbysOf(view, key.volume))
+        .find((row) => {
+          const target = resolveNode(view, row.node);
+          return !row.failure && target?.status.state === 'ready' && admits(target, service);
+        });
+      Object.assign(departure, { to: standby?.node.hostname, hasStandby: true });
+      continue;
     }
     const successor: Draft<Task> = {
       id: newId<TaskId>(),
@@ -182,6 +184,8 @@ function outageOf(
 ): string | undefined {
   const name = service.spec.Name;
   const stuck = departures.filter(({ to }) => to === undefined);
+  if (stuck.some(({ hasStandby }) => hasStandby))
+    return `service ${name} keeps running on this node until a standby on another has caught up. See "enxame status"`;
   const reason = stuck[0]?.waits ?? 'it runs on no other node';
   if (isJob(service.spec) || isScheduled(view, service)) {
     if (isGlobal(service)) return `job ${name} is stopped half way on this node`;

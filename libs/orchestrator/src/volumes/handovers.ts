@@ -1,0 +1,55 @@
+/**
+ * Which tasks stay on a drained node until a standby takes their volumes over. That depends on the labels and not on the
+ * state of the copy, because a task that stopped earlier could run nowhere until there is one. Pure.
+ */
+import { standbysFeature, type ClusterView, type NodeId, type Task } from '#libs/model';
+import { dataMountsOf } from '../task-data.js';
+import { standbyOwners } from './standby-groups.js';
+import { standbys } from './standbys.js';
+import { isNode, resolveNode, volumeHomes } from './tables.js';
+import { dataNodesOf } from './volume-data.js';
+
+/** The volumes that a drain of the node hands over, with one of these. A group on several nodes gets no handover. */
+function volumesHandedOver(view: ClusterView, task: Readonly<Task>, nodeId: NodeId | undefined): string[] {
+  const owners = standbyOwners(view);
+  if (!view.nodes.get(nodeId ?? '')?.description.features?.includes(standbysFeature)) return [];
+  const own = dataMountsOf(view, task).flatMap(({ localVolume = '' }) => owners.get(localVolume) ?? []);
+  const volumes = [...owners].flatMap(([name, owner]) =>
+    own.includes(owner) && !volumeHomes.rows(view).get(name)?.isShared ? name : [],
+  );
+  const nodes = volumes.flatMap((name) => dataNodesOf(view, name));
+  return nodes.length > 0 && nodes.every((node) => isNode(view, node, nodeId)) ? volumes : [];
+}
+
+/** True if a drain of the task's node leaves it running. A machine that shuts down cannot wait. */
+export const awaitsHandover = (view: ClusterView, task: Readonly<Task>): boolean =>
+  view.nodes.get(task.nodeId ?? '')?.status.stopping === undefined &&
+  volumesHandedOver(view, task, task.nodeId).length > 0;
+
+/** Says what the handover of the task's volumes waits for, beginning with "when". Undefined unless their node is drained. */
+export function handoverWaitOf(
+  view: ClusterView,
+  task: Readonly<Task>,
+  homeId: NodeId | undefined,
+): string | undefined {
+  if (view.nodes.get(homeId ?? '')?.spec.Availability !== 'drain') return undefined;
+  const volumes = volumesHandedOver(view, task, homeId);
+  if (volumes.length === 0) return undefined;
+  const rows = [...standbys.rows(view).all()].filter(
+    (row) => !row.isDiscarded && row.volumes.some((name) => volumes.includes(name)),
+  );
+  const usable = rows.filter(({ node }) => {
+    const known = node && resolveNode(view, node);
+    return !node || (known?.spec.Availability === 'active' && known.status.state !== 'down');
+  });
+  // A second row replaces the first.
+  const { node, failure } = usable.sort((a, b) => b.createdAtMs - a.createdAtMs)[0] ?? {};
+  const wait = `when ${node ? `the standby on ${node.hostname}` : 'a standby on another node'} has caught up`;
+  return failure ? `${wait} (the last attempt failed: ${failure.error})` : wait;
+}
+
+/** For the line of a task that still runs on a drained node. */
+export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string | undefined {
+  const wait = task.status.state === 'running' && handoverWaitOf(view, task, task.nodeId);
+  return wait ? `the node is drained, and the task moves ${wait}` : undefined;
+}
