@@ -8,6 +8,9 @@ export interface Deadlines {
   delete(volume: string): void;
 }
 
+/** The deadline while a lease is being prepared. The writers get their guards, which kill nothing yet. */
+const never = Number.MAX_SAFE_INTEGER;
+
 /** Decides a node's deadlines from the answers to its renewals. Only one renewal may be on its way to the leader at a time. */
 export class LeaseHolder {
   readonly #deadlines: Deadlines;
@@ -40,33 +43,49 @@ export class LeaseHolder {
 
   /** `isGuarded`: every writer of the volume would be killed at its deadline. */
   renewal(isGuarded: (volume: string) => boolean, isLong: boolean): Renewal {
-    const held = this.#leases
+    const prepared = this.#leases
       .filter(({ id }) => this.#saved.some((each) => each.id === id))
       .filter(({ volumes }) =>
         volumes.every((name) => this.#deadlines.get(name) !== undefined && isGuarded(name)),
       )
       .map(({ id }) => id);
     const volumes = new Set([...this.#deadlines.keys(), ...this.#leases.flatMap((each) => each.volumes)]);
-    return { held, volumes: [...volumes], isLong };
+    return { held: prepared.filter((id) => this.#isEnforced(id)), prepared, volumes: [...volumes], isLong };
   }
 
-  leaderAnswered({ granted, released }: RenewalAnswer, { isLong }: Renewal, sentAtMs: number): void {
-    const untilMs = sentAtMs + (isLong ? longLeaseMs : leaseMs);
+  /**
+   * Returns true if a lease's deadline has just begun. Renew again at once then: until the leader has that confirmation,
+   * the deadline could kill the writers without a failover.
+   */
+  leaderAnswered({ granted, released }: RenewalAnswer, renewal: Renewal, sentAtMs: number): boolean {
+    const untilMs = sentAtMs + (renewal.isLong ? longLeaseMs : leaseMs);
+    let hasBegun = false;
     for (const { id, volumes } of granted) {
-      // A new lease may shorten the deadline, because nobody waits for the grants of the lease that it replaces.
-      const isNew = !this.#leases.some((each) => each.id === id);
+      const isEnforced = this.#isEnforced(id);
+      const begins = !isEnforced && renewal.prepared?.includes(id) === true;
+      hasBegun ||= begins;
+      // A new lease drops the deadline of the one that it replaces, which the leader has deleted.
       for (const volume of volumes)
-        this.#deadlines.set(volume, isNew ? untilMs : Math.max(untilMs, this.#deadlines.get(volume) ?? 0));
+        this.#deadlines.set(
+          volume,
+          isEnforced ? Math.max(untilMs, this.#deadlines.get(volume)!) : begins ? untilMs : never,
+        );
     }
     for (const volume of released) this.#deadlines.delete(volume);
     const settled = [...released, ...granted.flatMap(({ volumes }) => volumes)];
     const kept = this.#leases.filter(({ volumes }) => !volumes.some((name) => settled.includes(name)));
     this.#leases = [...kept, ...granted];
+    return hasBegun;
   }
 
   witnessGranted(leaseId: string, sentAtMs: number): void {
     for (const volume of this.#leases.find(({ id }) => id === leaseId)?.volumes ?? [])
       if ((this.#deadlines.get(volume) ?? Infinity) < sentAtMs + leaseMs)
         this.#deadlines.set(volume, sentAtMs + leaseMs);
+  }
+
+  #isEnforced(leaseId: string): boolean {
+    const lease = this.#leases.find(({ id }) => id === leaseId);
+    return lease?.volumes.every((name) => (this.#deadlines.get(name) ?? never) < never) === true;
   }
 }

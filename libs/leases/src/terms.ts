@@ -19,6 +19,8 @@ export interface LeaseTerms {
 export interface Renewal {
   /** The leases that the node enforces, also after a reboot. */
   held: string[];
+  /** The leases that are on disk and whose writers have guards. The answer starts their deadlines. Only the holder reads it. */
+  prepared?: string[];
   /** Every volume that has a deadline on the node. */
   volumes: string[];
   isLong: boolean;

@@ -1,4 +1,4 @@
-import { leaseMs, longLeaseMs, type LeaseTerms } from '#libs/leases';
+import { leaseMs, longLeaseMs, renewEveryMs, type LeaseTerms } from '#libs/leases';
 import type { NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -15,7 +15,7 @@ const lease: LeaseTerms = {
   witness: { nodeId: 'n2' as NodeId, host: '127.0.0.1', port: 1 },
 };
 
-describe("a node's leases before its daemon restarts", () => {
+describe("a node's leases", () => {
   let stateDir: string;
   beforeEach(() => void (stateDir = mkdtempSync(join(tmpdir(), 'enxame-leases-'))));
   afterEach(() => rmSync(stateDir, { recursive: true }));
@@ -49,6 +49,37 @@ describe("a node's leases before its daemon restarts", () => {
     return { waitedMs: nowMs, leftMs: deadlines.get('data')! - nowMs, error };
   }
 
+  it('have no deadline until they are saved, and are confirmed as soon as they have one', async () => {
+    const deadlines = new Map<string, number>();
+    const seen: unknown[] = [];
+    const cluster = new ClusterAccess();
+    const fences = Object.assign(deadlines, {
+      nowMs: () => 0,
+      guardWriters: async () => new Set<string>(),
+      isWritten: () => true,
+      endedFor: () => undefined,
+    });
+    const keeper = new LeaseKeeper({ stateDir, fences, cluster, log: () => undefined });
+    await new Promise<void>((resolve) => {
+      const session: Pick<LeaderSession, 'renewLeases'> = {
+        async renewLeases({ held }) {
+          seen.push([held, deadlines.get('data') === leaseMs]);
+          if (held.length > 0) resolve();
+          return { granted: [lease], released: [] };
+        },
+      };
+      cluster.session = session as LeaderSession;
+      keeper.start();
+      keeper.follow(true);
+    });
+    keeper.stop();
+    expect(seen).to.deep.equal([
+      [[], false],
+      [[], false],
+      [['lease'], true],
+    ]);
+  }).timeout(renewEveryMs - 500);
+
   const error = 'no leader has answered';
   const cases = [
     [
@@ -73,5 +104,5 @@ describe("a node's leases before its daemon restarts", () => {
     ],
   ] as const;
   for (const [title, world, outcome] of cases)
-    it(title, async () => expect(await restart(world)).to.deep.equal(outcome));
+    it(`${title}, before a restart`, async () => expect(await restart(world)).to.deep.equal(outcome));
 });

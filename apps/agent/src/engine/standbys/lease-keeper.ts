@@ -147,13 +147,16 @@ export class LeaseKeeper {
   #askLeader(isLong: boolean): Promise<void> {
     const { fences, cluster } = this.#options;
     return this.#renewals.take(async () => {
-      const unguarded = await fences.guardWriters();
-      const renewal = this.#holder.renewal((volume) => !unguarded.has(volume), isLong);
-      const sentAtMs = fences.nowMs();
-      const answer = await cluster.session?.renewLeases(renewal);
-      if (answer === undefined) throw new Error('no leader has answered');
-      this.#holder.leaderAnswered(answer, renewal, sentAtMs);
-      this.#attempt('save the leases', () => this.#save());
+      for (let mustConfirm = true; mustConfirm; ) {
+        const unguarded = await fences.guardWriters();
+        const renewal = this.#holder.renewal((volume) => !unguarded.has(volume), isLong);
+        const sentAtMs = fences.nowMs();
+        const answer = await cluster.session?.renewLeases(renewal);
+        if (answer === undefined) throw new Error('no leader has answered');
+        mustConfirm = this.#holder.leaderAnswered(answer, renewal, sentAtMs);
+        if (!this.#holder.isSaved)
+          this.#attempt('save the leases', () => this.#save().then(() => this.renewNow()));
+      }
     });
   }
 

@@ -468,6 +468,26 @@ describe('the automatic failover of a database on n1', () => {
     }
   });
 
+  it('releases the volumes in the answer that ends a lease, unless that cannot be stored', async () => {
+    cluster.setAvailability('n2', 'pause');
+    const renew = async (propose: () => Promise<{ index: number }>): Promise<unknown> => {
+      const grantor = new LeaseGrantor({
+        store: { view, watch: () => () => undefined, propose },
+        raft: { status: () => ({ role: 'leader', term: 1 }), readIndex: async () => 1 },
+        clock: { nowMs: () => cluster.world.nowMs },
+        steadyClock: { nowMs: () => 0 },
+      });
+      grantor.start(1);
+      const body = Buffer.from(JSON.stringify({ held: [], volumes: names, isLong: false }));
+      const { granted, released } = JSON.parse(
+        String(await grantor.answer('n1' as NodeId, body)),
+      ) as RenewalAnswer;
+      return [granted.length, released];
+    };
+    expect(await renew(async () => ({ index: 1 }))).to.deep.equal([0, names]);
+    expect(await renew(() => Promise.reject(new Error('not stored')))).to.deep.equal([1, []]);
+  });
+
   it('is refused where it could never happen', () => {
     const objections = (Labels: ServiceSpec['Labels'], state = view()): string =>
       Array.from(

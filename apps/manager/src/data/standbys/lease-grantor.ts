@@ -61,7 +61,7 @@ export class LeaseGrantor {
     if (role !== 'leader' || term !== this.#leading?.term)
       throw new EnxameError('not-manager', 'this manager is not the leader');
     const { grants } = this.#leading;
-    const { answer, changes } = answerRenewal(store.view(), {
+    const { answer, changes, onceStored } = answerRenewal(store.view(), {
       nodeId,
       renewal,
       grants,
@@ -72,7 +72,11 @@ export class LeaseGrantor {
       const stored = store.propose(changes);
       // The next renewal repeats the changes of an ordinary one.
       if (renewal.isLong) await stored;
-      else stored.catch(() => undefined);
+      const isStored = stored.then(
+        () => true,
+        () => false,
+      );
+      if (onceStored !== undefined && (await isStored)) return Buffer.from(JSON.stringify(onceStored));
     }
     return Buffer.from(JSON.stringify(answer));
   }

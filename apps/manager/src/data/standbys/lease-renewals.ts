@@ -16,23 +16,31 @@ interface Request {
 
 /**
  * A quorum must have confirmed this leader since the renewal arrived. The answer to a long renewal may be sent only once
- * the changes are stored.
+ * the changes are stored. `onceStored` is set if they end a lease. It is the better answer then, because the holder would
+ * otherwise keep a deadline that no failover follows.
  */
 export function answerRenewal(
   view: ClusterView,
   { nodeId, renewal, grants, nowMs, wallMs }: Request,
-): { answer: RenewalAnswer; changes: Change[] } {
+): { answer: RenewalAnswer; changes: Change[]; onceStored?: RenewalAnswer } {
   const own = [...leases.rows(view).all()].filter(({ holderId }) => holderId === nodeId);
-  const released = renewal.volumes.filter(
-    (name) => !own.some(({ volumes }) => volumes.includes(name)) && !keepsDeadline(view, nodeId, name),
-  );
-  const [answer, changes]: [RenewalAnswer, Change[]] = [{ granted: [], released }, []];
+  const ended = new Set<string>();
+  const released = (): string[] =>
+    renewal.volumes.filter(
+      (name) =>
+        !own.some(({ id, volumes }) => !ended.has(id) && volumes.includes(name)) &&
+        !keepsDeadline(view, nodeId, name),
+    );
+  const [answer, changes]: [RenewalAnswer, Change[]] = [{ granted: [], released: released() }, []];
   for (const lease of own) {
     const { id, volumes, standbyId } = lease;
     if (isRevoked(view, lease) || isAbandoned(view, lease)) continue;
     const [node, isSpare] = [witnessOf(view, lease), !isNeeded(view, lease, wallMs)];
     // Only a renewal ends a spare lease, because a holder that is cut off goes on writing under it.
-    if (isSpare) changes.push(leases.delete(id, lease.version));
+    if (isSpare) {
+      changes.push(leases.delete(id, lease.version));
+      ended.add(id);
+    }
     if (node === undefined) continue;
     const fields = {
       ...(!lease.isConfirmed && renewal.held.includes(id) && { isConfirmed: true as const }),
@@ -45,7 +53,9 @@ export function answerRenewal(
     const { address: host, enginePort: port = 0 } = node.status;
     answer.granted.push({ id, volumes, standbyId, witness: { nodeId: node.id, host, port } });
   }
-  return { answer, changes };
+  if (ended.size === 0) return { answer, changes };
+  const granted = answer.granted.filter(({ id }) => !ended.has(id));
+  return { answer, changes, onceStored: { granted, released: released() } };
 }
 
 /**

@@ -189,6 +189,37 @@ function simulateRoutine(seed: number): void {
   expect([world.home === home, home.database === database, home.kills]).to.deep.equal([true, true, 0]);
 }
 
+/**
+ * The home is cut off while it gets its first lease, or while its standby moves. Messages take no time here, because a
+ * cut during the flight of the confirmation or the release does kill the database for nothing.
+ */
+function simulateCut(seed: number): number {
+  const random = new SeededRandom(seed);
+  const world = new LeaseWorld(start, random);
+  const { network, machines } = world;
+  network.promptShare = 1;
+  let undo = (): void => undefined;
+  if (seed % 3 === 0) while (world.home.database === undefined) world.runFor(1_000);
+  else {
+    runUntilProtected(world);
+    const { id, spec } = world.view.nodes.get(world.witness!.id)!;
+    const setAvailability = (Availability: 'active' | 'pause'): void =>
+      world.commit([{ op: 'patch', table: 'nodes', id, fields: { spec: { ...spec, Availability } } }]);
+    const failure = { atMs: network.nowMs, error: 'full', isFull: true } as const;
+    if (seed % 3 === 1) setAvailability('pause');
+    else world.commit(Array.from(standbys.rows(world.view).all(), (row) => standbys.patch(row, { failure })));
+    undo = () => setAvailability('active');
+  }
+  world.runFor(random.below(20) * 1_000);
+  const { home } = world;
+  for (const other of machines)
+    if (other !== home) network.cuts.add(`${home.id}>${other.id}`).add(`${other.id}>${home.id}`);
+  undo();
+  world.runFor(100_000);
+  expect(world.failovers, 'failovers, one for each kill').to.equal(home.kills);
+  return home.kills;
+}
+
 function eachSeed(simulate: (seed: number) => number | void, count = seeds): number {
   let sum = 0;
   for (let seed = firstSeed; seed < firstSeed + count; seed++)
@@ -237,6 +268,12 @@ describe('leases in a simulated cluster', function () {
 
   it('stop no database for a new leader, a lost quorum, a restart or a lost standby', () => {
     eachSeed(simulateRoutine, Math.min(seeds, 1_000));
+  });
+
+  it('kill a database only for a failover, also around the first lease and a move of the standby', () => {
+    const kills = eachSeed(simulateCut);
+    expect(kills, 'kills').to.be.within(Math.floor(seeds / 10), seeds);
+    if (process.env['SEEDS']) console.log(`      ${seeds} seeds, ${kills} kills`);
   });
 
   for (const flaw of ['leader', 'witness', 'scheduler'] as const)

@@ -62,7 +62,7 @@ export interface StandbyState {
 
 /** A round may take this much longer than the interval before the copy is late. */
 const graceMsMin = 30_000;
-/** A home needs two renewals to confirm a new lease. */
+/** A home needs three renewals to confirm a new lease. */
 const confirmationMsMax = 30_000;
 const maxLossLabel = serviceLabels.standby.maxLossMs.name;
 

@@ -88,6 +88,8 @@ export class Network {
   readonly cuts = new Set<string>();
   /** One message in this many is delayed for longer than a lease. */
   slowOneIn = Infinity;
+  /** This share of the others arrives in the tick in which it was sent. */
+  promptShare = 0.9;
   readonly #random: SeededRandom;
   #events: { atMs: number; to?: Machine; agent?: object; run(): void }[] = [];
 
@@ -121,7 +123,7 @@ export class Network {
 
   delayMs(): number {
     const draw = this.#random.fraction();
-    return draw < 1 / this.slowOneIn ? this.#random.below(60) * tickMs : draw < 0.9 ? 0 : tickMs;
+    return draw < 1 / this.slowOneIn ? this.#random.below(60) * tickMs : draw < this.promptShare ? 0 : tickMs;
   }
 
   deliver(): void {

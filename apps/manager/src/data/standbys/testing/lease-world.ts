@@ -3,7 +3,7 @@
  * only the latest leader, while it reaches a majority, reads or writes. The jobs are impatient, so safety depends on the
  * checks in the product's pure code alone.
  */
-import { Grants, renewEveryMs } from '#libs/leases';
+import { Grants, renewEveryMs, type RenewalAnswer } from '#libs/leases';
 import {
   isEnxameError,
   type Change,
@@ -156,20 +156,24 @@ export class LeaseWorld {
       if (this.view.nodes.get(machine.id) === undefined) return;
       const times = { nowMs: leader.machine.nowMs, wallMs: network.nowMs };
       const request = { nodeId: machine.id, renewal, grants: leader.grants, ...times };
-      const { answer, changes } = answerRenewal(this.view, request);
-      const isEnd = changes.some(({ op }) => op === 'delete');
+      const { answer, changes, onceStored } = answerRenewal(this.view, request);
+      const isEnd = onceStored !== undefined;
       this.leaseEnds += Number(isEnd);
-      const send = (): void =>
+      const send = (sent: RenewalAnswer): void =>
         network.sendToAgent(leader.machine, machine, () => {
-          if (machine.agent?.query === renewal) holder.leaderAnswered(answer, renewal, sentAtMs);
+          if (machine.agent?.query === renewal && holder.leaderAnswered(sent, renewal, sentAtMs))
+            this.renew(machine, isLong);
         });
       if (changes.length > 0)
         network.after(
           // The log keeps its order, so no command of a user overtakes the end of a lease.
           isEnd ? 0 : network.delayMs(),
-          () => this.#attempt(leader, () => this.commit(changes)) && isLong && send(),
+          () => {
+            const isStored = this.#attempt(leader, () => this.commit(changes));
+            if (isLong ? isStored : isEnd) send(isStored ? (onceStored ?? answer) : answer);
+          },
         );
-      if (!isLong || changes.length === 0) send();
+      if (changes.length === 0 || !(isLong || isEnd)) send(answer);
     });
   }
 
