@@ -58,6 +58,7 @@ export async function printSuccess(
 function upResult(steps: readonly Step[]): string {
   const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
   if (warnings.includes('got a 5xx status')) return 'is running, but recent requests have failed';
+  if (warnings.includes('no node has room for the rest')) return 'is running, but not with all its replicas';
   return warnings.includes('runs have all failed')
     ? 'is running, but the recent runs of a job have failed'
     : 'is up';

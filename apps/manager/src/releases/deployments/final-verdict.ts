@@ -60,6 +60,16 @@ export function doubtAbout(
   return running + resting + tolerated < needed ? 'incomplete' : undefined;
 }
 
+/** Displaced replicas fail no deployment, but its result must name them. */
+export function withDisplacedWarning(view: ClusterView, step: Step): Step {
+  const service =
+    step.stage === 'services' && !step.isJob ? view.services.get(step.objectId ?? '') : undefined;
+  const replicas = service && replicasOf(view, service);
+  if (!replicas?.displaced) return step;
+  const warning = `it runs ${replicas.running} of ${replicas.wanted} replicas, and no node has room for the rest. See "enxame why ${step.name}"`;
+  return { ...step, warnings: [...(step.warnings ?? []), warning] };
+}
+
 /** A global service wants a task on each node that has one and is not down, and at least one if any node is meant. */
 export function replicasOf(view: ClusterView, service: Readonly<Service>): Replicas {
   const isGlobal = service.spec.Mode?.Global !== undefined;

@@ -14,7 +14,7 @@ import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand, planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
-import { crashesJudgedUntil } from './final-verdict.js';
+import { crashesJudgedUntil, withDisplacedWarning } from './final-verdict.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
@@ -130,7 +130,9 @@ export function planDeployment(
     outcome = isOverdue ? { state: 'failed', reason: unreached.reason, steps: steps.map(closed) } : {};
   }
   if (outcome.state === 'succeeded')
-    outcome.steps = steps.map((step) => withFailedRuns(input.view, withErrorWarning(input, step)));
+    outcome.steps = steps.map((step) =>
+      withFailedRuns(input.view, withErrorWarning(input, withDisplacedWarning(input.view, step))),
+    );
   const fields: Fields = { steps, state: 'running', ...outcome };
   // Once another step has failed, failing requests may be only its consequence.
   if (fields.state === 'failed' || fields.state === 'cancelled')
