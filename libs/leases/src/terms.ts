@@ -38,4 +38,6 @@ export interface LeaseItem {
   kind: 'volume-failover/lease';
   id: string;
   nodeId: NodeId;
+  /** No failover would follow any more. The change makes the node ask at once, and so lose its deadline. */
+  isSpare?: true;
 }

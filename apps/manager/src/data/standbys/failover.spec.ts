@@ -15,7 +15,7 @@ import { describeVolumeWork } from '../../problems/events/describe-volume-work.j
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import { isRevoked } from './failover-rules.js';
-import { LeaseGrantor } from './lease-grantor.js';
+import { LeaseGrantor, offeredLeases } from './lease-grantor.js';
 import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel } from './promotion-rules.js';
 import { failoverRule } from './standby-rule.js';
@@ -67,6 +67,20 @@ describe('the automatic failover of a database on n1', () => {
     expect(alerts).to.have.length(1);
     expect(alerts[0]).to.match(/from n1 by itself, because that node is down\. At most \d\d seconds/);
   });
+
+  for (const [what, change] of Object.entries({
+    'it is set to manual': () => cluster.deploy({ ...labels, 'enxame.failover': 'manual' }),
+    "the standby's node is paused": () =>
+      cluster.world.patchNode('n2' as NodeId, { spec: { ...view().nodes.get('n2')!.spec, Availability: 'pause' } }),
+  }))
+    it(`tells the home to renew at once when ${what}`, () => {
+      const [id] = offeredLeases.ids(view());
+      const items = [offeredLeases.build(view(), id!)];
+      cluster.world.checkers.push((_, now) => void items.push(offeredLeases.build(now, id!)));
+      change();
+      expect(items[0]).not.to.have.property('isSpare');
+      expect(items[1]).to.include({ isSpare: true });
+    });
 
   it('is given up if the node returns in time', async () => {
     cluster.kill('n1');

@@ -1,10 +1,11 @@
 /** Renews the nodes' leases while this manager leads. It starts before NestJS, like the sessions that carry the renewals. */
 import { failoverFeature, Grants, type LeaseItem, type Renewal } from '#libs/leases';
 import { EnxameError, type ClusterStore, type NodeId } from '#libs/model';
-import { leases, type Lease } from '#libs/orchestrator';
+import { leases, standbys, type Lease } from '#libs/orchestrator';
 import type { RaftNode } from '#libs/raft';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 import type { Clock } from '../../timing/clock.js';
+import { isNeeded } from './failover-rules.js';
 import { remainingMsOf } from './lease-endings.js';
 import { answerRenewal } from './lease-renewals.js';
 
@@ -21,10 +22,14 @@ export const offeredLeases: ItemKind = {
   ids: (view) => Array.from(leases.rows(view).all(), ({ id }) => id),
   build(view, id): LeaseItem | undefined {
     const lease = leases.rows(view).get(id);
-    return lease && { kind: 'volume-failover/lease', id, nodeId: lease.holderId };
+    // A copy's age changes with no write, so it is left to the regular renewals.
+    const isSpare = lease !== undefined && !isNeeded(view, lease, 0);
+    return lease && { kind: 'volume-failover/lease', id, nodeId: lease.holderId, ...(isSpare && { isSpare }) };
   },
-  onChange({ table, id }, _view, rebuild) {
+  onChange({ table, id }, view, rebuild) {
     if (table === leases.name) rebuild(id);
+    else if (table === 'nodes' || table === 'services' || table === standbys.name)
+      for (const lease of leases.rows(view).all()) rebuild(lease.id);
   },
   audience: ({ description }) => description.features?.includes(failoverFeature) === true,
 };
