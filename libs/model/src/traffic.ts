@@ -23,8 +23,8 @@ export interface RevisionTraffic {
   abandoned?: number;
   /** Of a route's `errors`: those that no task's program sent. Gateways up to 0.9.0 do not report it. */
   unanswered?: number;
-  /** Of a route's `errors`: those that a program sends on purpose, such as 503. Gateways up to 0.9.0 do not report it. */
-  declined?: number;
+  /** Of a route's `requests`: those that got a 4xx status. Gateways up to 0.9.0 do not report it. */
+  rejected?: number;
 }
 
 export interface ServiceTraffic {

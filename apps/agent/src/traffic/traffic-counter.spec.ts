@@ -56,11 +56,12 @@ describe('the traffic counter', () => {
   it("tells the gateway's own errors from those that a task sent", () => {
     counter.record({ ...request, status: 503, isFromTask: true });
     counter.record({ ...request, status: 504, count: 2 });
+    counter.record({ ...request, status: 404, isFromTask: true });
     counter.report();
     expect(reports[0]!.services[web.serviceId]!.routes!['shop']).to.include({
       errors: 3,
       unanswered: 2,
-      declined: 1,
+      rejected: 1,
     });
   });
 

@@ -75,9 +75,6 @@ interface Counts {
   revisions: Map<string, RevisionTraffic>;
 }
 
-/** A program sends these on purpose: for a method or protocol that it lacks, or as a maintenance page. */
-const decliningStatuses = [501, 503, 505];
-
 export class TrafficCounter {
   readonly #options: TrafficCounterOptions;
   readonly #held = new Map<ServiceId, number>();
@@ -125,8 +122,7 @@ export class TrafficCounter {
     count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
     if (isError && !request.isFromTask)
       add(entryOf(counts.routes, request.route), 'unanswered', request.count);
-    else if (decliningStatuses.includes(request.status))
-      add(entryOf(counts.routes, request.route), 'declined', request.count);
+    else if (status >= 400 && !isError) add(entryOf(counts.routes, request.route), 'rejected', request.count);
     if (revisionId === undefined) return;
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
@@ -227,7 +223,7 @@ function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number, ti
 
 function add(
   traffic: RevisionTraffic,
-  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered' | 'declined',
+  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered' | 'rejected',
   amount: number,
 ): void {
   if (amount > 0) traffic[field] = (traffic[field] ?? 0) + amount;

@@ -71,7 +71,9 @@ describe('the automatic failover of a database on n1', () => {
   for (const [what, change] of Object.entries({
     'it is set to manual': () => cluster.deploy({ ...labels, 'enxame.failover': 'manual' }),
     "the standby's node is paused": () =>
-      cluster.world.patchNode('n2' as NodeId, { spec: { ...view().nodes.get('n2')!.spec, Availability: 'pause' } }),
+      cluster.world.patchNode('n2' as NodeId, {
+        spec: { ...view().nodes.get('n2')!.spec, Availability: 'pause' },
+      }),
   }))
     it(`tells the home to renew at once when ${what}`, () => {
       const [id] = offeredLeases.ids(view());

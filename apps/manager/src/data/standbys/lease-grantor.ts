@@ -24,7 +24,9 @@ export const offeredLeases: ItemKind = {
     const lease = leases.rows(view).get(id);
     // A copy's age changes with no write, so it is left to the regular renewals.
     const isSpare = lease !== undefined && !isNeeded(view, lease, 0);
-    return lease && { kind: 'volume-failover/lease', id, nodeId: lease.holderId, ...(isSpare && { isSpare }) };
+    return (
+      lease && { kind: 'volume-failover/lease', id, nodeId: lease.holderId, ...(isSpare && { isSpare }) }
+    );
   },
   onChange({ table, id }, view, rebuild) {
     if (table === leases.name) rebuild(id);

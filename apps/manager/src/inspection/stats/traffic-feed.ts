@@ -127,7 +127,7 @@ function decodeParts(parts: unknown): Record<string, RevisionTraffic> {
         open: amountOf(open),
         latency,
       };
-      for (const field of ['waiting', 'streaming', 'abandoned', 'unanswered', 'declined'] as const)
+      for (const field of ['waiting', 'streaming', 'abandoned', 'unanswered', 'rejected'] as const)
         if (field in fieldsOf(part)) traffic[field] = amountOf(fieldsOf(part)[field]);
       return [name, traffic];
     }),

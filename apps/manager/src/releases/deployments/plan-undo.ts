@@ -130,6 +130,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
         {
           restarts: Boolean(dataUndo?.volumes.length),
           isForward: leadsForward(historyOf(before, stack), target.number),
+          nowMs: context.nowMs,
         },
       ),
     ),

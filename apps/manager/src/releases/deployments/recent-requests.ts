@@ -17,8 +17,8 @@ export interface Batch {
   atMs: number;
   requests: number;
   errors: number;
-  /** The errors that are not meant, as a maintenance page's 503 is. */
-  faults: number;
+  /** A 4xx status shows that the program answers, but not that it works. */
+  rejected: number;
   /** The errors that no program has sent. */
   unanswered: number;
 }
@@ -71,14 +71,13 @@ export class RecentRequests {
 }
 
 function batchOf(routes: readonly RevisionTraffic[], atMs: number): Batch {
-  const sum = (key: 'requests' | 'errors' | 'declined' | 'unanswered'): number =>
+  const sum = (key: 'requests' | 'errors' | 'rejected' | 'unanswered'): number =>
     routes.reduce((total, route) => total + (route[key] ?? 0), 0);
-  const errors = sum('errors');
   return {
     atMs,
     requests: sum('requests'),
-    errors,
-    faults: errors - sum('declined'),
+    errors: sum('errors'),
+    rejected: sum('rejected'),
     unanswered: sum('unanswered'),
   };
 }

@@ -31,12 +31,12 @@ const webStep: Step = {
 const answers: Record<string, Partial<RevisionTraffic>> = {
   '.': {},
   x: { errors: 1 },
-  m: { errors: 1, declined: 1 },
+  r: { rejected: 1 },
   u: { errors: 1, unanswered: 1 },
 };
 
 /**
- * Plays one request a second: `.` succeeds, `x` gets 500, `m` a maintenance page, `u` no answer, and `_` is not sent.
+ * Plays one request a second: `.` succeeds, `x` gets 500, `r` gets 404, `u` no answer, and `_` is not sent.
  * `[` starts a deployment, `!` fails it, `W` changes the service, `0` stops it, and `D` changes another one. The steps
  * are done at `|`. Returns the verdict, and how many seconds after that it came.
  */
@@ -94,18 +94,19 @@ describe("the requests in a deployment's proof", () => {
     ['failures of a stopped service', 'uuuuu[0|', 'warning 0'],
     ['failures that a change may have cured', 'uuuuu[D|', 'warning 10'],
     ['a new version with only errors', '.....[W..xxxxx|x', 'broken 10'],
-    ['errors with an occasional 404', '.....[Wxx.xxx|x.xxx', 'broken 10'],
+    ['errors with an occasional 404', '.....[Wxxrxxx|xrxxx', 'broken 10'],
+    ['errors that only 404s follow', '.....[Wxxxxx|xxxxxrrrrr', 'broken 10'],
+    ['errors until the visitors leave', `.....[Dxxxxx|xxxxx${'_'.repeat(60)}`, 'broken 45'],
     ['errors without earlier requests', '[Wxxxxx|x', 'broken 10'],
     ['errors after a stray one', '....x[Wxxxxx|x', 'broken 10'],
     ['errors after another broken version', '.....[Wxxxxxxxx!xxxxx[Wxxxxx|x', 'broken 10'],
     ['errors in a repeated deployment', '.....[Wxxxxxxxx!xxxxx[|x', 'broken 10'],
-    ['errors since a dependency changed', '.....[Dxxxxx|x', 'broken 60'],
+    ['errors since a dependency changed', '.....[Dxxxxx|x', 'broken 45'],
     ['errors while a dependency starts', `.....[Dxxxxx|${'x'.repeat(30)}${'.'.repeat(30)}`, 'warning 36'],
     ['errors that end at the last moment', '.....[Wxxxxx|xxxxxxxx..', 'warning 10'],
     ['errors that are over', `.....[Dxxxxx${'.'.repeat(21)}|.`, 'up 0'],
     ['errors in a third of the requests', `.....[W${'x..'.repeat(5)}|x..`, 'warning 0'],
     ['a polled URL that was broken before', '.....xxxxx[Wxxxxx|x', 'warning 0'],
-    ['a maintenance page', '.....[Wmmmmm|m', 'warning 0'],
   ] as const)
     it(`end as "${verdict}" for ${what}`, () => expect(verdictOf(timeline)).to.equal(verdict));
 

@@ -20,9 +20,9 @@ const countMin = 5;
 /** The shares of failed requests that fail a deployment, and that show a service to have a problem. */
 const shares = { failure: 0.5, problem: 0.2 };
 /** How long a service gets to recover. One that is unchanged may depend on another that is still starting. */
-const waitsMs = { usual: 10_000, bystander: 60_000 };
-/** Less than the wait by the time that a gateway may take to report a request. */
-const stillFailingMs = 7_000;
+const waitsMs = { usual: 10_000, bystander: 45_000 };
+/** How long after a failed request its gateway may report it. */
+const lateMs = 3_000;
 
 /** Undefined if the requests give no reason to hold the deployment back. `sinceMs` is when it began to wait for them. */
 export function requestFailure(
@@ -41,10 +41,12 @@ export function requestFailure(
     if (what === undefined) return [];
     const waitMs =
       silence === undefined && hasWritten && !step.hasWritten ? waitsMs.bystander : waitsMs.usual;
-    // The deployment's changes may have been the cure, so only requests that still fail count against it.
     const failedAtMs = counted.recent.find(({ errors }) => errors > 0)!.atMs;
-    const isOver =
-      counted.recent[0]!.atMs - failedAtMs >= roundMs || (hasWritten && nowMs - failedAtMs >= stillFailingMs);
+    const hasRecovered = counted.recent.some(
+      ({ atMs, requests: all, rejected }) => atMs - failedAtMs >= roundMs && all > rejected,
+    );
+    // The deployment's changes may have been the cure, so only later failures count against it.
+    const isOver = hasRecovered || (hasWritten && failedAtMs <= sinceMs + lateMs);
     if (nowMs - sinceMs >= waitMs && isOver) return [];
     return { reason: `${what}. See "enxame logs ${service.spec.Name}"`, waitMs };
   });
@@ -62,7 +64,7 @@ export function uncountedRequests(
     : undefined;
 }
 
-/** Errors that are fewer, older than the deployment or meant only earn a warning. */
+/** Errors that are fewer, or older than the deployment, only earn a warning. */
 export function withErrorWarning({ view, nowMs, requests }: Input, step: Step): Step {
   const [service] = servicesOf(view, [step]);
   const failed = service && requests && latest(requests.of(service, nowMs).recent, 'errors', shares.problem);
@@ -78,21 +80,21 @@ function whySilent({ spec }: Readonly<Service>, { recent }: ServiceRequests): st
 }
 
 function whyBroken({ spec }: Readonly<Service>, { recent, before }: ServiceRequests): string | undefined {
-  const failed = latest(recent, 'faults', shares.failure);
-  if (failed === undefined || latest(before, 'faults', shares.problem) !== undefined) return undefined;
+  const failed = latest(recent, 'errors', shares.failure);
+  if (failed === undefined || latest(before, 'errors', shares.problem) !== undefined) return undefined;
   return `${failed.count} of the last ${failed.requests} requests to service ${spec.Name} got a 5xx status`;
 }
 
 /** The latest few failures and the number of requests that they are among, if they make up the given share of those. */
 function latest(
   batches: readonly Batch[],
-  kind: 'errors' | 'faults' | 'unanswered',
+  kind: 'errors' | 'unanswered',
   shareMin: number,
 ): { count: number; requests: number } | undefined {
   const sum = { count: 0, requests: 0 };
   for (const batch of batches) {
     sum.count += batch[kind];
-    sum.requests += batch.requests;
+    sum.requests += batch.requests - (kind === 'errors' ? batch.rejected : 0);
     if (sum.count >= countMin) return sum.count >= shareMin * sum.requests ? sum : undefined;
   }
   return undefined;

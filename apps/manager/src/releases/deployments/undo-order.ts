@@ -4,11 +4,14 @@
  * order, unless it leads to a newer deployment. Pure.
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
-import type { ClusterView } from '#libs/model';
+import { isWanted, type ClusterView, type Service } from '#libs/model';
 import { undoesProven } from '#libs/orchestrator';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
+
+/** A service is in a crash loop if it has had as many crashes as replicas within this time. */
+const crashLoopMs = 120_000;
 
 /**
  * `versions` lists the stack's services in the undone deployments and in the target. Only their dependencies are used.
@@ -19,7 +22,7 @@ export function withUndoOrder(
   steps: readonly Step[],
   wanted: readonly DeployedService[],
   versions: readonly DeployedService[],
-  { restarts, isForward }: { restarts: boolean; isForward: boolean },
+  { restarts, isForward, nowMs }: { restarts: boolean; isForward: boolean; nowMs: number },
 ): Step[] {
   const changing = steps.filter(({ action }) => restarts || action !== 'keep');
   const after = new Map<string, Dependency[]>(steps.map(({ name }) => [name, []]));
@@ -45,7 +48,9 @@ export function withUndoOrder(
     }),
   );
   const down = new Set(
-    changing.filter((step) => restarts || missing.has(step) || !isUp(view, view.serviceByName(step.name)!)),
+    changing.filter(
+      (step) => restarts || missing.has(step) || !works(view, view.serviceByName(step.name)!, nowMs),
+    ),
   );
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
@@ -65,6 +70,15 @@ export function withUndoOrder(
   const needsOther = (one: Step, other: Step): boolean => needs.get(one.name)!.has(other.name);
   order((first, second) => (isForward ? needsOther(second, first) : needsOther(first, second)), true);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
+}
+
+/** A service in a crash loop runs for part of the time, but it does not work. */
+function works(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
+  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const crashes = tasks.filter(
+    (task) => task.status.state === 'failed' && nowMs - task.updatedAtMs < crashLoopMs,
+  );
+  return isUp(view, service) && crashes.length < Math.max(1, tasks.filter(isWanted).length);
 }
 
 /** The deployment that first brought the specs of deployment `number`, which may be an undo. */

@@ -150,15 +150,14 @@ export class Stage {
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
   #access = rootAccess();
-  /** The tags whose requests get no answer (`fail`), or an error from the program (`err`). */
+  /** The tags whose requests get no answer (`fail`), or an error that the program has sent before too (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #requests: Requests = {
     countedSinceMs: -Infinity,
     of: ({ spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
-      const faults = how === 'fail' ? 9 : 0;
-      const batch = { atMs, requests: 9, errors: 9, faults, unanswered: faults };
-      return { recent: how === 'fail' || how === 'err' ? [batch] : [], before: [] };
+      const batch = { atMs, requests: 9, errors: 9, rejected: 0, unanswered: how === 'fail' ? 9 : 0 };
+      return { recent: how === 'fail' || how === 'err' ? [batch] : [], before: how === 'err' ? [batch] : [] };
     },
   };
 
