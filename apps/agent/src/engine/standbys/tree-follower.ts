@@ -54,7 +54,12 @@ export class TreeFollower {
 
   /** Passes the standby's file names and hashes to the program. Call it once, before the first pass. */
   async readDescription(description: Readable): Promise<void> {
-    await Promise.race([pipeline(description, this.#child.stdin, { end: false }), this.#failure]);
+    const passed = pipeline(description, this.#child.stdin, { end: false }).catch((error: unknown) => {
+      // The program has exited, and its own message says why.
+      if ((error as NodeJS.ErrnoException).code === 'EPIPE') return this.#failure;
+      throw error;
+    });
+    await Promise.race([passed, this.#failure]);
   }
 
   /** Calls `run` and pipes the data of its passes to `output`, without ending it. The last pass must be `frozen`. */

@@ -336,7 +336,9 @@ describe('the automatic failover of a database on n1', () => {
         );
     };
     await cluster.runFor(30_000);
-    expect(cluster.findings.join()).to.contain('ready: cannot read from the source node n1: No space');
+    expect(cluster.findings.join()).to.match(
+      /ready: cannot read from the source node n1: No space.* Free some space/,
+    );
     expect(cluster.standby).to.equal('n2');
   });
 

@@ -262,9 +262,12 @@ export class StandbyJobs {
         // The standby's node passes on the home's errors, such as a full disk.
         const reason = describeError(error).split('cannot read from the source node: ')[1];
         if (reason === undefined) throw error;
+        const advice = reason.includes('No space left on device')
+          ? `. Free some space there, or run "enxame volume move ${group.volumes[0]} --to NODE", which needs none`
+          : '';
         throw new EnxameError(
           errorCodeOf(error),
-          `cannot read from the source node ${from.hostname}: ${reason}`,
+          `cannot read from the source node ${from.hostname}: ${reason}${advice}`,
         );
       },
     );
