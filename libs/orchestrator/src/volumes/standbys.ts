@@ -159,6 +159,12 @@ export function planStandbysKept(view: ClusterView, volume: string): Change[] {
   );
 }
 
+/** True while a standby takes over without this node, so that nothing may wait for its return. */
+export const isFailingOverFrom = (view: ClusterView, nodeId: NodeId): boolean =>
+  [...promotions.rows(view).all()].some(
+    ({ state, cause, from }) => state === 'running' && cause === 'failover' && from.id === nodeId,
+  );
+
 /** A promotion that cannot wait for a backup or an export, because the home is lost or is shutting down. */
 export function urgentPromotionOf(
   view: ClusterView,

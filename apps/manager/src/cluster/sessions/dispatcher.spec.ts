@@ -7,6 +7,7 @@ import {
   type TaskId,
   withChange,
 } from '#libs/model';
+import { promotions } from '#libs/orchestrator';
 import { session, type ReadyMessage, unpackedAssignment } from '#libs/rpc';
 import { expect } from 'chai';
 import fc from 'fast-check';
@@ -434,7 +435,7 @@ describe('the dispatcher', () => {
     afterEach(() => leader.stop());
 
     /** The task's grace period is 2 minutes. */
-    async function setUp() {
+    async function setUp(taskNode = 'n0') {
       const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
       const { store, lead, time, awayAgents } = await newCluster(1_000, [routes], 3_000);
       leader = await lead();
@@ -463,12 +464,17 @@ describe('the dispatcher', () => {
       };
       await store.propose([
         { op: 'put', table: 'revisions', object: revision },
-        { op: 'put', table: 'tasks', object: { ...plainTask('t0', 'n0', 'running', 'running'), ...ofWeb } },
+        {
+          op: 'put',
+          table: 'tasks',
+          object: { ...plainTask('t0', taskNode, 'running', 'running'), ...ofWeb },
+        },
         { op: 'put', table: 'tasks', object: { ...plainTask('t1', 'n1', 'ready', 'ready'), ...ofWeb } },
       ]);
       await eventually(hasEndpoints(1));
       return {
         far,
+        store,
         awayAgents,
         async replace() {
           await store.propose(stopped(store, 't0'));
@@ -520,6 +526,18 @@ describe('the dispatcher', () => {
       expect(keepsRunningAfter(40_000), 'while its killed agent is expected back').to.equal(true);
       awayAgents.clear();
       expect(keepsRunningAfter(0)).to.equal(false);
+    });
+
+    it("does not hold a failover up for the agent of the task's own node", async () => {
+      const { far, store, awayAgents, replace, loseFar, keepsRunningAfter } = await setUp(nodes[4]);
+      awayAgents.add(far.nodeId);
+      await loseFar('disconnected');
+      await replace();
+      expect(keepsRunningAfter(9_000)).to.equal(true);
+      const [from, to] = [far.nodeId, 'n1' as NodeId].map((id) => ({ id, hostname: id }));
+      const row = { id: 'copy', volumes: ['rows'], from: from!, to: to! };
+      await store.propose([promotions.put({ ...row, cause: 'failover', state: 'running' })]);
+      expect(keepsRunningAfter(9_000)).to.equal(false);
     });
   });
 

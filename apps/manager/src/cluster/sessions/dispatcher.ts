@@ -18,6 +18,7 @@ import {
   type Task,
   type TaskId,
 } from '#libs/model';
+import { isFailingOverFrom } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import {
@@ -342,6 +343,7 @@ export class Dispatcher {
 
   /** True if stopping the task must wait until this node's agent is back. */
   #isAwaited(nodeId: NodeId, task: Readonly<Task> | undefined, view: ClusterView): boolean {
+    if (nodeId === task?.nodeId && isFailingOverFrom(view, nodeId)) return false;
     if (this.#isUnheard(nodeId) && this.#hasEndpoints(task)) return true;
     const node = view.nodes.get(nodeId);
     if (node?.status.state !== 'disconnected' && !this.#isAgentAway(nodeId)) return false;
