@@ -20,6 +20,8 @@ export interface DataPlacement {
   wayOut?: string;
   /** The wait ends without the user's help. */
   endsByItself?: true;
+  /** The task may start on the node although it is drained, because the data is about to leave with the task. */
+  ignoresDrain?: true;
   /**
    * Set if the data will live on whichever node the task gets. If possible, that node satisfies these constraints too.
    */
@@ -31,16 +33,19 @@ export type DataChoice = { load: NodeLoad } | DataWait | 'anywhere';
 export function chooseDataNode(
   view: ClusterView,
   { task, demand, loads }: { task: Readonly<Task>; demand: Demand; loads: Loads },
-  { nodeIds, waitsFor, wayOut, endsByItself }: DataPlacement,
+  { nodeIds, waitsFor, wayOut, endsByItself, ignoresDrain }: DataPlacement,
 ): DataChoice {
   let reason = '';
   for (const [rank, id] of nodeIds.entries()) {
     const load = loads.get(id);
     if (load === undefined) continue;
-    const filter = refusingFilter(demand, load);
+    const node: Readonly<Node> = ignoresDrain
+      ? { ...load.node, spec: { ...load.node.spec, Availability: 'active' } }
+      : load.node;
+    const filter = refusingFilter(demand, { ...load, node });
     if (filter === undefined) return { load };
-    reason = ` (${describeState(load.node) ?? filter.explain(1)})`;
-    if (!acceptsSoon(view, load.node, task, demand)) continue;
+    reason = ` (${describeState(node) ?? filter.explain(1)})`;
+    if (!acceptsSoon(view, node, task, demand)) continue;
     return {
       explanation: (rank === 0 ? waitsFor : `waiting for ${load.node.description.hostname}`) + reason,
     };

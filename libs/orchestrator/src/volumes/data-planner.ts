@@ -17,7 +17,7 @@ import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasEnded, isAssigned } from '../task-predicates.js';
 import { abandonedLeaseOf } from './abandoned-leases.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
-import { handoverWaitOf } from './handovers.js';
+import { isHandingOver } from './handovers.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
@@ -55,6 +55,8 @@ export interface DataPlacement {
   wayOut?: string;
   /** The wait ends without the user's help. */
   endsByItself?: true;
+  /** The task may start on the node although it is drained, because the data is about to leave with the task. */
+  ignoresDrain?: true;
   /** The task's node becomes the home of its data. It should also satisfy these constraints, of the services that will follow. */
   newHome?: { constraints: string[] };
 }
@@ -280,15 +282,13 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
       wayOut: `Constrain the service to that node, or give each node its own directory with the label ${serviceLabels.volumes.policy.name}=per-node`,
     };
   }
-  const handover = tie.kind === 'volume' ? handoverWaitOf(view, task, home?.id) : undefined;
   return {
     nodeIds: home === undefined ? [] : [home.id],
     waitsFor: `waiting for ${hostname}, which has ${tie.kind} ${tie.name}`,
     wayOut: isGone(view, tie.node)
       ? howToDoWithoutNode(view, tie)
-      : handover !== undefined
-        ? `The task starts ${handover}. To start it at once, run: docker node update --availability active ${hostname}`
-        : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
+      : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
+    ...(isHandingOver(view, task, home?.id) && { ignoresDrain: true }),
   };
 }
 

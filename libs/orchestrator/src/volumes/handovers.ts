@@ -1,5 +1,5 @@
 /**
- * Which tasks stay on a drained node until a standby takes their volumes over. That depends on the labels and not on the
+ * Which tasks run on a drained node until a standby takes their volumes over. That depends on the labels and not on the
  * state of the copy, because a task that stopped earlier could run nowhere until there is one. Pure.
  */
 import { standbysFeature, type ClusterView, type NodeId, type Task } from '#libs/model';
@@ -26,14 +26,17 @@ export const awaitsHandover = (view: ClusterView, task: Readonly<Task>): boolean
   view.nodes.get(task.nodeId ?? '')?.status.stopping === undefined &&
   volumesHandedOver(view, task, task.nodeId).length > 0;
 
-/** Says what the handover of the task's volumes waits for, beginning with "when". Undefined unless their node is drained. */
-export function handoverWaitOf(
-  view: ClusterView,
-  task: Readonly<Task>,
-  homeId: NodeId | undefined,
-): string | undefined {
-  if (view.nodes.get(homeId ?? '')?.spec.Availability !== 'drain') return undefined;
-  const volumes = volumesHandedOver(view, task, homeId);
+const isDrained = (view: ClusterView, nodeId: NodeId | undefined): boolean =>
+  view.nodes.get(nodeId ?? '')?.spec.Availability === 'drain';
+
+/** True if the task may start on its drained home, as after a crash, an update or a handover that failed. */
+export const isHandingOver = (view: ClusterView, task: Readonly<Task>, homeId: NodeId | undefined): boolean =>
+  isDrained(view, homeId) && volumesHandedOver(view, task, homeId).length > 0;
+
+/** For the line of a task that still runs on a drained node: what the handover of its volumes waits for. */
+export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string | undefined {
+  if (task.status.state !== 'running' || !isDrained(view, task.nodeId)) return undefined;
+  const volumes = volumesHandedOver(view, task, task.nodeId);
   if (volumes.length === 0) return undefined;
   const rows = [...standbys.rows(view).all()].filter(
     (row) => !row.isDiscarded && row.volumes.some((name) => volumes.includes(name)),
@@ -44,12 +47,7 @@ export function handoverWaitOf(
   });
   // A second row replaces the first.
   const { node, failure } = usable.sort((a, b) => b.createdAtMs - a.createdAtMs)[0] ?? {};
-  const wait = `when ${node ? `the standby on ${node.hostname}` : 'a standby on another node'} has caught up`;
-  return failure ? `${wait} (the last attempt failed: ${failure.error})` : wait;
-}
-
-/** For the line of a task that still runs on a drained node. */
-export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string | undefined {
-  const wait = task.status.state === 'running' && handoverWaitOf(view, task, task.nodeId);
-  return wait ? `the node is drained, and the task moves ${wait}` : undefined;
+  const target = node ? `the standby on ${node.hostname}` : 'a standby on another node';
+  const note = `the node is drained, and the task moves when ${target} has caught up`;
+  return failure ? `${note} (the last attempt failed: ${failure.error})` : note;
 }

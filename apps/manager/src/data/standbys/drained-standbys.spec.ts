@@ -104,33 +104,36 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect([cluster.places, holders(), cluster.findings]).to.deep.equal([['n2', 'n2'], ['n3'], []]);
   });
 
-  for (const [availability, outcome, end] of [
-    ['drain', 'They start on another node once the volumes have been copied there', 'n3'],
-    ['pause', 'They will wait', 'n2'],
-  ] as const)
-    it(`says what a promotion does if the home is lost during a ${availability}`, async () => {
-      await start();
-      cluster.setAvailability('n2', availability);
-      cluster.kill('n1');
-      await cluster.runFor(30_000);
-      expect(cluster.findings.join()).to.contain('is down, but the services cannot run on n2: it takes no');
-      expect(planPromotion(view(), 'rows')).to.deep.include({
-        services: [],
-        warnings: [
-          `the services cannot run on n2: it takes no tasks. ${outcome}. To start them at once, run "docker node update --availability active n2"`,
-        ],
-      });
-      const needsUser = new Set<boolean>();
-      cluster.disturb = () => {
-        for (const task of cluster.home === 'n2' ? presentPromotion(view(), 'rows').waitingTasks : [])
-          needsUser.add(task.needsUser === true);
-      };
-      cluster.promote(consent);
-      await cluster.runFor(60_000);
-      expect([cluster.home, cluster.busyNodes, needsUser.has(true)]).to.deep.equal(
-        availability === 'drain' ? [end, [end], false] : [end, [], true],
-      );
+  it('starts the services on a drained standby if the home is lost, and then moves them on', async () => {
+    await start();
+    cluster.setAvailability('n2', 'drain');
+    cluster.kill('n1');
+    await cluster.runFor(30_000);
+    expect(planPromotion(view(), 'rows').warnings).to.deep.equal([]);
+    const places = new Set<string>();
+    cluster.disturb = () => cluster.places.forEach((place) => places.add(place));
+    cluster.promote(consent);
+    await cluster.runFor(60_000);
+    expect([places.has('n2'), cluster.home, cluster.busyNodes]).to.deep.equal([true, 'n3', ['n3']]);
+  });
+
+  it('says what a promotion does if the home is lost during a pause', async () => {
+    await start();
+    cluster.setAvailability('n2', 'pause');
+    cluster.kill('n1');
+    await cluster.runFor(30_000);
+    expect(cluster.findings.join()).to.contain('is down, but the services cannot run on n2: it takes no');
+    expect(planPromotion(view(), 'rows')).to.deep.include({
+      services: [],
+      warnings: [
+        'the services cannot run on n2: it takes no tasks. They will wait. To start them at once, run "docker node update --availability active n2"',
+      ],
     });
+    cluster.promote(consent);
+    await cluster.runFor(60_000);
+    const needsUser = presentPromotion(view(), 'rows').waitingTasks.map((task) => task.needsUser);
+    expect([cluster.home, cluster.busyNodes, needsUser]).to.deep.equal(['n2', [], [true, true]]);
+  });
 
   describe('when the home is drained before a copy is ready', () => {
     const line = () =>
@@ -210,13 +213,25 @@ describe('drains and the standby on n2 of a database on n1', () => {
       expect([cluster.places, plan().changes]).to.deep.equal([['n1', 'n1'], []]);
     });
 
+    it('a task that crashes starts again on the home', async () => {
+      await start();
+      drain('n2', 'n1');
+      await stall();
+      const crashed = [...view().tasks.all()].find(isWanted)!;
+      cluster.world.failTask(crashed);
+      await stall();
+      expect([isWanted(view().tasks.get(crashed.id)!), cluster.places]).to.deep.equal([false, ['n1', 'n1']]);
+      await cluster.runFor(120_000);
+      expect(cluster.places).to.deep.equal(['n3', 'n3']);
+    });
+
     it('a reboot of the home stops the tasks, which then say what they wait for', async () => {
       await start();
       drain('n2', 'n1');
       setStatus('n1', { stopping: 'reboot' });
       await stall();
       expect(cluster.busyNodes).to.deep.equal([]);
-      expect(line()).to.contain('The task starts when the standby on n3 has caught up');
+      expect(line()).to.contain('waiting for n1, which has volume rows (the node is rebooting)');
     });
 
     it('a copy that is far behind gets a round before the handover', async () => {

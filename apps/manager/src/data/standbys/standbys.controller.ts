@@ -1,12 +1,4 @@
-import {
-  EnxameError,
-  isJob,
-  isWanted,
-  taskNameOf,
-  type ClusterStore,
-  type ClusterView,
-  type Task,
-} from '#libs/model';
+import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
 import { lostSecondsOf, operationOn } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -35,8 +27,7 @@ import {
   StandbyListDto,
   type StandbyDto,
 } from './standbys.dto.js';
-import { handsOn } from './stranded-standbys.js';
-import { groupsOf, overlap, sourceOf, usersOf } from './volume-groups.js';
+import { sourceOf, usersOf } from './volume-groups.js';
 
 const answerWaitMs = 10_000;
 
@@ -181,15 +172,6 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
     throw new EnxameError('not-found', `no promotion is recorded for volume ${volume}`);
   const { volumes, from, to, state, error, loss, diverged } = promotion;
   const ahead = volumes.map((name) => operationOn(view, name)).find((each) => each && each !== 'promotion');
-  const [source, group] = [sourceOf(view, volumes), groupsOf(view).find((each) => overlap(each, promotion))];
-  const waitOf = (task: Readonly<Task>): ReturnType<typeof obstacleOf> => {
-    const obstacle = obstacleOf(view, task);
-    if (!obstacle.needsUser || source.state !== 'usable' || !handsOn(view, group, source.node))
-      return obstacle;
-    return {
-      error: `${source.home.hostname} is drained, so the task starts once the volumes have been copied to another node. See "enxame volume ls"`,
-    };
-  };
   const waitingTasks = usersOf(view, volumes)
     .filter(({ spec }) => !isJob(spec))
     .flatMap(({ id, spec }) =>
@@ -200,7 +182,7 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
         .map((task) => ({
           name: taskNameOf(spec.Name, task),
           state: task.status.state,
-          ...waitOf(task),
+          ...obstacleOf(view, task),
         })),
     );
   return {
