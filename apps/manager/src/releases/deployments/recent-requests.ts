@@ -1,15 +1,19 @@
 /** The latest requests to each service at the gateways, and those from before its stack began to change. */
 import {
+  isJob,
+  isTerminal,
+  isWanted,
   stackLabel,
   trafficPeriodsMs,
   type ClusterView,
   type RevisionId,
-  type RevisionTraffic,
   type Service,
   type ServiceId,
+  type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
-import { historyOf } from './deployment-table.js';
+import { historyOf, isOpen } from './deployment-table.js';
+import { servicesOf } from './route-outcome.js';
 
 /** What one gateway has reported for one period. */
 export interface Batch {
@@ -21,6 +25,10 @@ export interface Batch {
   rejected: number;
   /** The errors that no program has sent. */
   unanswered: number;
+  /** A program of the service's current version has sent an error. */
+  hasOwnError: boolean;
+  /** For a batch with errors: the services of the stack's open deployment that had a task yet to start, or a job running. */
+  starting?: ServiceId[];
 }
 
 /** Both lists have the newest first. */
@@ -31,7 +39,7 @@ export interface ServiceRequests {
   before: readonly Batch[];
 }
 
-/** Failures say nothing about the present once they are this old. */
+/** Failures from before the stack began to change say nothing about the present once they are this old. */
 const recentMs = 60_000;
 const requestsKept = 25;
 /** Within this time, every gateway that has requests reports. */
@@ -45,13 +53,13 @@ export class RecentRequests {
   add(view: ClusterView, report: TrafficReport, nowMs: number): void {
     for (const id of this.#services.keys())
       if (view.services.get(id) === undefined) this.#services.delete(id);
-    for (const [id, { routes = {} }] of Object.entries(report.services)) {
+    for (const [id, traffic] of Object.entries(report.services)) {
       const service = view.services.get(id);
-      const batch = batchOf(Object.values(routes), nowMs);
-      if (service === undefined || batch.requests === 0) continue;
-      const { recent, before } = this.of(service, nowMs);
-      const latest = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1);
-      const isSettled = latest === undefined || latest.state === 'succeeded';
+      const batch = service && batchOf(traffic, service.revisionId, nowMs);
+      if (service === undefined || !batch?.requests) continue;
+      const { recent, before } = this.of(view, service, nowMs);
+      if (batch.errors > 0) batch.starting = startingBeside(view, service);
+      const isSettled = changingSinceMs(view, service) === Infinity;
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         recent: withBatch(recent, batch),
@@ -60,25 +68,49 @@ export class RecentRequests {
     }
   }
 
-  of({ id, revisionId }: Readonly<Service>, nowMs: number): ServiceRequests {
-    const known = this.#services.get(id);
+  of(view: ClusterView, service: Readonly<Service>, nowMs: number): ServiceRequests {
+    const known = this.#services.get(service.id);
+    const fromMs = Math.min(nowMs - recentMs, changingSinceMs(view, service));
     return {
       recent:
-        known?.revisionId === revisionId ? known.recent.filter(({ atMs }) => nowMs - atMs < recentMs) : [],
+        known?.revisionId === service.revisionId ? known.recent.filter(({ atMs }) => atMs > fromMs) : [],
       before: known?.before ?? [],
     };
   }
 }
 
-function batchOf(routes: readonly RevisionTraffic[], atMs: number): Batch {
+/** When the first deployment after the stack's last success began, if there is one. */
+function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>): number {
+  const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
+  return history[history.findLastIndex(({ state }) => state === 'succeeded') + 1]?.createdAtMs ?? Infinity;
+}
+
+function startingBeside(view: ClusterView, { spec }: Readonly<Service>): ServiceId[] {
+  const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
+  return servicesOf(view, latest && isOpen(latest) ? latest.steps : [])
+    .filter(({ id, spec: own }) =>
+      view
+        .tasksOfService(id)
+        .some(
+          (task) =>
+            isWanted(task) &&
+            !isTerminal(task.status.state) &&
+            (isJob(own) || task.status.state !== 'running'),
+        ),
+    )
+    .map(({ id }) => id);
+}
+
+function batchOf({ routes = {}, revisions }: ServiceTraffic, current: RevisionId, atMs: number): Batch {
   const sum = (key: 'requests' | 'errors' | 'rejected' | 'unanswered'): number =>
-    routes.reduce((total, route) => total + (route[key] ?? 0), 0);
+    Object.values(routes).reduce((total, route) => total + (route[key] ?? 0), 0);
   return {
     atMs,
     requests: sum('requests'),
     errors: sum('errors'),
     rejected: sum('rejected'),
     unanswered: sum('unanswered'),
+    hasOwnError: sum('errors') > sum('unanswered') && (revisions[current]?.errors ?? 0) > 0,
   };
 }
 

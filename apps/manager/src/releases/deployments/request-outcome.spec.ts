@@ -32,19 +32,22 @@ const answers: Record<string, Partial<RevisionTraffic>> = {
   '.': {},
   x: { errors: 1 },
   r: { rejected: 1 },
+  o: { errors: 1 },
   u: { errors: 1, unanswered: 1 },
 };
 
 /**
- * Plays one request a second: `.` succeeds, `x` gets 500, `r` gets 404, `u` no answer, and `_` is not sent.
- * `[` starts a deployment, `!` fails it, `W` changes the service, `0` stops it, and `D` changes another one. The steps
- * are done at `|`. Returns the verdict, and how many seconds after that it came.
+ * Plays one request a second: `.` succeeds, `x` gets 500, `o` the same from the old version, `r` gets 404,
+ * `u` no answer, and `_` is not sent. `[` starts a deployment, `!` fails it, `W` changes the service,
+ * `0` stops it, and `D` changes another one. The steps are done at `|`. Returns the verdict, and how many seconds after that it came.
  */
-function verdictOf(timeline: string, isUndo = false): string {
-  const world = new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 });
+function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
+  const world = new World({ prepareMs: () => 0, startMs: () => startMs, stopMs: () => 0, lifeMs: () => 0 });
+  world.addNode('n1');
   world.createService(specOf('demo:0'));
   const requests = new RecentRequests(0);
-  let [nowMs, number, steps] = [0, 0, [webStep]];
+  let [number, steps] = [0, [webStep]];
+  world.runFor(60_000);
   const play = (sign: string): void => {
     if (sign === '!')
       world.commit([deployments.patch(historyOf(world.view, 'shop').at(-1)!, { state: 'failed' })]);
@@ -62,18 +65,23 @@ function verdictOf(timeline: string, isUndo = false): string {
     } else if (sign === 'W' || sign === '0') {
       world.updateService(web, sign === 'W' ? specOf(`demo:${number}`) : specOf('demo:0', 0));
       steps = [{ ...webStep, hasWritten: true }];
-    } else if (sign === 'D') steps = [...steps, { ...webStep, name: 'db', objectId: 'db', hasWritten: true }];
-    else nowMs += 1_000;
+    } else if (sign === 'D') {
+      const objectId = world.createService({ ...specOf('db:1'), Name: 'db', Labels: {} });
+      steps = [...steps, { ...webStep, name: 'db', objectId, hasWritten: true }];
+      world.commit([deployments.patch(historyOf(world.view, 'shop').at(-1)!, { steps })]);
+    } else world.runFor(1_000);
     if (answers[sign] === undefined) return;
     const routes = { web: { ...emptyTraffic(), requests: 1, ...answers[sign] } };
-    const services = { [web]: { open: 0, held: 0, revisions: {}, routes } };
-    requests.add(world.view, { periodMs: 1_000, services }, nowMs);
+    const revisions = sign === 'x' ? { [world.service(web).revisionId]: routes.web } : {};
+    const services = { [web]: { open: 0, held: 0, revisions, routes } };
+    requests.add(world.view, { periodMs: 1_000, services }, world.nowMs);
   };
   const [past = '', future = ''] = timeline.split('|');
   for (const sign of past) play(sign);
-  const sinceMs = nowMs;
+  const sinceMs = world.nowMs;
   for (let seconds = 0; ; play(future[seconds++ % future.length] ?? '_')) {
-    const input = { view: world.view, nowMs, requests, isUndo };
+    const { view, nowMs } = world;
+    const input = { view, nowMs, requests, isUndo };
     const failure = requestFailure(input, steps, sinceMs);
     if (failure === undefined)
       return `${withErrorWarning(input, steps[0]!).warnings ? 'warning' : 'up'} ${seconds}`;
@@ -92,11 +100,16 @@ describe("the requests in a deployment's proof", () => {
     ['failures long ago', `uuuuu${'_'.repeat(60)}[|`, 'up 0'],
     ['failures of another version', 'uuuuu[W|', 'up 0'],
     ['failures of a stopped service', 'uuuuu[0|', 'warning 0'],
-    ['failures that a change may have cured', 'uuuuu[D|', 'warning 10'],
+    ['failures that a change may have cured', 'uuuuu[D_|', 'warning 10'],
     ['a new version with only errors', '.....[W..xxxxx|x', 'broken 10'],
     ['errors with an occasional 404', '.....[Wxxrxxx|xrxxx', 'broken 10'],
     ['errors that only 404s follow', '.....[Wxxxxx|xxxxxrrrrr', 'broken 10'],
     ['errors until the visitors leave', `.....[Dxxxxx|xxxxx${'_'.repeat(60)}`, 'broken 45'],
+    ['a new version whose visitors leave early', `.....[Wxxxxx${'_'.repeat(90)}|`, 'broken 10'],
+    ['a retry after the visitors have left', `.....[Wxxxxxxxx!${'_'.repeat(90)}[|`, 'broken 10'],
+    ['a broken dependency whose visitors leave early', '.....[Dxxxxxxxxx__________|', 'broken 45'],
+    ['a new version that falls silent before its visitors leave', '.....[W..uuuuuuu__________|', 'silent 10'],
+    ["the old version's errors during a migration", '.....[WoooooD_|', 'warning 10'],
     ['errors without earlier requests', '[Wxxxxx|x', 'broken 10'],
     ['errors after a stray one', '....x[Wxxxxx|x', 'broken 10'],
     ['errors after another broken version', '.....[Wxxxxxxxx!xxxxx[Wxxxxx|x', 'broken 10'],
@@ -109,6 +122,10 @@ describe("the requests in a deployment's proof", () => {
     ['a polled URL that was broken before', '.....xxxxx[Wxxxxx|x', 'warning 0'],
   ] as const)
     it(`end as "${verdict}" for ${what}`, () => expect(verdictOf(timeline)).to.equal(verdict));
+
+  it('only warn if they failed while a dependency was starting', () => {
+    expect(verdictOf('.....[Dxxxxxxxxx__________|', false, 15_000)).to.equal('warning 45');
+  });
 
   it('fail an undo only if they get no answer', () => {
     expect(verdictOf('.....[Wxxxxx|x', true)).to.equal('warning 0');

@@ -1,5 +1,6 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
 import { wantedReplicas, type ClusterView, type Service } from '#libs/model';
+import { isScheduled } from '#libs/orchestrator';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import type { Step } from './deployment-table.js';
 import { roundMs, type Batch, type RecentRequests, type ServiceRequests } from './recent-requests.js';
@@ -35,23 +36,33 @@ export function requestFailure(
   const failures = steps.flatMap((step) => {
     const [service] = servicesOf(view, [step]);
     if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return [];
-    const counted = requests.of(service, nowMs);
+    const counted = requests.of(view, service, nowMs);
     const silence = whySilent(service, counted);
     const what = silence ?? (isUndo ? undefined : whyBroken(service, counted));
     if (what === undefined) return [];
     const waitMs =
       silence === undefined && hasWritten && !step.hasWritten ? waitsMs.bystander : waitsMs.usual;
-    const failedAtMs = counted.recent.find(({ errors }) => errors > 0)!.atMs;
+    const failed = counted.recent.find(({ errors }) => errors > 0)!;
     const hasRecovered = counted.recent.some(
-      ({ atMs, requests: all, rejected }) => atMs - failedAtMs >= roundMs && all > rejected,
+      ({ atMs, requests: all, rejected }) => atMs - failed.atMs >= roundMs && all > rejected,
     );
-    // The deployment's changes may have been the cure, so only later failures count against it.
-    const isOver = hasRecovered || (hasWritten && failedAtMs <= sinceMs + lateMs);
-    if (nowMs - sinceMs >= waitMs && isOver) return [];
-    return { reason: `${what}. See "enxame logs ${service.spec.Name}"`, waitMs };
+    const changed = steps.filter((each) => each === step || each.hasWritten);
+    const mayBeCured = !(step.hasWritten && failed.hasOwnError) && hasStartedSince(view, changed, failed);
+    if (nowMs - sinceMs >= waitMs && (hasRecovered || mayBeCured)) return [];
+    const since = nowMs - failed.atMs > waitMs ? ', and none has succeeded since' : '';
+    return { reason: `${what}${since}. See "enxame logs ${service.spec.Name}"`, waitMs };
   });
   return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
 }
+
+/** A task that started, or a job that ended, after the last failure may have been the cure. Silence alone is none. */
+const hasStartedSince = (view: ClusterView, steps: readonly Step[], { atMs, starting }: Batch): boolean =>
+  servicesOf(view, steps).some(
+    (service) =>
+      !isScheduled(view, service) &&
+      (starting?.includes(service.id) ||
+        view.tasksOfService(service.id).some(({ createdAtMs }) => createdAtMs >= atMs - lateMs)),
+  );
 
 /** A new leader has counted no requests yet, which does not show that none fails. */
 export function uncountedRequests(
@@ -67,7 +78,8 @@ export function uncountedRequests(
 /** Errors that are fewer, or older than the deployment, only earn a warning. */
 export function withErrorWarning({ view, nowMs, requests }: Input, step: Step): Step {
   const [service] = servicesOf(view, [step]);
-  const failed = service && requests && latest(requests.of(service, nowMs).recent, 'errors', shares.problem);
+  const failed =
+    service && requests && latest(requests.of(view, service, nowMs).recent, 'errors', shares.problem);
   if (failed === undefined) return step;
   const warning = `${failed.count} of its last ${failed.requests} requests got a 5xx status. See "enxame logs ${step.name}"`;
   return { ...step, warnings: [...(step.warnings ?? []), warning] };

@@ -154,9 +154,16 @@ export class Stage {
   readonly #erring = new Map<string, string | undefined>();
   readonly #requests: Requests = {
     countedSinceMs: -Infinity,
-    of: ({ spec }, atMs) => {
+    of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
-      const batch = { atMs, requests: 9, errors: 9, rejected: 0, unanswered: how === 'fail' ? 9 : 0 };
+      const batch = {
+        atMs,
+        requests: 9,
+        errors: 9,
+        rejected: 0,
+        hasOwnError: false,
+        unanswered: how === 'fail' ? 9 : 0,
+      };
       return { recent: how === 'fail' || how === 'err' ? [batch] : [], before: how === 'err' ? [batch] : [] };
     },
   };
