@@ -8,7 +8,7 @@ import {
   type NodeId,
   type ServiceSpec,
 } from '#libs/model';
-import { leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
+import { backupRecords, leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { acceptReports } from '../../cluster/sessions/status-writer.js';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
@@ -70,6 +70,18 @@ describe('the automatic failover of a database on n1', () => {
 
   for (const [what, change] of Object.entries({
     'it is set to manual': () => cluster.deploy({ ...labels, 'enxame.failover': 'manual' }),
+    "the standby's disk is full": () => {
+      const [row] = standbys.rows(view()).all();
+      cluster.world.commit([standbys.patch(row!, { failure: { atMs: 0, error: 'no room', isFull: true } })]);
+    },
+    'no container can start there': () =>
+      cluster.world.patchNode('n2' as NodeId, {
+        status: { ...view().nodes.get('n2')!.status, startFault: true },
+      }),
+    'a volume is restored': () => {
+      const lastRestore = { atMs: cluster.world.nowMs + 1, node: { id: 'n1', hostname: 'n1' } };
+      cluster.world.commit([backupRecords.put({ id: 'rows', lastRestore } as never)]);
+    },
     "the standby's node is paused": () =>
       cluster.world.patchNode('n2' as NodeId, {
         spec: { ...view().nodes.get('n2')!.spec, Availability: 'pause' },

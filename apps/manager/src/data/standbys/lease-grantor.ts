@@ -1,7 +1,14 @@
 /** Renews the nodes' leases while this manager leads. It starts before NestJS, like the sessions that carry the renewals. */
 import { failoverFeature, Grants, type LeaseItem, type Renewal } from '#libs/leases';
-import { EnxameError, type ClusterStore, type NodeId } from '#libs/model';
-import { leases, standbys, type Lease } from '#libs/orchestrator';
+import { EnxameError, type ClusterStore, type ClusterView, type NodeId } from '#libs/model';
+import {
+  backupRecords,
+  leases,
+  replacedVolumesOf,
+  standbys,
+  volumeLocations,
+  type Lease,
+} from '#libs/orchestrator';
 import type { RaftNode } from '#libs/raft';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 import type { Clock } from '../../timing/clock.js';
@@ -17,21 +24,34 @@ interface GrantorOptions {
   steadyClock: Clock;
 }
 
+/** A change in one of these may rule a failover out. */
+const decidingTables = new Set([
+  'nodes',
+  'services',
+  standbys.name,
+  volumeLocations.name,
+  backupRecords.name,
+]);
+
+function isCopyReplaced(view: ClusterView, { standbyId }: Readonly<Lease>): boolean {
+  const copy = standbys.rows(view).get(standbyId)?.copy;
+  return copy !== undefined && replacedVolumesOf(view, copy).length > 0;
+}
+
 export const offeredLeases: ItemKind = {
   kind: 'volume-failover/lease',
   ids: (view) => Array.from(leases.rows(view).all(), ({ id }) => id),
   build(view, id): LeaseItem | undefined {
     const lease = leases.rows(view).get(id);
     // A copy's age changes with no write, so it is left to the regular renewals.
-    const isSpare = lease !== undefined && !isNeeded(view, lease, 0);
+    const isSpare = lease !== undefined && (!isNeeded(view, lease, 0) || isCopyReplaced(view, lease));
     return (
       lease && { kind: 'volume-failover/lease', id, nodeId: lease.holderId, ...(isSpare && { isSpare }) }
     );
   },
   onChange({ table, id }, view, rebuild) {
     if (table === leases.name) rebuild(id);
-    else if (table === 'nodes' || table === 'services' || table === standbys.name)
-      for (const lease of leases.rows(view).all()) rebuild(lease.id);
+    else if (decidingTables.has(table)) for (const lease of leases.rows(view).all()) rebuild(lease.id);
   },
   audience: ({ description }) => description.features?.includes(failoverFeature) === true,
 };
