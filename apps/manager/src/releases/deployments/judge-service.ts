@@ -291,7 +291,12 @@ function isUnfinished(view: ClusterView, service: Readonly<Service>): boolean {
 export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
   const { state } = latestRollout(view, service);
   if (state !== 'succeeded') return state === 'untried';
-  if (stableVersion(view, service)?.revisionId !== service.revisionId && refutationOf(view, service))
-    return false;
-  return liveTasks(view, service).every(({ status }) => status.state === 'running');
+  return (
+    isProven(view, service) && liveTasks(view, service).every(({ status }) => status.state === 'running')
+  );
 }
+
+/** True if the service's latest rollout succeeded, and no later failure has refuted its version. */
+export const isProven = (view: ClusterView, service: Readonly<Service>): boolean =>
+  latestRollout(view, service).state === 'succeeded' &&
+  (stableVersion(view, service)?.revisionId === service.revisionId || !refutationOf(view, service));

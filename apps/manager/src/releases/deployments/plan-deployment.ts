@@ -100,7 +100,8 @@ export function planDeployment(
     (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))
       ?.reason;
   const requestDoubt = (current: readonly Step[]): RouteFailure | undefined =>
-    requestFailure(input, current, earlier.get(routesKey)) ?? uncountedRequests(input, current);
+    requestFailure(input, current, earlier.get(routesKey)) ??
+    uncountedRequests(input, current, earlier.get(routesKey));
   const unanswered = isAboutToPrune(deployment, judged) ? requestDoubt(judged) : undefined;
   const advanced = deployment.cancel
     ? cancel(transaction, deployment, judged, trafficFault)

@@ -25,7 +25,7 @@ export interface Batch {
   rejected: number;
   /** The errors that no program has sent. */
   unanswered: number;
-  /** A program of the service's current version has sent an error. */
+  /** A program of the service's current version has sent an error, while the other services of its deployment ran. */
   hasOwnError: boolean;
   /** For a batch with errors: the services of the stack's open deployment that had a task yet to start, or a job running. */
   starting?: ServiceId[];
@@ -58,7 +58,11 @@ export class RecentRequests {
       const batch = service && batchOf(traffic, service.revisionId, nowMs);
       if (service === undefined || !batch?.requests) continue;
       const { recent, before } = this.of(view, service, nowMs);
-      if (batch.errors > 0) batch.starting = startingBeside(view, service);
+      if (batch.errors > 0) {
+        const starting = startingBeside(view, service);
+        batch.starting = starting.map((each) => each.id);
+        batch.hasOwnError &&= !starting.some((each) => each.id !== id && isOut(view, each));
+      }
       const isSettled = changingSinceMs(view, service) === Infinity;
       this.#services.set(service.id, {
         revisionId: service.revisionId,
@@ -85,20 +89,20 @@ function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>): number
   return history[history.findLastIndex(({ state }) => state === 'succeeded') + 1]?.createdAtMs ?? Infinity;
 }
 
-function startingBeside(view: ClusterView, { spec }: Readonly<Service>): ServiceId[] {
+/** True for a job that runs, such as a migration, and for a service with no running task. */
+const isOut = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
+  isJob(spec) || !view.tasksOfService(id).some(({ status }) => status.state === 'running');
+
+function startingBeside(view: ClusterView, { spec }: Readonly<Service>): Readonly<Service>[] {
   const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
-  return servicesOf(view, latest && isOpen(latest) ? latest.steps : [])
-    .filter(({ id, spec: own }) =>
-      view
-        .tasksOfService(id)
-        .some(
-          (task) =>
-            isWanted(task) &&
-            !isTerminal(task.status.state) &&
-            (isJob(own) || task.status.state !== 'running'),
-        ),
-    )
-    .map(({ id }) => id);
+  return servicesOf(view, latest && isOpen(latest) ? latest.steps : []).filter(({ id, spec: own }) =>
+    view
+      .tasksOfService(id)
+      .some(
+        (task) =>
+          isWanted(task) && !isTerminal(task.status.state) && (isJob(own) || task.status.state !== 'running'),
+      ),
+  );
 }
 
 function batchOf({ routes = {}, revisions }: ServiceTraffic, current: RevisionId, atMs: number): Batch {

@@ -119,16 +119,20 @@ describe("the requests in a deployment's proof", () => {
     ['errors that end at the last moment', '.....[Wxxxxx|xxxxxxxx..', 'warning 10'],
     ['errors that are over', `.....[Dxxxxx${'.'.repeat(21)}|.`, 'up 0'],
     ['errors in a third of the requests', `.....[W${'x..'.repeat(5)}|x..`, 'warning 0'],
+    ['errors everywhere after one broken URL', `${'x..'.repeat(6)}[Wxxxxx|x`, 'broken 10'],
+    ['a broken URL whose poller alone is left', `${'x..'.repeat(6)}[W${'x__'.repeat(6)}|x__`, 'warning 0'],
     ['a polled URL that was broken before', '.....xxxxx[Wxxxxx|x', 'warning 0'],
   ] as const)
     it(`end as "${verdict}" for ${what}`, () => expect(verdictOf(timeline)).to.equal(verdict));
 
   it('only warn if they failed while a dependency was starting', () => {
     expect(verdictOf('.....[Dxxxxxxxxx__________|', false, 15_000)).to.equal('warning 45');
+    expect(verdictOf('.....[WDxxxxxxxxx__________|', false, 15_000)).to.equal('warning 10');
   });
 
-  it('fail an undo only if they get no answer', () => {
-    expect(verdictOf('.....[Wxxxxx|x', true)).to.equal('warning 0');
+  it('fail an undo only if all fail', () => {
+    expect(verdictOf('.....[Wxx.xxx|xx.x', true)).to.equal('warning 0');
+    expect(verdictOf('.....[Wxxxxx|x', true)).to.equal('broken 10');
     expect(verdictOf('.....[Wuuuuu|u', true)).to.equal('silent 10');
   });
 

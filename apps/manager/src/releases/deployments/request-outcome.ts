@@ -1,5 +1,12 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
-import { wantedReplicas, type ClusterView, type Service } from '#libs/model';
+import { takesSite } from '#libs/compose/changes';
+import {
+  trafficPeriodsMs,
+  wantedReplicas,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import type { Step } from './deployment-table.js';
@@ -12,14 +19,16 @@ interface Input {
   view: ClusterView;
   nowMs: number;
   requests?: Requests;
-  /** Open pages of the newer version may go on to ask for what the older one lacks, so an undo allows error pages. */
+  /** Open pages of the newer version may go on to ask for what the older one lacks, so an undo allows more errors. */
   isUndo?: boolean;
 }
 
 /** Every site has a few errors. */
 const countMin = 5;
-/** The shares of failed requests that fail a deployment, and that show a service to have a problem. */
-const shares = { failure: 0.5, problem: 0.2 };
+/** The shares of failed requests that fail a deployment or an undo, and that show a service to have a problem. */
+const shares = { failure: 0.5, undo: 1, problem: 0.2 };
+/** Errors from before the deployment excuse new ones, unless they have grown by this factor. */
+const worsening = 1.5;
 /** How long a service gets to recover. One that is unchanged may depend on another that is still starting. */
 const waitsMs = { usual: 10_000, bystander: 45_000 };
 /** How long after a failed request its gateway may report it. */
@@ -38,7 +47,7 @@ export function requestFailure(
     if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return [];
     const counted = requests.of(view, service, nowMs);
     const silence = whySilent(service, counted);
-    const what = silence ?? (isUndo ? undefined : whyBroken(service, counted));
+    const what = silence ?? whyBroken(service, counted, isUndo ? shares.undo : shares.failure);
     if (what === undefined) return [];
     const waitMs =
       silence === undefined && hasWritten && !step.hasWritten ? waitsMs.bystander : waitsMs.usual;
@@ -49,7 +58,7 @@ export function requestFailure(
     const changed = steps.filter((each) => each === step || each.hasWritten);
     const mayBeCured = !(step.hasWritten && failed.hasOwnError) && hasStartedSince(view, changed, failed);
     if (nowMs - sinceMs >= waitMs && (hasRecovered || mayBeCured)) return [];
-    const since = nowMs - failed.atMs > waitMs ? ', and none has succeeded since' : '';
+    const since = nowMs - failed.atMs > waitMs ? ', and no later request shows that it works' : '';
     return { reason: `${what}${since}. See "enxame logs ${service.spec.Name}"`, waitMs };
   });
   return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
@@ -64,15 +73,37 @@ const hasStartedSince = (view: ClusterView, steps: readonly Step[], { atMs, star
         view.tasksOfService(service.id).some(({ createdAtMs }) => createdAtMs >= atMs - lateMs)),
   );
 
-/** A new leader has counted no requests yet, which does not show that none fails. */
+/**
+ * A new leader has counted no requests yet, which does not show that none fails. Nor has a service that gets another's
+ * route only at the end, as after a rename. `sinceMs` is when the deployment began to wait.
+ */
 export function uncountedRequests(
   { view, nowMs, requests }: Input,
   steps: readonly Step[],
+  sinceMs = nowMs,
 ): RouteFailure | undefined {
-  const isEarly = requests !== undefined && Math.abs(nowMs - requests.countedSinceMs) < waitsMs.usual;
-  return isEarly && presentRoutes(view, servicesOf(view, steps)).length > 0
-    ? { reason: 'no requests have been counted', waitMs: Infinity }
-    : undefined;
+  if (requests === undefined) return undefined;
+  const isEarly = (fromMs: number): boolean => Math.abs(nowMs - fromMs) < waitsMs.usual;
+  const isUntried = (service: Readonly<Service>): boolean =>
+    requests.of(view, service, nowMs).recent.reduce((sum, batch) => sum + batch.requests, 0) < 2 * countMin;
+  const waits =
+    (isEarly(requests.countedSinceMs) && presentRoutes(view, servicesOf(view, steps)).length > 0) ||
+    (isEarly(sinceMs) && heirsOf(view, steps).some(isUntried));
+  return waits ? { reason: 'no requests have been counted', waitMs: Infinity } : undefined;
+}
+
+/** The services that have gained a route, once the deployment has pruned a service or taken a route from one. */
+function heirsOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
+  const written = servicesOf(
+    view,
+    steps.filter(({ hasWritten }) => hasWritten),
+  );
+  const hasSiteThatLacks = (one: ServiceSpec | undefined, other: ServiceSpec | undefined): boolean =>
+    takesSite({ before: other, after: one }, { before: one, after: other });
+  const hasGiver =
+    steps.some(({ stage, kind, state }) => stage === 'prune' && kind === 'service' && state === 'done') ||
+    written.some(({ spec, previousSpec }) => hasSiteThatLacks(previousSpec, spec));
+  return hasGiver ? written.filter(({ spec, previousSpec }) => hasSiteThatLacks(spec, previousSpec)) : [];
 }
 
 /** Errors that are fewer, or older than the deployment, only earn a warning. */
@@ -91,21 +122,38 @@ function whySilent({ spec }: Readonly<Service>, { recent }: ServiceRequests): st
   return failed && `the last ${failed.count} requests to service ${spec.Name} got no answer from it`;
 }
 
-function whyBroken({ spec }: Readonly<Service>, { recent, before }: ServiceRequests): string | undefined {
-  const failed = latest(recent, 'errors', shares.failure);
-  if (failed === undefined || latest(before, 'errors', shares.problem) !== undefined) return undefined;
+function whyBroken(
+  { spec }: Readonly<Service>,
+  { recent, before }: ServiceRequests,
+  share: number,
+): string | undefined {
+  const [failed, earlier] = [latest(recent, 'errors', share), latest(before, 'errors', shares.problem)];
+  if (failed === undefined || (earlier !== undefined && !isWorse(failed, earlier))) return undefined;
   return `${failed.count} of the last ${failed.requests} requests to service ${spec.Name} got a 5xx status`;
 }
+
+interface Failures {
+  count: number;
+  requests: number;
+  spanMs: number;
+}
+
+/** The share alone also grows when only the poller of a broken URL is left, and the rate alone when traffic grows. */
+const isWorse = (now: Failures, earlier: Failures): boolean =>
+  (['requests', 'spanMs'] as const).every(
+    (per) => now.count / now[per] >= (worsening * earlier.count) / earlier[per],
+  );
 
 /** The latest few failures and the number of requests that they are among, if they make up the given share of those. */
 function latest(
   batches: readonly Batch[],
   kind: 'errors' | 'unanswered',
   shareMin: number,
-): { count: number; requests: number } | undefined {
-  const sum = { count: 0, requests: 0 };
+): Failures | undefined {
+  const sum = { count: 0, requests: 0, spanMs: 0 };
   for (const batch of batches) {
     sum.count += batch[kind];
+    sum.spanMs = batches[0]!.atMs - batch.atMs + trafficPeriodsMs.busy;
     sum.requests += batch.requests - (kind === 'errors' ? batch.rejected : 0);
     if (sum.count >= countMin) return sum.count >= shareMin * sum.requests ? sum : undefined;
   }

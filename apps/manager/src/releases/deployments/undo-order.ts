@@ -4,14 +4,16 @@
  * order, unless it leads to a newer deployment. Pure.
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
-import { isWanted, type ClusterView, type Service } from '#libs/model';
+import { isWanted, type ClusterView, type Service, type Task } from '#libs/model';
 import { undoesProven } from '#libs/orchestrator';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
-import { isUp } from './judge-service.js';
+import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
 
-/** A service is in a crash loop if it has had as many crashes as replicas within this time. */
+/** A replica is in a crash loop if it has crashed twice within this time. */
 const crashLoopMs = 120_000;
+/** Covers the restart delay, and a start that is a little slower than the last one. */
+const bootMarginMs = 10_000;
 
 /**
  * `versions` lists the stack's services in the undone deployments and in the target. Only their dependencies are used.
@@ -72,14 +74,24 @@ export function withUndoOrder(
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 
-/** A service in a crash loop runs for part of the time, but it does not work. */
+/** One replica that serves is enough, because the service then has something to lose. */
 function works(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
   const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
-  const crashes = tasks.filter(
-    (task) => task.status.state === 'failed' && nowMs - task.updatedAtMs < crashLoopMs,
-  );
-  return isUp(view, service) && crashes.length < Math.max(1, tasks.filter(isWanted).length);
+  const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
+  if (running.length === 0) return isUp(view, service);
+  const recentCrashes = new Map<unknown, Readonly<Task>[]>();
+  for (const task of tasks)
+    if (task.status.state === 'failed' && nowMs - task.updatedAtMs < crashLoopMs)
+      recentCrashes.set(replicaOf(task), [...(recentCrashes.get(replicaOf(task)) ?? []), task]);
+  // A replica in a crash loop runs for part of the time, so it works only once it has outlived its last crash.
+  const serves = (task: Readonly<Task>): boolean => {
+    const crashes = (recentCrashes.get(replicaOf(task)) ?? []).sort((a, b) => b.createdAtMs - a.createdAtMs);
+    return crashes.length < 2 || nowMs - task.createdAtMs > (crashes[0]!.status.upMs ?? 0) + bootMarginMs;
+  };
+  return isProven(view, service) && running.some(serves);
 }
+
+const replicaOf = ({ slot, nodeId }: Readonly<Task>): unknown => slot || nodeId;
 
 /** The deployment that first brought the specs of deployment `number`, which may be an undo. */
 export function originOf(history: readonly Readonly<Deployment>[], number: number): number {

@@ -150,21 +150,16 @@ export class Stage {
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
   #access = rootAccess();
-  /** The tags whose requests get no answer (`fail`), or an error that the program has sent before too (`err`). */
+  /** The tags that get no request (`none`), no answer (`fail`), or an error that the program has sent before too (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #requests: Requests = {
     countedSinceMs: -Infinity,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
-      const batch = {
-        atMs,
-        requests: 9,
-        errors: 9,
-        rejected: 0,
-        hasOwnError: false,
-        unanswered: how === 'fail' ? 9 : 0,
-      };
-      return { recent: how === 'fail' || how === 'err' ? [batch] : [], before: how === 'err' ? [batch] : [] };
+      const errors = how === 'fail' || how === 'err' ? 9 : 0;
+      const counts = { requests: errors || 10, errors, rejected: 0, unanswered: how === 'fail' ? 9 : 0 };
+      const batch = { atMs, ...counts, hasOwnError: false };
+      return { recent: how === 'none' ? [] : [batch], before: how === 'err' ? [batch] : [] };
     },
   };
 
