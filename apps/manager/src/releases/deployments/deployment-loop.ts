@@ -16,6 +16,7 @@ import { deployments, historyOf, isOpen, latestDeployments } from './deployment-
 import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
 import { RecentRequests } from './recent-requests.js';
+import type { Requests } from './request-outcome.js';
 
 const restMs = 20;
 /**
@@ -33,6 +34,10 @@ export class DeploymentLoop extends LeaderLoop {
   #watches = new Map<string, Watches>();
   #requests = new RecentRequests(0);
   #sweptAtMs = 0;
+
+  get requests(): Requests {
+    return this.#requests;
+  }
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,

@@ -14,6 +14,7 @@ import {
 } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
+import { DeploymentLoop } from './deployment-loop.js';
 import { describeCancel } from './cancel-plan.js';
 import { mustFinish } from './data-undo.js';
 import { consequenceNotes, neededImages } from './consequences.js';
@@ -52,6 +53,7 @@ export class DeploymentsController {
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
+    @Inject(DeploymentLoop) private readonly loop: DeploymentLoop,
   ) {}
 
   @Get()
@@ -162,7 +164,10 @@ export class DeploymentsController {
     requireStack(access, stack);
     const context = this.#context(access);
     const { view } = context;
-    const { record, target, hasChanges } = planUndo(context, stack, { to, withData });
+    const { record, target, hasChanges } = planUndo({ ...context, requests: this.loop.requests }, stack, {
+      to,
+      withData,
+    });
     return {
       target: presentSummary(target),
       basedOn: record.number - 1,
@@ -191,7 +196,7 @@ export class DeploymentsController {
     @Body() request: StackUndoRequestDto,
   ): Promise<DeploymentDto> {
     return this.#submit(access, stack, { kind: 'undo', request }, (context) =>
-      planUndo(context, stack, request),
+      planUndo({ ...context, requests: this.loop.requests }, stack, request),
     );
   }
 

@@ -45,6 +45,7 @@ import { mountNotes } from './mount-notes.js';
 import { isParked } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
+import type { Requests } from './request-outcome.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
@@ -65,7 +66,11 @@ export interface Undo extends Submission {
   hasChanges: boolean;
 }
 
-export function planUndo(context: WriteContext, stack: string, request: UndoRequest): Undo {
+export function planUndo(
+  context: WriteContext & { requests?: Requests },
+  stack: string,
+  request: UndoRequest,
+): Undo {
   const { view: before } = context;
   requireTurn(before, stack, request);
   if (!request.withData) requireWholeData(before, stack);
@@ -131,6 +136,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
           restarts: Boolean(dataUndo?.volumes.length),
           isForward: leadsForward(historyOf(before, stack), target.number),
           nowMs: context.nowMs,
+          requests: context.requests,
         },
       ),
     ),

@@ -25,10 +25,12 @@ export interface Batch {
   rejected: number;
   /** The errors that no program has sent. */
   unanswered: number;
-  /** A program of the service's current version has sent an error, while the other services of its deployment ran. */
+  /** A program of the service's current version has sent an error. */
   hasOwnError: boolean;
   /** For a batch with errors: the services of the stack's open deployment that had a task yet to start, or a job running. */
   starting?: ServiceId[];
+  /** One of those is another service, and is a job or has no running task. */
+  isBesideOutage?: boolean;
 }
 
 /** Both lists have the newest first. */
@@ -61,7 +63,7 @@ export class RecentRequests {
       if (batch.errors > 0) {
         const starting = startingBeside(view, service);
         batch.starting = starting.map((each) => each.id);
-        batch.hasOwnError &&= !starting.some((each) => each.id !== id && isOut(view, each));
+        batch.isBesideOutage = starting.some((each) => each.id !== id && isOut(view, each));
       }
       const isSettled = changingSinceMs(view, service) === Infinity;
       this.#services.set(service.id, {

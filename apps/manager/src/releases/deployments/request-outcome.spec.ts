@@ -68,8 +68,9 @@ function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
     } else if (sign === 'D') {
       const objectId = world.createService({ ...specOf('db:1'), Name: 'db', Labels: {} });
       steps = [...steps, { ...webStep, name: 'db', objectId, hasWritten: true }];
-      world.commit([deployments.patch(historyOf(world.view, 'shop').at(-1)!, { steps })]);
     } else world.runFor(1_000);
+    if ('WD'.includes(sign))
+      world.commit([deployments.patch(historyOf(world.view, 'shop').at(-1)!, { steps })]);
     if (answers[sign] === undefined) return;
     const routes = { web: { ...emptyTraffic(), requests: 1, ...answers[sign] } };
     const revisions = sign === 'x' ? { [world.service(web).revisionId]: routes.web } : {};
@@ -109,7 +110,7 @@ describe("the requests in a deployment's proof", () => {
     ['a retry after the visitors have left', `.....[Wxxxxxxxx!${'_'.repeat(90)}[|`, 'broken 10'],
     ['a broken dependency whose visitors leave early', '.....[Dxxxxxxxxx__________|', 'broken 45'],
     ['a new version that falls silent before its visitors leave', '.....[W..uuuuuuu__________|', 'silent 10'],
-    ["the old version's errors during a migration", '.....[WoooooD_|', 'warning 10'],
+    ['errors that only an unrelated service follows', '.....[______xxxxxD_|', 'broken 45'],
     ['errors without earlier requests', '[Wxxxxx|x', 'broken 10'],
     ['errors after a stray one', '....x[Wxxxxx|x', 'broken 10'],
     ['errors after another broken version', '.....[Wxxxxxxxx!xxxxx[Wxxxxx|x', 'broken 10'],
@@ -128,6 +129,10 @@ describe("the requests in a deployment's proof", () => {
   it('only warn if they failed while a dependency was starting', () => {
     expect(verdictOf('.....[Dxxxxxxxxx__________|', false, 15_000)).to.equal('warning 45');
     expect(verdictOf('.....[WDxxxxxxxxx__________|', false, 15_000)).to.equal('warning 10');
+  });
+
+  it("only warn if they were the old version's, as during a migration", () => {
+    expect(verdictOf(`${'_'.repeat(20)}.....[Wooooo__________|`, false, 12_000)).to.equal('warning 10');
   });
 
   it('fail an undo only if all fail', () => {

@@ -1,6 +1,7 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
 import { takesSite } from '#libs/compose/changes';
 import {
+  stackLabel,
   trafficPeriodsMs,
   wantedReplicas,
   type ClusterView,
@@ -9,7 +10,7 @@ import {
 } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
-import type { Step } from './deployment-table.js';
+import { historyOf, type Step } from './deployment-table.js';
 import { roundMs, type Batch, type RecentRequests, type ServiceRequests } from './recent-requests.js';
 import { servicesOf, type RouteFailure } from './route-outcome.js';
 
@@ -18,7 +19,7 @@ export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
 interface Input {
   view: ClusterView;
   nowMs: number;
-  requests?: Requests;
+  requests?: Requests | undefined;
   /** Open pages of the newer version may go on to ask for what the older one lacks, so an undo allows more errors. */
   isUndo?: boolean;
 }
@@ -55,13 +56,27 @@ export function requestFailure(
     const hasRecovered = counted.recent.some(
       ({ atMs, requests: all, rejected }) => atMs - failed.atMs >= roundMs && all > rejected,
     );
-    const changed = steps.filter((each) => each === step || each.hasWritten);
-    const mayBeCured = !(step.hasWritten && failed.hasOwnError) && hasStartedSince(view, changed, failed);
+    const mayBeCured =
+      failed.isBesideOutage ||
+      (!(step.hasWritten && failed.hasOwnError) &&
+        hasStartedSince(view, curesOf(input, steps, step, failed), failed));
     if (nowMs - sinceMs >= waitMs && (hasRecovered || mayBeCured)) return [];
     const since = nowMs - failed.atMs > waitMs ? ', and no later request shows that it works' : '';
     return { reason: `${what}${since}. See "enxame logs ${service.spec.Name}"`, waitMs };
   });
   return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
+}
+
+/** The steps that may have ended the failures of `step`. Once a deployment has begun, that takes a declared dependency. */
+function curesOf({ view, isUndo }: Input, steps: readonly Step[], step: Step, { atMs }: Batch): Step[] {
+  const [service] = servicesOf(view, [step]);
+  const beganAtMs = historyOf(view, service!.spec.Labels?.[stackLabel] ?? '').at(-1)?.createdAtMs ?? 0;
+  const needed = new Set([step]);
+  for (const { after = [] } of needed)
+    for (const other of steps) if (after.some(({ name }) => name === other.name)) needed.add(other);
+  return steps.filter(
+    (each) => each === step || (each.hasWritten && (isUndo || atMs <= beganAtMs || needed.has(each))),
+  );
 }
 
 /** A task that started, or a job that ended, after the last failure may have been the cure. Silence alone is none. */
@@ -105,6 +120,9 @@ function heirsOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[]
     written.some(({ spec, previousSpec }) => hasSiteThatLacks(previousSpec, spec));
   return hasGiver ? written.filter(({ spec, previousSpec }) => hasSiteThatLacks(spec, previousSpec)) : [];
 }
+
+export const failsEveryRequest = ({ view, nowMs, requests }: Input, service: Readonly<Service>): boolean =>
+  latest(requests?.of(view, service, nowMs).recent ?? [], 'errors', 1) !== undefined;
 
 /** Errors that are fewer, or older than the deployment, only earn a warning. */
 export function withErrorWarning({ view, nowMs, requests }: Input, step: Step): Step {

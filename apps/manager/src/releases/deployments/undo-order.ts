@@ -9,11 +9,19 @@ import { undoesProven } from '#libs/orchestrator';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
+import { failsEveryRequest, type Requests } from './request-outcome.js';
 
 /** A replica is in a crash loop if it has crashed twice within this time. */
 const crashLoopMs = 120_000;
 /** Covers the restart delay, and a start that is a little slower than the last one. */
 const bootMarginMs = 10_000;
+
+interface Situation {
+  restarts: boolean;
+  isForward: boolean;
+  nowMs: number;
+  requests?: Requests | undefined;
+}
 
 /**
  * `versions` lists the stack's services in the undone deployments and in the target. Only their dependencies are used.
@@ -24,7 +32,7 @@ export function withUndoOrder(
   steps: readonly Step[],
   wanted: readonly DeployedService[],
   versions: readonly DeployedService[],
-  { restarts, isForward, nowMs }: { restarts: boolean; isForward: boolean; nowMs: number },
+  { restarts, isForward, nowMs, requests }: Situation,
 ): Step[] {
   const changing = steps.filter(({ action }) => restarts || action !== 'keep');
   const after = new Map<string, Dependency[]>(steps.map(({ name }) => [name, []]));
@@ -54,6 +62,14 @@ export function withUndoOrder(
       (step) => restarts || missing.has(step) || !works(view, view.serviceByName(step.name)!, nowMs),
     ),
   );
+  // Either its own new version has broken such a service, or a dependency's has. So both go back at once.
+  const urgent = new Set(
+    changing.filter((step) => {
+      if (restarts || missing.has(step)) return false;
+      const live = view.serviceByName(step.name)!;
+      return down.has(step) ? !isProven(view, live) : failsEveryRequest({ view, nowMs, requests }, live);
+    }),
+  );
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
   // Recreate pruned services early. If one of them fails, the versions that work without it stay.
@@ -62,7 +78,9 @@ export function withUndoOrder(
   // A service cannot start without its dependencies, so they go first if they are down. They also do if the service
   // itself is down: it has nothing to lose, and their new versions may be the cause.
   order(
-    (first, second) => (down.has(first) || down.has(second)) && needs.get(second.name)!.has(first.name),
+    (first, second) =>
+      (down.has(first) || (down.has(second) && !urgent.has(second))) &&
+      needs.get(second.name)!.has(first.name),
     false,
   );
   order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
@@ -70,7 +88,11 @@ export function withUndoOrder(
   order(needsPruned, true);
   // A service has its newer version only while its dependencies have theirs.
   const needsOther = (one: Step, other: Step): boolean => needs.get(one.name)!.has(other.name);
-  order((first, second) => (isForward ? needsOther(second, first) : needsOther(first, second)), true);
+  order(
+    (first, second) =>
+      isForward ? needsOther(second, first) : needsOther(first, second) && !urgent.has(first),
+    true,
+  );
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 

@@ -227,7 +227,7 @@ export class Stage {
         return this.#commit(planSubmission(context, stack, request).changes);
       }
       case 'undo': {
-        const { changes, record } = planUndo(context, stack, {
+        const { changes, record } = planUndo({ ...context, requests: this.#requests }, stack, {
           to: first ? Number(first) : undefined,
           withData: options.has('data'),
         });
