@@ -24,7 +24,13 @@ import { removeParked } from './parked-services.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
 import { awaitedPromotions } from './promotion-order.js';
-import { requestFailure, uncountedRequests, withErrorWarning, type Requests } from './request-outcome.js';
+import {
+  requestFailure,
+  uncountedRequests,
+  withErrorWarning,
+  withFailingWarning,
+  type Requests,
+} from './request-outcome.js';
 import { failureBeforePruning, routeFailure, type RouteFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
@@ -94,7 +100,7 @@ export function planDeployment(
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });
-  const judged = watched.map((step) => withLostWork(input.view, step));
+  const judged = watched.map((step) => withFailingWarning(input, withLostWork(input.view, step)));
   // A missing gateway is not the fault of any service.
   const trafficFault: TrafficFault = (step) =>
     (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))

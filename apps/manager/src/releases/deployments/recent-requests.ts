@@ -86,7 +86,7 @@ export class RecentRequests {
 }
 
 /** When the first deployment after the stack's last success began, if there is one. */
-function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>): number {
+export function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>): number {
   const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
   return history[history.findLastIndex(({ state }) => state === 'succeeded') + 1]?.createdAtMs ?? Infinity;
 }

@@ -8,10 +8,16 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import { isScheduled, refutationOf } from '#libs/orchestrator';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import { historyOf, type Step } from './deployment-table.js';
-import { roundMs, type Batch, type RecentRequests, type ServiceRequests } from './recent-requests.js';
+import {
+  changingSinceMs,
+  roundMs,
+  type Batch,
+  type RecentRequests,
+  type ServiceRequests,
+} from './recent-requests.js';
 import { servicesOf, type RouteFailure } from './route-outcome.js';
 
 export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
@@ -34,6 +40,8 @@ const worsening = 1.5;
 const waitsMs = { usual: 10_000, bystander: 45_000 };
 /** How long after a failed request its gateway may report it. */
 const lateMs = 3_000;
+const unrefuted = ', and no later request shows that it works';
+const failingWarning = 'requests to its new version are failing';
 
 /** Undefined if the requests give no reason to hold the deployment back. `sinceMs` is when it began to wait for them. */
 export function requestFailure(
@@ -49,7 +57,12 @@ export function requestFailure(
     const counted = requests.of(view, service, nowMs);
     const silence = whySilent(service, counted);
     const what = silence ?? whyBroken(service, counted, isUndo ? shares.undo : shares.failure);
-    if (what === undefined) return [];
+    const advice = `See "enxame logs ${service.spec.Name}"`;
+    if (what === undefined) {
+      if (hasSuccess(counted) || !hasStoredFailure(view, steps, step, service)) return [];
+      const reason = `earlier requests to service ${service.spec.Name} failed${unrefuted}. ${advice}`;
+      return { reason, waitMs: waitsMs.usual };
+    }
     const waitMs =
       silence === undefined && hasWritten && !step.hasWritten ? waitsMs.bystander : waitsMs.usual;
     const failed = counted.recent.find(({ errors }) => errors > 0)!;
@@ -61,10 +74,46 @@ export function requestFailure(
       (!(step.hasWritten && failed.hasOwnError) &&
         hasStartedSince(view, curesOf(input, steps, step, failed), failed));
     if (nowMs - sinceMs >= waitMs && (hasRecovered || mayBeCured)) return [];
-    const since = nowMs - failed.atMs > waitMs ? ', and no later request shows that it works' : '';
-    return { reason: `${what}${since}. See "enxame logs ${service.spec.Name}"`, waitMs };
+    const since = nowMs - failed.atMs > waitMs ? unrefuted : '';
+    return { reason: `${what}${since}. ${advice}`, waitMs };
   });
   return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
+}
+
+const hasSuccess = ({ recent }: ServiceRequests): boolean =>
+  recent.some(({ requests, errors, rejected }) => requests > errors + rejected);
+
+/** The counts end with their leader, so the step's warning keeps what they showed. It also tells the user at once. */
+export function withFailingWarning({ view, nowMs, requests, isUndo }: Input, step: Step): Step {
+  const [service] = step.hasWritten ? servicesOf(view, [step]) : [];
+  const counted = service && requests?.of(view, service, nowMs);
+  if (service === undefined || counted === undefined) return step;
+  const { warnings = [] } = step;
+  const isBroken = whyBroken(service, counted, isUndo ? shares.undo : shares.failure) !== undefined;
+  if (warnings.includes(failingWarning))
+    return isBroken || !hasSuccess(counted)
+      ? step
+      : { ...step, warnings: warnings.filter((each) => each !== failingWarning) };
+  const failed = counted.recent.find(({ errors }) => errors > 0);
+  return isBroken && failed?.hasOwnError && !failed.isBesideOutage
+    ? { ...step, warnings: [...warnings, failingWarning] }
+    : step;
+}
+
+/** True if the version's requests failed in this deployment, or in an earlier attempt that this one merely repeats. */
+function hasStoredFailure(
+  view: ClusterView,
+  steps: readonly Step[],
+  step: Step,
+  service: Readonly<Service>,
+): boolean {
+  const { reason = '', endedAtMs = 0 } = refutationOf(view, service) ?? {};
+  return (
+    step.warnings?.includes(failingWarning) ||
+    (reason.includes(`requests to service ${service.spec.Name} `) &&
+      endedAtMs >= changingSinceMs(view, service) &&
+      !steps.some((other) => other !== step && other.hasWritten))
+  );
 }
 
 /** The steps that may have ended the failures of `step`. Once a deployment has begun, that takes a declared dependency. */

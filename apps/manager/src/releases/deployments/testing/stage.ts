@@ -150,15 +150,15 @@ export class Stage {
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
   #access = rootAccess();
-  /** The tags that get no request (`none`), no answer (`fail`), or an error that the program has sent before too (`err`). */
+  /** The tags that get no request (`none`), no answer (`fail`), or errors that are new (`bug`) or old (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #requests: Requests = {
     countedSinceMs: -Infinity,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
-      const errors = how === 'fail' || how === 'err' ? 9 : 0;
+      const errors = how === 'fail' || how === 'bug' || how === 'err' ? 9 : 0;
       const counts = { requests: errors || 10, errors, rejected: 0, unanswered: how === 'fail' ? 9 : 0 };
-      const batch = { atMs, ...counts, hasOwnError: false };
+      const batch = { atMs, ...counts, hasOwnError: how === 'bug' };
       return { recent: how === 'none' ? [] : [batch], before: how === 'err' ? [batch] : [] };
     },
   };
