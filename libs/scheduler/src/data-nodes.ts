@@ -30,18 +30,20 @@ export interface DataPlacement {
 
 export type DataChoice = { load: NodeLoad } | DataWait | 'anywhere';
 
+export const asSeenFor = (data: DataPlacement | undefined, node: Readonly<Node>): Readonly<Node> =>
+  data?.ignoresDrain ? { ...node, spec: { ...node.spec, Availability: 'active' } } : node;
+
 export function chooseDataNode(
   view: ClusterView,
   { task, demand, loads }: { task: Readonly<Task>; demand: Demand; loads: Loads },
-  { nodeIds, waitsFor, wayOut, endsByItself, ignoresDrain }: DataPlacement,
+  data: DataPlacement,
 ): DataChoice {
+  const { nodeIds, waitsFor, wayOut, endsByItself } = data;
   let reason = '';
   for (const [rank, id] of nodeIds.entries()) {
     const load = loads.get(id);
     if (load === undefined) continue;
-    const node: Readonly<Node> = ignoresDrain
-      ? { ...load.node, spec: { ...load.node.spec, Availability: 'active' } }
-      : load.node;
+    const node = asSeenFor(data, load.node);
     const filter = refusingFilter(demand, { ...load, node });
     if (filter === undefined) return { load };
     reason = ` (${describeState(node) ?? filter.explain(1)})`;

@@ -12,7 +12,7 @@ import {
   type TaskId,
 } from '#libs/model';
 import { claimFrom, countClaim } from './claims.js';
-import { chooseDataNode, type DataPlacement } from './data-nodes.js';
+import { asSeenFor, chooseDataNode, type DataPlacement } from './data-nodes.js';
 import { demandOf, type Demand } from './demand.js';
 import { emptiestNodes } from './emptiest.js';
 import { explainRefusals, filtersFor, filtersOfTakers, refusingFilter } from './filters.js';
@@ -276,8 +276,10 @@ function placeWhatFits(run: Run, { demand, tasks }: Group): number {
 export function fitsInPlaceOf(
   view: ClusterView,
   { incoming, outgoing }: { incoming: Readonly<Task>; outgoing: Readonly<Task> },
+  data?: DataPlacement,
 ): boolean {
-  const node = outgoing.nodeId === undefined ? undefined : view.nodes.get(outgoing.nodeId);
+  const known = outgoing.nodeId === undefined ? undefined : view.nodes.get(outgoing.nodeId);
+  const node = known && asSeenFor(data, known);
   const demand = demandOf(view, incoming);
   if (node === undefined || demand === undefined) return false;
   return (

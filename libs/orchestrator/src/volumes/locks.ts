@@ -64,6 +64,12 @@ export function operationOn(view: ClusterView, volume: string): VolumeOperation 
   return volumeLocks.rows(view).get(volume)?.operation;
 }
 
+/** True from when an operation stops the volume's tasks in order to put other data in its place. */
+export function isBeingReplaced(view: ClusterView, volume: string): boolean {
+  const lock = volumeLocks.rows(view).get(volume);
+  return lock?.stopsTasksOn !== undefined && ['restore', 'import', 'undo'].includes(lock.operation);
+}
+
 /** A move that was requested during another operation starts when that has ended. */
 export function operationAheadOfMove(view: ClusterView, volume: string): VolumeOperation | undefined {
   const operation = volumeLocks.rows(view).get(volume)?.operation;

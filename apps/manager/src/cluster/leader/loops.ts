@@ -112,7 +112,7 @@ export const leaderLoops: readonly Planner[] = [
 const mayTakePlaceOf: typeof fitsInPlaceOf = (view, tasks) => {
   const data = dataPlacementOf(view, tasks.incoming);
   if (data?.wayOut !== undefined && data.nodeIds[0] !== tasks.outgoing.nodeId) return false;
-  return fitsInPlaceOf(view, tasks);
+  return fitsInPlaceOf(view, tasks, data);
 };
 
 /**

@@ -225,6 +225,28 @@ describe('drains and the standby on n2 of a database on n1', () => {
       expect(cluster.places).to.deep.equal(['n3', 'n3']);
     });
 
+    it('an update replaces a task that has a host port', async () => {
+      await start();
+      const update = async (Image: string): Promise<string | undefined> => {
+        const { id, spec } = view().serviceByName('db')!;
+        const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Image };
+        const Ports = [{ TargetPort: 5432, PublishedPort: 5432, PublishMode: 'host' as const }];
+        cluster.world.updateService(id, {
+          ...spec,
+          TaskTemplate: { ContainerSpec },
+          EndpointSpec: { Ports },
+        });
+        await stall();
+        const task = view()
+          .tasksOfService(id)
+          .find(({ status }) => status.state === 'running');
+        return view().revisions.get(task!.revisionId)!.taskTemplate.ContainerSpec!.Image;
+      };
+      await update('demo:2');
+      drain('n3', 'n2', 'n1');
+      expect(await update('demo:3')).to.equal('demo:3');
+    });
+
     it('a reboot of the home stops the tasks, which then say what they wait for', async () => {
       await start();
       drain('n2', 'n1');

@@ -16,6 +16,7 @@ import {
   beforeReplacement,
   completeStandbysOf,
   isAbandoned,
+  isBeingReplaced,
   isNode,
   leases,
   promotions,
@@ -143,6 +144,7 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
   if (group === undefined || whyClusterCannot(view) !== undefined) return false;
   const source = sourceOf(view, group.volumes);
   if (source.home?.id !== lease.holderId) return false;
+  if (group.volumes.some((name) => isBeingReplaced(view, name))) return false;
   // Nobody renews a lease without a witness, so keeping it would stop the tasks that can still run.
   if (source.state !== 'usable') return witnessOf(view, lease) !== undefined;
   return (

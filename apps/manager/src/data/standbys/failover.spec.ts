@@ -8,7 +8,7 @@ import {
   type NodeId,
   type ServiceSpec,
 } from '#libs/model';
-import { backupRecords, leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
+import { volumeLocks, backupRecords, leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { acceptReports } from '../../cluster/sessions/status-writer.js';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
@@ -78,6 +78,10 @@ describe('the automatic failover of a database on n1', () => {
       cluster.world.patchNode('n2' as NodeId, {
         status: { ...view().nodes.get('n2')!.status, startFault: true },
       }),
+    'a restore stops the tasks': () => {
+      const lock = { id: 'rows', operation: 'restore', holderId: 'one', renewals: 0 } as const;
+      cluster.world.commit([volumeLocks.put({ ...lock, stopsTasksOn: ['n1' as NodeId] })]);
+    },
     'a volume is restored': () => {
       const lastRestore = { atMs: cluster.world.nowMs + 1, node: { id: 'n1', hostname: 'n1' } };
       cluster.world.commit([backupRecords.put({ id: 'rows', lastRestore } as never)]);

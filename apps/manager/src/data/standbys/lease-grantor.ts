@@ -7,6 +7,7 @@ import {
   replacedVolumesOf,
   standbys,
   volumeLocations,
+  volumeLocks,
   type Lease,
 } from '#libs/orchestrator';
 import type { RaftNode } from '#libs/raft';
@@ -30,6 +31,7 @@ const decidingTables = new Set([
   'services',
   standbys.name,
   volumeLocations.name,
+  volumeLocks.name,
   backupRecords.name,
 ]);
 

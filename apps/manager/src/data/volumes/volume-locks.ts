@@ -15,6 +15,8 @@ import {
   type IdSource,
 } from '#libs/model';
 import {
+  isBeingReplaced,
+  leaseOn,
   locationsOfVolume,
   lockHolding,
   operationOn,
@@ -52,6 +54,8 @@ const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
 /** A holder that has not made way for a failover by then was lost with the node. */
 const makesWayMs = 2_000;
+/** Longer than the time between two renewals of a lease. */
+const releaseWaitMs = 10_000;
 const pollMs = 100;
 
 export interface LockRequest {
@@ -184,6 +188,17 @@ export class VolumeLocks {
     }
   }
 
+  /** No failover can follow a swap, so a home that kept its lease would kill the new tasks for nothing if it were cut off. */
+  async #awaitRelease(volume: string, signal: AbortSignal): Promise<void> {
+    const isLeased = (): boolean => {
+      const view = this.store.view();
+      const holder = view.nodes.get(leaseOn(view, volume)?.holderId ?? '');
+      return holder?.status.state === 'ready' && isBeingReplaced(view, volume);
+    };
+    const untilMs = performance.now() + releaseWaitMs;
+    while (isLeased() && performance.now() < untilMs) await sleep(pollMs, undefined, { signal });
+  }
+
   async #takeInTurn(request: LockRequest, holderId: string): Promise<void> {
     const { volumes, operation, signal, turnId = holderId } = request;
     const [old] = managersWithout(this.store.view(), transfersFeature);
@@ -264,6 +279,7 @@ export class VolumeLocks {
       return last?.from.id === node.id ? [volumeMoves.delete(volume, last.version)] : [];
     });
     while (this.#hasTasksToStop(volume, stopsTasksOn)) await sleep(pollMs, undefined, { signal });
+    await this.#awaitRelease(volume, signal);
     signal.throwIfAborted();
     // From here on, ignore the caller's signal: a disconnect must not keep the swap from being recorded.
     const body = { moveId: move.moveId, digest, labels, keepsLabels: true };
