@@ -41,7 +41,7 @@ const waitsMs = { usual: 10_000, bystander: 45_000 };
 /** How long after a failed request its gateway may report it. */
 const lateMs = 3_000;
 const unrefuted = ', and no later request shows that it works';
-const failingWarning = 'requests to its new version are failing';
+const failingWarning = 'its requests are failing';
 
 /** Undefined if the requests give no reason to hold the deployment back. `sinceMs` is when it began to wait for them. */
 export function requestFailure(
@@ -85,7 +85,7 @@ const hasSuccess = ({ recent }: ServiceRequests): boolean =>
 
 /** The counts end with their leader, so the step's warning keeps what they showed. It also tells the user at once. */
 export function withFailingWarning({ view, nowMs, requests, isUndo }: Input, step: Step): Step {
-  const [service] = step.hasWritten ? servicesOf(view, [step]) : [];
+  const [service] = step.hasWritten || step.action === 'keep' ? servicesOf(view, [step]) : [];
   const counted = service && requests?.of(view, service, nowMs);
   if (service === undefined || counted === undefined) return step;
   const { warnings = [] } = step;

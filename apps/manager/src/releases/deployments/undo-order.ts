@@ -62,7 +62,8 @@ export function withUndoOrder(
       (step) => restarts || missing.has(step) || !works(view, view.serviceByName(step.name)!, nowMs),
     ),
   );
-  // Either its own new version has broken such a service, or a dependency's has. So both go back at once.
+  // Either its own new version has broken such a service, or a dependency's has. So both go back at once, unless
+  // the dependency is away meanwhile, because the old service could then not start.
   const urgent = new Set(
     changing.filter((step) => {
       if (restarts || missing.has(step)) return false;
@@ -70,6 +71,12 @@ export function withUndoOrder(
       return down.has(step) ? !isProven(view, live) : failsEveryRequest({ view, nowMs, requests }, live);
     }),
   );
+  const goesBeside = (dependent: Step, dependency: Step): boolean => {
+    const { after: spec } = changeOf(dependency);
+    const staysUp =
+      spec?.UpdateConfig?.Order === 'start-first' && spec.RollbackConfig?.Order !== 'stop-first';
+    return urgent.has(dependent) && staysUp && !down.has(dependency);
+  };
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
   // Recreate pruned services early. If one of them fails, the versions that work without it stay.
@@ -79,7 +86,8 @@ export function withUndoOrder(
   // itself is down: it has nothing to lose, and their new versions may be the cause.
   order(
     (first, second) =>
-      (down.has(first) || (down.has(second) && !urgent.has(second))) &&
+      (down.has(first) || down.has(second) || urgent.has(second)) &&
+      !goesBeside(second, first) &&
       needs.get(second.name)!.has(first.name),
     false,
   );
@@ -90,7 +98,7 @@ export function withUndoOrder(
   const needsOther = (one: Step, other: Step): boolean => needs.get(one.name)!.has(other.name);
   order(
     (first, second) =>
-      isForward ? needsOther(second, first) : needsOther(first, second) && !urgent.has(first),
+      isForward ? needsOther(second, first) : needsOther(first, second) && !goesBeside(first, second),
     true,
   );
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
