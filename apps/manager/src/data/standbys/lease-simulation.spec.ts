@@ -9,7 +9,7 @@ import { LeaseWorld, maxLossMs, type Flaw, type Start } from './testing/lease-wo
 import { names, StandbyWorld } from './testing/standby-world.js';
 
 const firstSeed = Number(process.env['SEED'] ?? 1);
-const seeds = Number(process.env['SEEDS'] ?? 60);
+const seeds = Number(process.env['SEEDS'] ?? 120);
 const labels = {
   'enxame.standby': '20s',
   'enxame.failover': 'auto',
