@@ -60,13 +60,16 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
-  if (row.failure?.isFull) return `the disk of node ${hostname} is full`;
   if (node.status.startFault) return `containers cannot start on node ${hostname}`;
   const [missing] = missingImagesOf(row, group.services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
   const unsuitable = whyUnsuitable(view, group.services, node);
   return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
 }
+
+/** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
+const whyNoRoom = ({ failure, node }: Readonly<Standby>): string | undefined =>
+  failure?.isFull && `the disk of node ${node!.hostname} is full`;
 
 /** `waitMs` is how long it will be until the standby can take over. */
 function whyTooStale(
@@ -96,6 +99,7 @@ export function chooseSuccessor(
     whyClusterCannot(view) ??
     whyNoLeases(home) ??
     whyStandbyCannot(view, group, row) ??
+    whyNoRoom(row) ??
     whyTooStale(view, group, row, { nowMs, waitMs: failoverMsMin });
   return reason === undefined ? { standbyId: row.id } : { reason };
 }
@@ -195,6 +199,7 @@ function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, 
   );
   return (
     whyStandbyCannot(view, group, newest) ??
+    whyNoRoom(newest) ??
     whyTooStale(view, group, newest, { nowMs, waitMs: isOffered ? 0 : failoverMsMin }) ??
     (isOffered
       ? `node ${home.hostname} has not confirmed its lease since the failover last became possible`
