@@ -173,6 +173,11 @@ function heirsOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[]
 export const failsEveryRequest = ({ view, nowMs, requests }: Input, service: Readonly<Service>): boolean =>
   latest(requests?.of(view, service, nowMs).recent ?? [], 'errors', 1) !== undefined;
 
+export const servesSomeRequests = (input: Input, service: Readonly<Service>): boolean =>
+  input.requests !== undefined &&
+  hasSuccess(input.requests.of(input.view, service, input.nowMs)) &&
+  !failsEveryRequest(input, service);
+
 /** Errors that are fewer, or older than the deployment, only earn a warning. */
 export function withErrorWarning({ view, nowMs, requests }: Input, step: Step): Step {
   const [service] = servicesOf(view, [step]);

@@ -5,11 +5,11 @@
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
 import { isWanted, type ClusterView, type Service, type Task } from '#libs/model';
-import { undoesProven } from '#libs/orchestrator';
+import { refutationOf, undoesProven } from '#libs/orchestrator';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
-import { failsEveryRequest, type Requests } from './request-outcome.js';
+import { failsEveryRequest, servesSomeRequests, type Requests } from './request-outcome.js';
 
 /** A replica is in a crash loop if it has crashed twice within this time. */
 const crashLoopMs = 120_000;
@@ -59,7 +59,8 @@ export function withUndoOrder(
   );
   const down = new Set(
     changing.filter(
-      (step) => restarts || missing.has(step) || !works(view, view.serviceByName(step.name)!, nowMs),
+      (step) =>
+        restarts || missing.has(step) || !works(view, view.serviceByName(step.name)!, { nowMs, requests }),
     ),
   );
   // Either its own new version has broken such a service, or a dependency's has. So both go back at once, unless
@@ -105,7 +106,11 @@ export function withUndoOrder(
 }
 
 /** One replica that serves is enough, because the service then has something to lose. */
-function works(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
+function works(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { nowMs, requests }: Pick<Situation, 'nowMs' | 'requests'>,
+): boolean {
   const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   if (running.length === 0) return isUp(view, service);
@@ -118,7 +123,10 @@ function works(view: ClusterView, service: Readonly<Service>, nowMs: number): bo
     const crashes = (recentCrashes.get(replicaOf(task)) ?? []).sort((a, b) => b.createdAtMs - a.createdAtMs);
     return crashes.length < 2 || nowMs - task.createdAtMs > (crashes[0]!.status.upMs ?? 0) + bootMarginMs;
   };
-  return isProven(view, service) && running.some(serves);
+  // A version that has failed its deployment may still serve some of its URLs.
+  const servesInPart =
+    refutationOf(view, service) !== undefined && servesSomeRequests({ view, nowMs, requests }, service);
+  return (isProven(view, service) || servesInPart) && running.some(serves);
 }
 
 const replicaOf = ({ slot, nodeId }: Readonly<Task>): unknown => slot || nodeId;

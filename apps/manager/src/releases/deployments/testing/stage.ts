@@ -150,14 +150,19 @@ export class Stage {
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
   #access = rootAccess();
-  /** The tags that get no request (`none`), no answer (`fail`), or errors that are new (`bug`) or old (`err`). */
+  /** The tags that get no request (`none`), no answer (`fail`), or new errors (`bug`, or `part` for some) or old ones (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #requests: Requests = {
     countedSinceMs: -Infinity,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
-      const errors = how === 'fail' || how === 'bug' || how === 'err' ? 9 : 0;
-      const counts = { requests: errors || 10, errors, rejected: 0, unanswered: how === 'fail' ? 9 : 0 };
+      const errors = ['fail', 'bug', 'part', 'err'].includes(how ?? '') ? 9 : 0;
+      const counts = {
+        requests: how === 'part' ? 12 : errors || 10,
+        errors,
+        rejected: 0,
+        unanswered: how === 'fail' ? 9 : 0,
+      };
       const batch = { atMs, ...counts, hasOwnError: how === 'bug' };
       return { recent: how === 'none' ? [] : [batch], before: how === 'err' ? [batch] : [] };
     },
