@@ -64,10 +64,10 @@ export function operationOn(view: ClusterView, volume: string): VolumeOperation 
   return volumeLocks.rows(view).get(volume)?.operation;
 }
 
-/** True from when an operation stops the volume's tasks in order to put other data in its place. */
-export function isBeingReplaced(view: ClusterView, volume: string): boolean {
-  const lock = volumeLocks.rows(view).get(volume);
-  return lock?.stopsTasksOn !== undefined && ['restore', 'import', 'undo'].includes(lock.operation);
+/** True from when an operation stops the volume's tasks in order to replace its data on this node, and on no other. */
+export function isReplacedInPlace(view: ClusterView, volume: string, nodeId: NodeId): boolean {
+  const { operation = '', stopsTasksOn } = volumeLocks.rows(view).get(volume) ?? {};
+  return ['restore', 'import', 'undo'].includes(operation) && stopsTasksOn?.join() === nodeId;
 }
 
 /** A move that was requested during another operation starts when that has ended. */

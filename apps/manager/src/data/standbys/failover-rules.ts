@@ -16,8 +16,8 @@ import {
   beforeReplacement,
   completeStandbysOf,
   isAbandoned,
-  isBeingReplaced,
   isNode,
+  isReplacedInPlace,
   leases,
   promotions,
   referenceTo,
@@ -148,7 +148,8 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
   if (group === undefined || whyClusterCannot(view) !== undefined) return false;
   const source = sourceOf(view, group.volumes);
   if (source.home?.id !== lease.holderId) return false;
-  if (group.volumes.some((name) => isBeingReplaced(view, name))) return false;
+  // If the data goes to another node instead, only the lease keeps a silent home from writing beside that one.
+  if (group.volumes.some((name) => isReplacedInPlace(view, name, lease.holderId))) return false;
   // Nobody renews a lease without a witness, so keeping it would stop the tasks that can still run.
   if (source.state !== 'usable') return witnessOf(view, lease) !== undefined;
   return (

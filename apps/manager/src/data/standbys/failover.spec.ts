@@ -100,6 +100,13 @@ describe('the automatic failover of a database on n1', () => {
       expect(items[1]).to.include({ isSpare: true });
     });
 
+  it('keeps the lease while a restore brings the volume to another node', () => {
+    const [id] = offeredLeases.ids(view());
+    const lock = { id: 'rows', operation: 'restore', holderId: 'one', renewals: 0 } as const;
+    cluster.world.commit([volumeLocks.put({ ...lock, stopsTasksOn: ['n1', 'n3'] as NodeId[] })]);
+    expect(offeredLeases.build(view(), id!)).to.deep.equal({ kind: offeredLeases.kind, id, nodeId: 'n1' });
+  });
+
   it('is given up if the node returns in time', async () => {
     cluster.kill('n1');
     cluster.disturb = (step) => {

@@ -15,7 +15,7 @@ import {
   type IdSource,
 } from '#libs/model';
 import {
-  isBeingReplaced,
+  isReplacedInPlace,
   leaseOn,
   locationsOfVolume,
   lockHolding,
@@ -193,7 +193,7 @@ export class VolumeLocks {
     const isLeased = (): boolean => {
       const view = this.store.view();
       const holder = view.nodes.get(leaseOn(view, volume)?.holderId ?? '');
-      return holder?.status.state === 'ready' && isBeingReplaced(view, volume);
+      return holder?.status.state === 'ready' && isReplacedInPlace(view, volume, holder.id);
     };
     const untilMs = performance.now() + releaseWaitMs;
     while (isLeased() && performance.now() < untilMs) await sleep(pollMs, undefined, { signal });
