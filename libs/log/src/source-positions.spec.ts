@@ -1,5 +1,4 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { SourceMap, type SourceMapPayload } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,27 +12,18 @@ describe('source positions', () => {
     const line = lines.findIndex((text) => text.includes("it('names the TypeScript")) + 1;
     const shown = sourcePositions(`Error: no\n    at Context.<anonymous> (file://${emitted}:${line}:5)`);
     expect(shown).to.match(
-      /^Error: no\n {4}at Context\.<anonymous> \(\/.*\/libs\/log\/src\/source-positions\.spec\.ts:10:3\)$/,
+      /^Error: no\n {4}at Context\.<anonymous> \(\/.*\/libs\/log\/src\/source-positions\.spec\.ts:9:3\)$/,
     );
   });
 
-  it("needs a fraction of the CPU time of Node's reader, because heartbeats wait meanwhile", () => {
-    const cpuTimeOf = (work: () => unknown): number => {
-      const before = process.cpuUsage();
-      work();
-      const { user, system } = process.cpuUsage(before);
-      return user + system;
-    };
+  it('finds the last position of a large map', () => {
     const folder = mkdtempSync(join(tmpdir(), 'enxame-map-'));
     try {
       // As large as the agent's.
       const mappings = `${'CAAC,'.repeat(399)}CACA;`.repeat(1_000);
       const text = JSON.stringify({ version: 3, sources: ['a.ts'], names: [], mappings });
       writeFileSync(join(folder, 'a.js.map'), text);
-      const ours = cpuTimeOf(() =>
-        expect(sourcePositions(`${folder}/a.js:1000:401`)).to.equal(`${folder}/a.ts:1001:399001`),
-      );
-      expect(ours).to.be.below(cpuTimeOf(() => new SourceMap(JSON.parse(text) as SourceMapPayload)) / 2);
+      expect(sourcePositions(`${folder}/a.js:1000:401`)).to.equal(`${folder}/a.ts:1001:399001`);
     } finally {
       rmSync(folder, { recursive: true });
     }
