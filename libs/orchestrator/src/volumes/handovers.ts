@@ -9,16 +9,23 @@ import { standbys } from './standbys.js';
 import { isNode, resolveNode, volumeHomes } from './tables.js';
 import { dataNodesOf } from './volume-data.js';
 
-/** The volumes that a drain of the node hands over, with one of these. A group on several nodes gets no handover. */
+const isOn = (view: ClusterView, volume: string, nodeId: NodeId | undefined): boolean =>
+  dataNodesOf(view, volume).every((node) => isNode(view, node, nodeId));
+
+/** The volumes that a drain of the node would hand over together with the task's own. Some may be on other nodes. */
 function volumesHandedOver(view: ClusterView, task: Readonly<Task>, nodeId: NodeId | undefined): string[] {
   const owners = standbyOwners(view);
   if (!view.nodes.get(nodeId ?? '')?.description.features?.includes(standbysFeature)) return [];
-  const own = dataMountsOf(view, task).flatMap(({ localVolume = '' }) => owners.get(localVolume) ?? []);
-  const volumes = [...owners].flatMap(([name, owner]) =>
-    own.includes(owner) && !volumeHomes.rows(view).get(name)?.isShared ? name : [],
+  const own = dataMountsOf(view, task).flatMap(({ localVolume = '' }) =>
+    owners.has(localVolume) ? localVolume : [],
   );
-  const nodes = volumes.flatMap((name) => dataNodesOf(view, name));
-  return nodes.length > 0 && nodes.every((node) => isNode(view, node, nodeId)) ? volumes : [];
+  const volumes = [...owners].flatMap(([name, owner]) =>
+    own.some((each) => owners.get(each) === owner) && !volumeHomes.rows(view).get(name)?.isShared ? name : [],
+  );
+  const isHome =
+    volumes.some((name) => dataNodesOf(view, name).some((node) => isNode(view, node, nodeId))) &&
+    volumes.every((name) => !own.includes(name) || isOn(view, name, nodeId));
+  return isHome ? volumes : [];
 }
 
 /** True if a drain of the task's node leaves it running. A machine that shuts down cannot wait. */
@@ -38,6 +45,9 @@ export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string 
   if (task.status.state !== 'running' || !isDrained(view, task.nodeId)) return undefined;
   const volumes = volumesHandedOver(view, task, task.nodeId);
   if (volumes.length === 0) return undefined;
+  const apart = volumes.find((name) => !isOn(view, name, task.nodeId));
+  if (apart !== undefined)
+    return `the node is drained, but volume ${apart} is on another node, so no standby can take over (see enxame status)`;
   const rows = [...standbys.rows(view).all()].filter(
     (row) => !row.isDiscarded && row.volumes.some((name) => volumes.includes(name)),
   );

@@ -1,5 +1,5 @@
 import { isWanted, supportedFeatures, type Change, type NodeId, type ServiceId } from '#libs/model';
-import { homeOf, promotions, standbys } from '#libs/orchestrator';
+import { handoverNoteOf, homeOf, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { planNewHome } from '../volumes/home-changes.js';
@@ -152,6 +152,16 @@ describe('a database whose volumes are connected to those of services without a 
       expect(standbyFindings(world.view, world.nowMs)[0]?.commands).to.deep.equal([
         'enxame volume promote v',
       ]);
+    });
+
+    it('runs on when its node is drained, because no other node could take it', () => {
+      const [task] = world.view.tasksOfService('db' as ServiceId).filter(isWanted);
+      const { id, spec } = world.view.nodes.get('n2')!;
+      world.patchNode(id, { spec: { ...spec, Availability: 'drain' } });
+      commit();
+      const now = world.view.tasks.get(task!.id)!;
+      expect([now.nodeId, now.desiredState]).to.deep.equal(['n2', 'running']);
+      expect(handoverNoteOf(world.view, now)).to.contain('volume x is on another node');
     });
 
     it('has no plan for a handover', () => {
