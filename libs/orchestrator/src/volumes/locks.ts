@@ -1,6 +1,8 @@
 /** Only one operation runs on a volume at a time. An operation that replaces the data also keeps the volume's tasks stopped. */
 import {
   FeatureTable,
+  isTerminal,
+  taskStateOrder,
   type ClusterView,
   type Draft,
   type NodeId,
@@ -64,10 +66,25 @@ export function operationOn(view: ClusterView, volume: string): VolumeOperation 
   return volumeLocks.rows(view).get(volume)?.operation;
 }
 
-/** True from when an operation stops the volume's tasks in order to replace its data on this node, and on no other. */
+/** True while a task that the volume's lock stops may still run on this node. */
+export const hasTasksToStop = (view: ClusterView, volume: string, nodeId: NodeId): boolean =>
+  view
+    .tasksOfNode(nodeId)
+    .some(
+      (task) =>
+        taskStateOrder[task.status.state] >= taskStateOrder.assigned &&
+        !isTerminal(task.status.state) &&
+        lockHolding(view, task, volume) !== undefined,
+    );
+
+/** True once an operation has stopped the volume's tasks in order to replace its data on this node, and on no other. */
 export function isReplacedInPlace(view: ClusterView, volume: string, nodeId: NodeId): boolean {
   const { operation = '', stopsTasksOn } = volumeLocks.rows(view).get(volume) ?? {};
-  return ['restore', 'import', 'undo'].includes(operation) && stopsTasksOn?.join() === nodeId;
+  return (
+    ['restore', 'import', 'undo'].includes(operation) &&
+    stopsTasksOn?.join() === nodeId &&
+    !hasTasksToStop(view, volume, nodeId)
+  );
 }
 
 /** A move that was requested during another operation starts when that has ended. */

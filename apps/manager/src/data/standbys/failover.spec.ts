@@ -78,10 +78,6 @@ describe('the automatic failover of a database on n1', () => {
       cluster.world.patchNode('n2' as NodeId, {
         status: { ...view().nodes.get('n2')!.status, startFault: true },
       }),
-    'a restore stops the tasks': () => {
-      const lock = { id: 'rows', operation: 'restore', holderId: 'one', renewals: 0 } as const;
-      cluster.world.commit([volumeLocks.put({ ...lock, stopsTasksOn: ['n1' as NodeId] })]);
-    },
     'a volume is restored': () => {
       const lastRestore = { atMs: cluster.world.nowMs + 1, node: { id: 'n1', hostname: 'n1' } };
       cluster.world.commit([backupRecords.put({ id: 'rows', lastRestore } as never)]);
@@ -99,6 +95,20 @@ describe('the automatic failover of a database on n1', () => {
       expect(items[0]).not.to.have.property('isSpare');
       expect(items[1]).to.include({ isSpare: true });
     });
+
+  it('keeps the lease during a restore on the home until the tasks have stopped', () => {
+    const [id] = offeredLeases.ids(view());
+    const seen: [isRunning: boolean, isNeeded: boolean][] = [];
+    cluster.world.checkers.push((_, now) => {
+      const isRunning = now.tasksOfNode('n1' as NodeId).some(({ status }) => status.state === 'running');
+      seen.push([isRunning, !('isSpare' in offeredLeases.build(now, id!)!)]);
+    });
+    const lock = { id: 'rows', operation: 'restore', holderId: 'one', renewals: 0 } as const;
+    cluster.world.commit([volumeLocks.put({ ...lock, stopsTasksOn: ['n1' as NodeId] })]);
+    cluster.world.settle();
+    cluster.world.runFor(15_000);
+    expect([seen[0], seen.at(-1)![1]]).to.deep.equal([[true, true], false]);
+  });
 
   it('keeps the lease while a restore brings the volume to another node', () => {
     const [id] = offeredLeases.ids(view());

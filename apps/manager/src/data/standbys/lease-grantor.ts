@@ -53,7 +53,8 @@ export const offeredLeases: ItemKind = {
   },
   onChange({ table, id }, view, rebuild) {
     if (table === leases.name) rebuild(id);
-    else if (decidingTables.has(table)) for (const lease of leases.rows(view).all()) rebuild(lease.id);
+    else if (decidingTables.has(table) || (table === 'tasks' && volumeLocks.rows(view).size > 0))
+      for (const lease of leases.rows(view).all()) rebuild(lease.id);
   },
   audience: ({ description }) => description.features?.includes(failoverFeature) === true,
 };

@@ -7,7 +7,6 @@ import type { Log } from '#libs/log';
 import {
   EnxameError,
   isEnxameError,
-  isTerminal,
   managersWithout,
   type Change,
   type ClusterStore,
@@ -15,10 +14,10 @@ import {
   type IdSource,
 } from '#libs/model';
 import {
+  hasTasksToStop,
   isReplacedInPlace,
   leaseOn,
   locationsOfVolume,
-  lockHolding,
   operationOn,
   planFound,
   planRescuedStandbys,
@@ -45,7 +44,6 @@ import {
 } from '../../api/edge/providers.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
-import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import { canQueue, lastPlace, operationAhead } from './volume-queue.js';
@@ -310,11 +308,7 @@ export class VolumeLocks {
     const view = this.store.view();
     return nodeIds
       .filter((id) => (view.nodes.get(id)?.status.state ?? 'down') !== 'down')
-      .flatMap((id) => view.tasksOfNode(id))
-      .some(
-        (task) =>
-          isTold(task) && !isTerminal(task.status.state) && lockHolding(view, task, volume) !== undefined,
-      );
+      .some((id) => hasTasksToStop(view, volume, id));
   }
 }
 
