@@ -513,7 +513,8 @@ export interface ContainerRuntime {
   unpause(id: ContainerId): Promise<void>;
   /**
    * Runs `work` while every container that can write to the directories is frozen. Their starts, stops, execs, file copies
-   * and health checks wait. They are thawed in time even if this process dies. `deadline-exceeded` if `work` took too long.
+   * and health checks wait, and a grace period that has begun stands still. They are thawed in time even if this process
+   * dies. `deadline-exceeded` if `work` took too long.
    */
   freezeWriters<T>(
     request: FreezeRequest,

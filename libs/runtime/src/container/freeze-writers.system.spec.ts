@@ -1,7 +1,7 @@
 import { untilAborted } from '#libs/concurrency';
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
-import { existsSync, mkdtempSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ContainerId } from '#libs/model';
@@ -68,6 +68,46 @@ describe('freezing the writers of a directory', function () {
       freeze(async () => order.push('frozen')),
     ]);
     expect(order).to.deep.equal(['copied', 'frozen']);
+  });
+
+  describe('while a writer is stopping', () => {
+    /** The program writes on after its stop signal, until the file `end` exists. */
+    const beginStop = async (graceMs: number) => {
+      const script = `trap 'touch /data/asked' TERM; until [ -e /data/end ]; do echo >> /data/log; usleep 10000; done`;
+      const id = await fixture.start(fixture.shell(script, { mounts: mounts() }));
+      await writesAgain();
+      const stopped = fixture.runtime.stop(id, { graceMs });
+      await eventually('the stop signal', () => existsSync(join(source, 'asked')));
+      return { id, stopped };
+    };
+    const end = (): void => writeFileSync(join(source, 'end'), '');
+
+    it('freezes it without waiting for its end', async () => {
+      const { id, stopped } = await beginStop(20_000);
+      await freeze(async () => expect(fixture.runtime.get(id)?.phase).to.equal('running'));
+      await writesAgain();
+      end();
+      expect((await stopped).exitCode).to.equal(0);
+    });
+
+    it('adds the pause to its grace period, and still kills it afterwards', async () => {
+      const graceMs = 3_000;
+      const { stopped } = await beginStop(graceMs);
+      await freeze(() => sleep(graceMs));
+      const thawedAtMs = Date.now();
+      const { exitCode, finishedAtMs } = await stopped;
+      expect(exitCode).to.equal(137);
+      expect(finishedAtMs - thawedAtMs).to.be.above(1_000);
+    });
+
+    it('succeeds whenever the writer ends', async () => {
+      const { stopped } = await beginStop(20_000);
+      let hasEnded = false;
+      void stopped.finally(() => (hasEnded = true));
+      end();
+      await eventually('the end', () => freeze(async () => undefined).then(() => hasEnded));
+      expect((await stopped).exitCode).to.equal(0);
+    });
   });
 
   it('does not count a health check that timed out in the pause', async () => {

@@ -10,7 +10,8 @@ export class Pausing {
   readonly #world: ContainerWorld;
   readonly #config: ContainerConfig;
   #paused = false;
-  #isInSnapshot = false;
+  #snapshotSinceMs: number | undefined;
+  #endedSnapshotsMs = 0;
 
   constructor(world: ContainerWorld, config: ContainerConfig) {
     this.#world = world;
@@ -21,9 +22,15 @@ export class Pausing {
     return this.#paused;
   }
 
+  /** How long snapshots have kept the container frozen so far. */
+  get snapshotsMs(): number {
+    const sinceMs = this.#snapshotSinceMs;
+    return this.#endedSnapshotsMs + (sinceMs === undefined ? 0 : performance.now() - sinceMs);
+  }
+
   /** Finds out whether an earlier agent left the container paused, and ends any pause that was only for a snapshot. */
   async adopt(): Promise<void> {
-    if (this.#isInSnapshot) return;
+    if (this.#snapshotSinceMs !== undefined) return;
     await this.endSnapshot();
     this.#paused = await this.#freezer().isFrozen();
   }
@@ -42,13 +49,14 @@ export class Pausing {
         `cannot pause container ${this.#config.name}: it has no cgroup freezer`,
       );
     writeFileSync(this.#snapshotMark, '');
-    this.#isInSnapshot = true;
+    this.#snapshotSinceMs = performance.now();
     return files;
   }
 
   /** Ends the pause for a snapshot. The freeze helper has normally thawed the container, but not if it was killed. */
   async endSnapshot(): Promise<void> {
-    this.#isInSnapshot = false;
+    this.#endedSnapshotsMs = this.snapshotsMs;
+    this.#snapshotSinceMs = undefined;
     if (!existsSync(this.#snapshotMark)) return;
     await this.#freezer().thaw();
     rmSync(this.#snapshotMark, { force: true });

@@ -29,10 +29,7 @@ export async function stopContainer(container: Container, request: StopOptions):
     return exit;
   }
   if (phase === 'created') return { exitCode: 0, oomKilled: false, finishedAtMs: world.clock.nowMs() };
-  // Wait until any pause for a snapshot is over, so that it does not use up the grace period.
-  const ended = await world.gate.pass(container.config, () =>
-    container.isRunning ? endProcess(container, request) : container.wait(),
-  );
+  const ended = await endProcess(container, request);
   container.emit({ type: 'stop' });
   return ended;
 }
@@ -84,21 +81,44 @@ async function sendSignal(container: Container, signal: string, isRepeated = fal
 
 /**
  * Stops the first process: sends the stop signal, then SIGKILL after the grace period, and finally kills the whole
- * cgroup.
+ * cgroup. The signals wait for a snapshot's pause. Snapshots do not wait for the grace period, in which the program
+ * may still write for minutes.
  */
 async function endProcess(container: Container, request: StopOptions): Promise<ContainerExit> {
   const { world, config, pid } = container;
   const ended = container.wait();
-  const graceMs = request.graceMs ?? config.stopGraceMs;
   const signal = request.signal || config.stopSignal;
-  const wasHeard = await catches(pid, signal);
-  await sendSignal(container, signal);
-  // Thaw the container, because a frozen process does not handle signals.
-  await container.thaw();
-  const inGrace = within(world, ended, graceMs < 0 ? undefined : graceMs);
-  if (!wasHeard) await signalOnceHandled(container, { pid, signal }, inGrace);
-  const first = await inGrace;
-  if (first !== undefined) return first;
+  const isSameRun = (): boolean => container.isRunning && container.pid === pid;
+  const mustRepeat = await world.gate.pass(config, async () => {
+    if (!isSameRun()) return false;
+    const wasHeard = await catches(pid, signal);
+    await sendSignal(container, signal);
+    // Thaw the container, because a frozen process does not handle signals.
+    await container.thaw();
+    return !wasHeard;
+  });
+  const inGrace = withinGrace(container, ended, request.graceMs ?? config.stopGraceMs);
+  if (mustRepeat) await signalOnceHandled(container, { pid, signal }, inGrace);
+  return (await inGrace) ?? world.gate.pass(config, () => (isSameRun() ? kill(container, ended) : ended));
+}
+
+/** Undefined if the program outlasts `graceMs`, which is endless if negative. Pauses for snapshots do not count. */
+async function withinGrace(
+  { world, config, pausing }: Container,
+  ended: Promise<ContainerExit>,
+  graceMs: number,
+): Promise<ContainerExit | undefined> {
+  if (graceMs < 0) return ended;
+  for (let leftMs = graceMs; ; ) {
+    const frozenMs = await world.gate.pass(config, async () => pausing.snapshotsMs);
+    const exit = await within(world, ended, leftMs);
+    leftMs = pausing.snapshotsMs - frozenMs;
+    if (exit !== undefined || leftMs <= 0) return exit;
+  }
+}
+
+async function kill(container: Container, ended: Promise<ContainerExit>): Promise<ContainerExit> {
+  const { world, config } = container;
   await sendSignal(container, 'SIGKILL');
   const second = await within(world, ended, killMsMax);
   if (second !== undefined) return second;

@@ -1,6 +1,6 @@
 /**
  * Mutual exclusion between the pause for a snapshot and operations that would add a writer or disturb the pause:
- * starts, stops, execs and `docker cp`.
+ * starts, stop signals, execs and `docker cp`.
  */
 import { untilAborted } from '#libs/concurrency';
 import { EnxameError } from '#libs/model';
