@@ -41,6 +41,8 @@ export interface PlanningInput {
   entrancesOf?(view: ClusterView, service: Readonly<Service>): readonly Entrance[] | undefined;
   /** Supplied by the manager. True while an open deployment has a step for the service. */
   isBeingDeployed?(view: ClusterView, service: Readonly<Service>): boolean;
+  /** Supplied by the manager. True while the service's deployment sees the requests to its new tasks fail. */
+  isRolloutHeld?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True for a job whose run a deployment is watching, such as a migration. */
   isDeployedJob?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True while such a job runs and depends on the service. */

@@ -57,7 +57,7 @@ export async function printSuccess(
 /** The cluster only warns of some failures, but a stack that has them is not called up. */
 function upResult(steps: readonly Step[]): string {
   const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
-  if (warnings.includes('got a 5xx status')) return 'is running, but recent requests have failed';
+  if (/got a [45]xx status/.test(warnings)) return 'is running, but recent requests have failed';
   if (warnings.includes('no node has room for the rest')) return 'is running, but not with all its replicas';
   return warnings.includes('runs have all failed')
     ? 'is running, but the recent runs of a job have failed'

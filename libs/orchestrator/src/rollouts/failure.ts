@@ -44,10 +44,10 @@ export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = f
 }
 
 /**
- * When a rollout pauses, shuts down successors that are not running yet in slots where the old task still runs.
+ * When a rollout pauses or is held, shuts down successors that are not running yet in slots where the old task still runs.
  * Otherwise the paused version would be retried again and again, and would take over once it is prepared.
  */
-function withdrawUnproven(board: ServiceBoard): void {
+export function withdrawUnproven(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
     const wanted = slot.tasks.filter(isWanted);
     const unproven = wanted.filter((task) => board.isCurrent(task) && !board.isRunning(task));

@@ -11,7 +11,7 @@ import type { ServiceBoard, Slot } from '../service-board.js';
 import { isLive } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
-import { end, failUpdate, failureOf } from './failure.js';
+import { end, failUpdate, failureOf, withdrawUnproven } from './failure.js';
 import { refutationOf } from './lookup.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { judgePorts, watchPorts } from './ports.js';
@@ -109,8 +109,10 @@ function planReplacing(board: ServiceBoard): void {
     if (latestOf(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
     return;
   }
+  const isHeld = board.input.isRolloutHeld?.(board.input.view, board.service) === true;
+  if (isHeld) withdrawUnproven(board);
   if (ports?.is === 'waiting') return;
-  replaceSlots(board, rules);
+  replaceSlots(board, rules, isHeld);
   if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });

@@ -70,7 +70,8 @@ function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
-export function replaceSlots(board: ServiceBoard, rules: UpdateRules): void {
+/** A rollout that is held replaces only the slots that do not serve. */
+export function replaceSlots(board: ServiceBoard, rules: UpdateRules, isHeld: boolean): void {
   const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
   const busy = board.tasks().filter((task) => isBusy(board, task, rules));
@@ -88,7 +89,7 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules): void {
     board.sortedSlots().filter(serves).length === 1 &&
     board.tasks().some((task) => isStartingReplica(board, task));
   const successors = board.tasks().filter((task) => takesTurn(board, task));
-  const servingRoom = sparesLast ? 0 : roomAmongServing(board, rules, successors);
+  const servingRoom = sparesLast || isHeld ? 0 : roomAmongServing(board, rules, successors);
   for (const [index, slot] of ordered.slice(0, room).entries())
     if (index < servingRoom || !serves(slot)) beginSlot(board, slot, rules);
 }

@@ -34,6 +34,7 @@ import {
   volumeMoves,
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
+import { deployments, heldSteps } from '../../releases/deployments/deployment-table.js';
 import type { PassPlan } from './pass.js';
 import { needsNoDecision } from './relevant-events.js';
 import type { Scope } from './loops.js';
@@ -80,6 +81,8 @@ export class Agenda {
     for (const { before, after } of cronPauses.changesIn({ changes })) this.#press((after ?? before)!.id);
     if (cronSettings.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { after } of requestCounts.changesIn({ changes })) if (after) this.#press(after.id);
+    for (const { before, after } of deployments.changesIn({ changes }))
+      for (const { objectId } of [before, after].flatMap(heldSteps)) this.#press(objectId as ServiceId);
   }
 
   /** Records a node's measured usage. It affects the choice between nodes, but does not trigger planning. */

@@ -34,6 +34,7 @@ import {
   isBeingDeployed,
   isDeployedJob,
   isNeededByJob,
+  isRolloutHeld,
 } from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
@@ -83,6 +84,7 @@ export const leaderLoops: readonly Planner[] = [
           isBeingDeployed,
           isDeployedJob,
           isNeededByJob,
+          isRolloutHeld,
         },
         services,
       );

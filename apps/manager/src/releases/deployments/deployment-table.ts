@@ -264,6 +264,19 @@ export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Servic
   return steps.some(({ objectId }) => objectId === id);
 }
 
+export const holdWarning = 'requests to its new tasks fail, so no more tasks are replaced until they succeed';
+
+/** The steps whose rollouts may replace no task that serves. */
+export const heldSteps = (deployment: Readonly<Deployment> | undefined): Step[] =>
+  deployment && isOpen(deployment)
+    ? deployment.steps.filter(({ warnings }) => warnings?.includes(holdWarning))
+    : [];
+
+export const isRolloutHeld = (view: ClusterView, { spec, rollouts }: Readonly<Service>): boolean =>
+  heldSteps(deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '')).some(
+    ({ rolloutId }) => rolloutId === rollouts?.at(-1)?.id,
+  );
+
 /** True while a deployment waits for the job's run to end. */
 export function isDeployedJob(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
   const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};

@@ -40,6 +40,8 @@ export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
    * limit.
    */
   isBlocked?: boolean;
+  /** A shorter limit than the usual one. */
+  blockedMsMax?: number;
 }
 
 export function judgeService(view: ClusterView, step: Step): Verdict {

@@ -18,7 +18,7 @@ import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
 import { halt } from './step-writes.js';
 import type { Transaction } from './transaction.js';
-import { originOf } from './undo-order.js';
+import { originOf, staysUpInUndo } from './undo-order.js';
 
 /**
  * Rolls back the paused update of a failed step, or else stops the service. An undo is taken back whichever check has
@@ -33,7 +33,7 @@ export function endPausedUpdate(
   const { view, context } = transaction;
   const service = view.services.get(step.objectId ?? '');
   if (step.state !== 'failed' || !step.hasWritten || step.isOverridden) return undefined;
-  if (service === undefined || isHalted(service) || willBeUndone(view, deployment, steps)) return undefined;
+  if (service === undefined || isHalted(service)) return undefined;
   const { id, stage, reason = step.text, failedTask } = latestRollout(view, service);
   const isUndo = deployment.kind === 'undo';
   const isPaused = stage === 'paused';
@@ -47,6 +47,14 @@ export function endPausedUpdate(
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
+  const isLeftToUndo = willBeUndone(view, deployment, steps);
+  // An undo would first wait for a stop-first dependency to go back, although the old version has run with its new one.
+  const isAwaited = ({ name, hasWritten, isJob }: Step): boolean =>
+    hasWritten === true &&
+    !isJob &&
+    step.after?.some((each) => each.name === name) === true &&
+    !staysUpInUndo(view.serviceByName(name)?.previousSpec);
+  if (isLeftToUndo && (oldServes || !steps.some(isAwaited))) return undefined;
   const risksData =
     proven !== undefined && !goesToOlder(view, deployment) && mayHaveUpgradedData(view, service, tasks);
   const canGoBack =
@@ -58,7 +66,7 @@ export function endPausedUpdate(
     transaction.add(rollback.changes.map((change) => withStableVersion(change, proven)));
     return { ...rest, state: 'running', text: `rolling back: ${step.text}` };
   }
-  if (!isPaused) return undefined;
+  if (!isPaused || isLeftToUndo) return undefined;
   if (running.some(({ cause }) => cause !== 'restart') || oldServes) {
     const text =
       '; it cannot be rolled back safely and still serves, so its failed tasks keep being restarted';

@@ -15,6 +15,7 @@ import { finishCommand, planHolds } from './data-undo.js';
 import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, withDisplacedWarning } from './final-verdict.js';
+import { holdOf } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
@@ -59,7 +60,7 @@ export interface DeploymentInput {
   requests?: Requests;
 }
 
-const blockedMsMax = 60_000;
+const blockedMsUsual = 60_000;
 /** The minimum interval between writes that change only the progress text. */
 const progressMs = 200;
 /** How long an automatic undo leaves a failed service in place, so that clients can still read why it failed. */
@@ -77,7 +78,8 @@ export function planDeployment(
   deployment: Readonly<Deployment>,
   earlier: Watches,
 ): { changes: Change[]; watches: Watches } {
-  const input = { ...given, isUndo: deployment.kind === 'undo' };
+  const isUndo = deployment.kind === 'undo';
+  const input = { ...given, isUndo, isRescue: isUndo && hasNoWayBack(given.view, deployment) };
   if (deployment.data !== undefined && deployment.data.state !== 'done')
     return { changes: awaitData(input.view, deployment), watches: earlier };
   const { token, role, stacks } = deployment.caller;
@@ -86,9 +88,14 @@ export function planDeployment(
     : rootAccess();
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
-  const watched = deployment.steps.map((step) => {
-    if (!isWatched(step)) return step;
-    const { isBlocked, ...verdict } = (hasReturned(step) ? judgeReturn : judgeService)(input.view, step);
+  const watched = deployment.steps.map((stored) => {
+    if (!isWatched(stored)) return stored;
+    const { step, verdict: held } = holdOf(input, stored);
+    const {
+      isBlocked,
+      blockedMsMax = blockedMsUsual,
+      ...verdict
+    } = held ?? (hasReturned(step) ? judgeReturn : judgeService)(input.view, step);
     // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
     const key = `${step.objectId} ${countArrived(deployment.steps)}`;
     if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
@@ -102,9 +109,11 @@ export function planDeployment(
   });
   const judged = watched.map((step) => withFailingWarning(input, withLostWork(input.view, step)));
   // A missing gateway is not the fault of any service.
-  const trafficFault: TrafficFault = (step) =>
-    (routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]))
-      ?.reason;
+  const trafficFault: TrafficFault = (step) => {
+    const fault =
+      routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]);
+    return fault?.isDoubt ? undefined : fault?.reason;
+  };
   const requestDoubt = (current: readonly Step[]): RouteFailure | undefined =>
     requestFailure(input, current, earlier.get(routesKey)) ??
     uncountedRequests(input, current, earlier.get(routesKey));
@@ -154,12 +163,20 @@ export function planDeployment(
   if (fields.state === deployment.state && transaction.changes.length + holds.length === 0)
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
-  if (
+  if (fields.state === 'failed' && unreached?.isDoubt) {
+    if (deployment.onFailure === 'rollback')
+      fields.notes = [...deployment.notes, 'Nothing was undone, because the stack may work by now.'];
+  } else if (
     fields.state === 'failed' &&
     (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))
   )
     return { changes: withUndo(transaction, deployment, steps, fields), watches };
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
+}
+
+/** True for an undo that restores data, or that leaves a deployment which did not succeed. */
+function hasNoWayBack(view: ClusterView, { stack, data }: Readonly<Deployment>): boolean {
+  return data?.action === 'restore' || historyOf(view, stack).at(-2)?.state !== 'succeeded';
 }
 
 /** The `DataRunner` carries out the data step. This only ends the deployment if that step fails or is cancelled. */

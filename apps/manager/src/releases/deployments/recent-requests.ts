@@ -12,6 +12,7 @@ import {
   type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
+import { isScheduled } from '#libs/orchestrator';
 import { historyOf, isOpen } from './deployment-table.js';
 import { servicesOf } from './route-outcome.js';
 
@@ -33,10 +34,13 @@ export interface Batch {
   isBesideOutage?: boolean;
 }
 
-/** Both lists have the newest first. */
+/** Each list has the newest first. */
 export interface ServiceRequests {
-  /** To the service's current version. */
+  /** Since the service got its current version. */
   recent: readonly Batch[];
+  /** Of those, the ones that went to that version's tasks, and to older tasks. Only requests and errors are known. */
+  current: readonly Batch[];
+  older: readonly Batch[];
   /** From when the stack's latest deployment had succeeded, so that a retry is judged like the first try. */
   before: readonly Batch[];
 }
@@ -59,7 +63,7 @@ export class RecentRequests {
       const service = view.services.get(id);
       const batch = service && batchOf(traffic, service.revisionId, nowMs);
       if (service === undefined || !batch?.requests) continue;
-      const { recent, before } = this.of(view, service, nowMs);
+      const { recent, current, older, before } = this.of(view, service, nowMs);
       if (batch.errors > 0) {
         const starting = startingBeside(view, service);
         batch.starting = starting.map((each) => each.id);
@@ -69,6 +73,14 @@ export class RecentRequests {
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         recent: withBatch(recent, batch),
+        current: withBatch(
+          current,
+          partOf(traffic, (revisionId) => revisionId === service.revisionId, nowMs),
+        ),
+        older: withBatch(
+          older,
+          partOf(traffic, (revisionId) => revisionId !== service.revisionId, nowMs),
+        ),
         before: isSettled ? withBatch(before, batch) : before,
       });
     }
@@ -77,9 +89,12 @@ export class RecentRequests {
   of(view: ClusterView, service: Readonly<Service>, nowMs: number): ServiceRequests {
     const known = this.#services.get(service.id);
     const fromMs = Math.min(nowMs - recentMs, changingSinceMs(view, service));
+    const listed = (list: 'recent' | 'current' | 'older'): Batch[] =>
+      known?.revisionId === service.revisionId ? known[list].filter(({ atMs }) => atMs > fromMs) : [];
     return {
-      recent:
-        known?.revisionId === service.revisionId ? known.recent.filter(({ atMs }) => atMs > fromMs) : [],
+      recent: listed('recent'),
+      current: listed('current'),
+      older: listed('older'),
       before: known?.before ?? [],
     };
   }
@@ -97,7 +112,10 @@ const isOut = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
 
 function startingBeside(view: ClusterView, { spec }: Readonly<Service>): Readonly<Service>[] {
   const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
-  return servicesOf(view, latest && isOpen(latest) ? latest.steps : []).filter(({ id, spec: own }) =>
+  const services = servicesOf(view, latest && isOpen(latest) ? latest.steps : []).filter(
+    (each) => !isScheduled(view, each),
+  );
+  return services.filter(({ id, spec: own }) =>
     view
       .tasksOfService(id)
       .some(
@@ -120,7 +138,18 @@ function batchOf({ routes = {}, revisions }: ServiceTraffic, current: RevisionId
   };
 }
 
-function withBatch(batches: readonly Batch[], batch: Batch): Batch[] {
+function partOf({ revisions }: ServiceTraffic, counts: (revisionId: string) => boolean, atMs: number): Batch {
+  const part = { atMs, requests: 0, errors: 0, rejected: 0, unanswered: 0, hasOwnError: false };
+  for (const [revisionId, { requests, errors }] of Object.entries(revisions)) {
+    if (!counts(revisionId)) continue;
+    part.requests += requests;
+    part.errors += errors;
+  }
+  return part;
+}
+
+function withBatch(batches: readonly Batch[], batch: Batch): readonly Batch[] {
+  if (batch.requests === 0) return batches;
   let newer = 0;
   return [batch, ...batches].filter(
     ({ requests, atMs }) =>

@@ -50,7 +50,12 @@ function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
   world.runFor(60_000);
   const play = (sign: string): void => {
     if (sign === '!')
-      world.commit([deployments.patch(historyOf(world.view, 'shop').at(-1)!, { state: 'failed' })]);
+      world.commit([
+        deployments.patch(historyOf(world.view, 'shop').at(-1)!, {
+          state: 'failed',
+          reason: 'requests to service web failed',
+        }),
+      ]);
     else if (sign === '[') {
       const row = {
         id: `d${++number}`,
@@ -87,7 +92,7 @@ function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
     if (failure === undefined)
       return `${withErrorWarning(input, steps[0]!).warnings ? 'warning' : 'up'} ${seconds}`;
     if (nowMs - sinceMs >= failure.waitMs)
-      return `${failure.reason.includes('no answer') ? 'silent' : 'broken'} ${seconds}`;
+      return `${failure.isDoubt ? 'doubt' : failure.reason.includes('no answer') ? 'silent' : 'broken'} ${seconds}`;
   }
 }
 
@@ -111,6 +116,8 @@ describe("the requests in a deployment's proof", () => {
     ['a broken dependency whose visitors leave early', '.....[Dxxxxxxxxx__________|', 'broken 45'],
     ['a new version that falls silent before its visitors leave', '.....[W..uuuuuuu__________|', 'silent 10'],
     ['errors that only an unrelated service follows', '.....[______xxxxxD_|', 'broken 45'],
+    ['a retry that changes only an unrelated service', '.....[Wxxxxxxxx!____[D_|', 'doubt 45'],
+    ['a new version that only rejects', `.....[W${'r'.repeat(10)}|r`, 'warning 0'],
     ['errors without earlier requests', '[Wxxxxx|x', 'broken 10'],
     ['errors after a stray one', '....x[Wxxxxx|x', 'broken 10'],
     ['errors after another broken version', '.....[Wxxxxxxxx!xxxxx[Wxxxxx|x', 'broken 10'],
@@ -126,9 +133,11 @@ describe("the requests in a deployment's proof", () => {
   ] as const)
     it(`end as "${verdict}" for ${what}`, () => expect(verdictOf(timeline)).to.equal(verdict));
 
-  it('only warn if they failed while a dependency was starting', () => {
-    expect(verdictOf('.....[Dxxxxxxxxx__________|', false, 15_000)).to.equal('warning 45');
-    expect(verdictOf('.....[WDxxxxxxxxx__________|', false, 15_000)).to.equal('warning 10');
+  it('leave a doubt if they failed while a dependency was starting', () => {
+    expect(verdictOf('.....[Dxxxxxxxxx__________|', false, 15_000)).to.equal('doubt 45');
+    expect(verdictOf('.....[WDxxxxxxxxx__________|', false, 15_000)).to.equal('doubt 10');
+    expect(verdictOf('.....[Dxxxxxxxxx__________|___.', false, 15_000)).to.match(/^warning/);
+    expect(verdictOf('.....[Dxxxxxxxxx__________|', true, 15_000)).to.equal('warning 45');
   });
 
   it("only warn if they were the old version's, as during a migration", () => {

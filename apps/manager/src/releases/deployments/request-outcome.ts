@@ -1,107 +1,119 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
 import { takesSite } from '#libs/compose/changes';
-import {
-  stackLabel,
-  trafficPeriodsMs,
-  wantedReplicas,
-  type ClusterView,
-  type Service,
-  type ServiceSpec,
-} from '#libs/model';
+import { stackLabel, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { isScheduled, refutationOf } from '#libs/orchestrator';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
-import { historyOf, type Step } from './deployment-table.js';
-import {
-  changingSinceMs,
-  roundMs,
-  type Batch,
-  type RecentRequests,
-  type ServiceRequests,
-} from './recent-requests.js';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { changingSinceMs, roundMs, type Batch, type RecentRequests } from './recent-requests.js';
+import { countMin, hasSuccess, latest, shares, total, whyBroken, whySilent } from './request-shares.js';
 import { servicesOf, type RouteFailure } from './route-outcome.js';
 
 export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
 
-interface Input {
+export interface RequestInput {
   view: ClusterView;
   nowMs: number;
   requests?: Requests | undefined;
   /** Open pages of the newer version may go on to ask for what the older one lacks, so an undo allows more errors. */
   isUndo?: boolean;
+  /** An undo that has no working version to return to, so that giving it up early gains nothing. */
+  isRescue?: boolean;
 }
 
-/** Every site has a few errors. */
-const countMin = 5;
-/** The shares of failed requests that fail a deployment or an undo, and that show a service to have a problem. */
-const shares = { failure: 0.5, undo: 1, problem: 0.2 };
-/** Errors from before the deployment excuse new ones, unless they have grown by this factor. */
-const worsening = 1.5;
 /** How long a service gets to recover. One that is unchanged may depend on another that is still starting. */
-const waitsMs = { usual: 10_000, bystander: 45_000 };
+const waitsMs = { usual: 10_000, long: 45_000 };
 /** How long after a failed request its gateway may report it. */
 const lateMs = 3_000;
 const unrefuted = ', and no later request shows that it works';
-const failingWarning = 'its requests are failing';
+/** A step's warning about its requests: for errors that are the service's own, and for those that may have another cause. */
+const warningsOf = { own: 'its requests are failing', other: 'its latest requests have failed' };
+const isRequestWarning = (text: string): boolean => Object.values(warningsOf).includes(text);
 
 /** Undefined if the requests give no reason to hold the deployment back. `sinceMs` is when it began to wait for them. */
 export function requestFailure(
-  input: Input,
+  input: RequestInput,
   steps: readonly Step[],
   sinceMs = input.nowMs,
 ): RouteFailure | undefined {
-  const { view, nowMs, requests, isUndo } = input;
-  const hasWritten = steps.some((step) => step.hasWritten);
-  const failures = steps.flatMap((step) => {
-    const [service] = servicesOf(view, [step]);
-    if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return [];
-    const counted = requests.of(view, service, nowMs);
-    const silence = whySilent(service, counted);
-    const what = silence ?? whyBroken(service, counted, isUndo ? shares.undo : shares.failure);
-    const advice = `See "enxame logs ${service.spec.Name}"`;
-    if (what === undefined) {
-      if (hasSuccess(counted) || !hasStoredFailure(view, steps, step, service)) return [];
-      const reason = `earlier requests to service ${service.spec.Name} failed${unrefuted}. ${advice}`;
-      return { reason, waitMs: waitsMs.usual };
-    }
-    const waitMs =
-      silence === undefined && hasWritten && !step.hasWritten ? waitsMs.bystander : waitsMs.usual;
-    const failed = counted.recent.find(({ errors }) => errors > 0)!;
-    const hasRecovered = counted.recent.some(
-      ({ atMs, requests: all, rejected }) => atMs - failed.atMs >= roundMs && all > rejected,
-    );
-    const mayBeCured =
-      failed.isBesideOutage ||
-      (!(step.hasWritten && failed.hasOwnError) &&
-        hasStartedSince(view, curesOf(input, steps, step, failed), failed));
-    if (nowMs - sinceMs >= waitMs && (hasRecovered || mayBeCured)) return [];
-    const since = nowMs - failed.atMs > waitMs ? unrefuted : '';
-    return { reason: `${what}${since}. ${advice}`, waitMs };
-  });
-  return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
+  const failures = steps.flatMap((step) => failureOf(input, steps, step, sinceMs) ?? []);
+  const rank = ({ isDoubt, waitMs }: RouteFailure): number => (isDoubt ? waitsMs.long : 0) + waitMs;
+  return failures.toSorted((a, b) => rank(a) - rank(b))[0];
 }
 
-const hasSuccess = ({ recent }: ServiceRequests): boolean =>
-  recent.some(({ requests, errors, rejected }) => requests > errors + rejected);
+/**
+ * Failed requests that no success has followed are never a success, unless their cause is known to be gone. If the
+ * deployment may have ended them, nobody knows whether the service works: that is a doubt.
+ */
+function failureOf(
+  input: RequestInput,
+  steps: readonly Step[],
+  step: Step,
+  sinceMs: number,
+): RouteFailure | undefined {
+  const { view, nowMs, requests, isUndo, isRescue } = input;
+  const [service] = servicesOf(view, [step]);
+  if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return undefined;
+  const counted = requests.of(view, service, nowMs);
+  const name = service.spec.Name;
+  const failure = (what: string, waitMs: number, isDoubt: boolean): RouteFailure => ({
+    reason: `${what}. ${isDoubt ? 'Send it a request and deploy again, or see' : 'See'} "enxame logs ${name}"`,
+    waitMs,
+    ...(isDoubt && { isDoubt }),
+  });
+  const history = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
+  const hasFailedBefore = !isUndo && hasUnansweredFailure(history, steps, step);
+  const silence = whySilent(service, counted);
+  const what = silence ?? whyBroken(service, counted, isUndo);
+  if (what === undefined) {
+    const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
+    const isStored = isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
+    return isStored && !hasSuccess(counted.recent)
+      ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitsMs.usual, !isCertain)
+      : undefined;
+  }
+  const written = steps.filter((each) => each.hasWritten);
+  const isPatient = isRescue || (written.length > 0 && !step.hasWritten);
+  const waitMs = silence === undefined && isPatient ? waitsMs.long : waitsMs.usual;
+  const failed = counted.recent.find(({ errors }) => errors > 0)!;
+  const hasRecovered = counted.recent.some(
+    ({ atMs, requests: all, rejected }) => atMs - failed.atMs >= roundMs && all > rejected,
+  );
+  const isOwn = step.hasWritten && failed.hasOwnError;
+  const isInherited = isUndo || failed.atMs <= (history.at(-1)?.createdAtMs ?? 0);
+  const cures = isInherited
+    ? [step, ...written]
+    : neededBy(steps, step).filter((each) => each === step || each.hasWritten);
+  const mayBeCured = failed.isBesideOutage || (!isOwn && hasStartedSince(view, cures, failed));
+  const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(view, [step], failed);
+  const isExcused = isOfOldTasks || (mayBeCured && isInherited && !hasFailedBefore);
+  if (nowMs - sinceMs >= waitMs && (hasRecovered || isExcused)) return undefined;
+  return failure(what + (mayBeCured || nowMs - failed.atMs > waitMs ? unrefuted : ''), waitMs, mayBeCured);
+}
 
 /** The counts end with their leader, so the step's warning keeps what they showed. It also tells the user at once. */
-export function withFailingWarning({ view, nowMs, requests, isUndo }: Input, step: Step): Step {
+export function withFailingWarning({ view, nowMs, requests, isUndo }: RequestInput, step: Step): Step {
   const [service] = step.hasWritten || step.action === 'keep' ? servicesOf(view, [step]) : [];
   const counted = service && requests?.of(view, service, nowMs);
   if (service === undefined || counted === undefined) return step;
-  const { warnings = [] } = step;
-  const isBroken = whyBroken(service, counted, isUndo ? shares.undo : shares.failure) !== undefined;
-  if (warnings.includes(failingWarning))
-    return isBroken || !hasSuccess(counted)
-      ? step
-      : { ...step, warnings: warnings.filter((each) => each !== failingWarning) };
-  const failed = counted.recent.find(({ errors }) => errors > 0);
-  return isBroken && failed?.hasOwnError && !failed.isBesideOutage
-    ? { ...step, warnings: [...warnings, failingWarning] }
-    : step;
+  if (whyBroken(service, counted, isUndo) === undefined)
+    return hasSuccess(counted.recent) ? withoutRequestWarning(step) : step;
+  const failed = counted.recent.find(({ errors }) => errors > 0)!;
+  const beganAtMs = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.createdAtMs ?? 0;
+  const isOwn = failed.hasOwnError && !failed.isBesideOutage;
+  const isNew = !isUndo && failed.atMs > beganAtMs && (failed.hasOwnError || !step.hasWritten);
+  const warning = isOwn ? warningsOf.own : isNew ? warningsOf.other : undefined;
+  return warning === undefined || step.warnings?.includes(warning)
+    ? step
+    : { ...step, warnings: [...(withoutRequestWarning(step).warnings ?? []), warning] };
 }
 
-/** True if the version's requests failed in this deployment, or in an earlier attempt that this one merely repeats. */
-function hasStoredFailure(
+const withoutRequestWarning = (step: Step): Step =>
+  step.warnings?.some(isRequestWarning)
+    ? { ...step, warnings: step.warnings.filter((each) => !isRequestWarning(each)) }
+    : step;
+
+/** True if the version's requests failed in an earlier attempt that this one merely repeats. */
+function isRefuted(
   view: ClusterView,
   steps: readonly Step[],
   step: Step,
@@ -109,23 +121,33 @@ function hasStoredFailure(
 ): boolean {
   const { reason = '', endedAtMs = 0 } = refutationOf(view, service) ?? {};
   return (
-    step.warnings?.includes(failingWarning) ||
-    (reason.includes(`requests to service ${service.spec.Name} `) &&
-      endedAtMs >= changingSinceMs(view, service) &&
-      !steps.some((other) => other !== step && other.hasWritten))
+    reason.includes(`requests to service ${step.name} `) &&
+    endedAtMs >= changingSinceMs(view, service) &&
+    !steps.some((other) => other !== step && other.hasWritten)
   );
 }
 
-/** The steps that may have ended the failures of `step`. Once a deployment has begun, that takes a declared dependency. */
-function curesOf({ view, isUndo }: Input, steps: readonly Step[], step: Step, { atMs }: Batch): Step[] {
-  const [service] = servicesOf(view, [step]);
-  const beganAtMs = historyOf(view, service!.spec.Labels?.[stackLabel] ?? '').at(-1)?.createdAtMs ?? 0;
+/** True if the service's requests have failed a deployment since the last success, and neither it nor a dependency has changed since. */
+function hasUnansweredFailure(
+  history: readonly Readonly<Deployment>[],
+  steps: readonly Step[],
+  step: Step,
+): boolean {
+  const needed = neededBy(steps, step).flatMap(({ name, isJob }) => (isJob ? [] : name));
+  for (const { state, reason, steps: earlier } of history.toReversed()) {
+    if (state === 'failed' && reason?.includes(`requests to service ${step.name} `)) return true;
+    if (state === 'succeeded' || earlier.some(({ name, hasWritten }) => hasWritten && needed.includes(name)))
+      break;
+  }
+  return false;
+}
+
+/** The step, and those of its declared dependencies. */
+function neededBy(steps: readonly Step[], step: Step): Step[] {
   const needed = new Set([step]);
   for (const { after = [] } of needed)
     for (const other of steps) if (after.some(({ name }) => name === other.name)) needed.add(other);
-  return steps.filter(
-    (each) => each === step || (each.hasWritten && (isUndo || atMs <= beganAtMs || needed.has(each))),
-  );
+  return [...needed];
 }
 
 /** A task that started, or a job that ended, after the last failure may have been the cure. Silence alone is none. */
@@ -139,22 +161,35 @@ const hasStartedSince = (view: ClusterView, steps: readonly Step[], { atMs, star
 
 /**
  * A new leader has counted no requests yet, which does not show that none fails. Nor has a service that gets another's
- * route only at the end, as after a rename. `sinceMs` is when the deployment began to wait.
+ * route only at the end, as after a rename. And no monitor time follows a job or the removal of a service, although
+ * either can break a site. `sinceMs` is when the deployment began to wait.
  */
 export function uncountedRequests(
-  { view, nowMs, requests }: Input,
+  { view, nowMs, requests, isUndo }: RequestInput,
   steps: readonly Step[],
   sinceMs = nowMs,
 ): RouteFailure | undefined {
   if (requests === undefined) return undefined;
   const isEarly = (fromMs: number): boolean => Math.abs(nowMs - fromMs) < waitsMs.usual;
-  const isUntried = (service: Readonly<Service>): boolean =>
-    requests.of(view, service, nowMs).recent.reduce((sum, batch) => sum + batch.requests, 0) < 2 * countMin;
+  const countAfter = (service: Readonly<Service>, afterMs: number): number =>
+    total(
+      requests.of(view, service, nowMs).recent.filter(({ atMs }) => atMs > afterMs),
+      'requests',
+    );
+  const isRouted = (service: Readonly<Service>): boolean => presentRoutes(view, [service]).length > 0;
+  const hasMoreVisitors = (service: Readonly<Service>): boolean =>
+    countAfter(service, sinceMs - waitsMs.usual) > 0 && countAfter(service, sinceMs + roundMs) < 2 * countMin;
+  const mayHaveBroken = !isUndo && steps.some((step) => (step.hasWritten && step.isJob) || hasPruned(step));
   const waits =
-    (isEarly(requests.countedSinceMs) && presentRoutes(view, servicesOf(view, steps)).length > 0) ||
-    (isEarly(sinceMs) && heirsOf(view, steps).some(isUntried));
+    (isEarly(requests.countedSinceMs) && servicesOf(view, steps).some(isRouted)) ||
+    (isEarly(sinceMs) &&
+      (heirsOf(view, steps).some((service) => countAfter(service, -Infinity) < 2 * countMin) ||
+        (mayHaveBroken && servicesOf(view, steps).filter(hasMoreVisitors).some(isRouted))));
   return waits ? { reason: 'no requests have been counted', waitMs: Infinity } : undefined;
 }
+
+const hasPruned = ({ stage, kind, state }: Step): boolean =>
+  stage === 'prune' && kind === 'service' && state === 'done';
 
 /** The services that have gained a route, once the deployment has pruned a service or taken a route from one. */
 function heirsOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
@@ -165,69 +200,34 @@ function heirsOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[]
   const hasSiteThatLacks = (one: ServiceSpec | undefined, other: ServiceSpec | undefined): boolean =>
     takesSite({ before: other, after: one }, { before: one, after: other });
   const hasGiver =
-    steps.some(({ stage, kind, state }) => stage === 'prune' && kind === 'service' && state === 'done') ||
-    written.some(({ spec, previousSpec }) => hasSiteThatLacks(previousSpec, spec));
+    steps.some(hasPruned) || written.some(({ spec, previousSpec }) => hasSiteThatLacks(previousSpec, spec));
   return hasGiver ? written.filter(({ spec, previousSpec }) => hasSiteThatLacks(spec, previousSpec)) : [];
 }
 
-export const failsEveryRequest = ({ view, nowMs, requests }: Input, service: Readonly<Service>): boolean =>
-  latest(requests?.of(view, service, nowMs).recent ?? [], 'errors', 1) !== undefined;
+export const failsEveryRequest = (
+  { view, nowMs, requests }: RequestInput,
+  service: Readonly<Service>,
+): boolean => latest(requests?.of(view, service, nowMs).recent ?? [], 'errors', 1) !== undefined;
 
-export const servesSomeRequests = (input: Input, service: Readonly<Service>): boolean =>
+export const servesSomeRequests = (input: RequestInput, service: Readonly<Service>): boolean =>
   input.requests !== undefined &&
-  hasSuccess(input.requests.of(input.view, service, input.nowMs)) &&
+  hasSuccess(input.requests.of(input.view, service, input.nowMs).recent) &&
   !failsEveryRequest(input, service);
 
-/** Errors that are fewer, or older than the deployment, only earn a warning. */
-export function withErrorWarning({ view, nowMs, requests }: Input, step: Step): Step {
+/** For a deployment that succeeds. Errors that are fewer or older than it, and a 4xx status, only earn a warning. */
+export function withErrorWarning({ view, nowMs, requests }: RequestInput, given: Step): Step {
+  const step = withoutRequestWarning(given);
   const [service] = servicesOf(view, [step]);
-  const failed =
-    service && requests && latest(requests.of(view, service, nowMs).recent, 'errors', shares.problem);
-  if (failed === undefined) return step;
-  const warning = `${failed.count} of its last ${failed.requests} requests got a 5xx status. See "enxame logs ${step.name}"`;
-  return { ...step, warnings: [...(step.warnings ?? []), warning] };
-}
-
-/** Any answer, even an error page, shows that the program serves. */
-function whySilent({ spec }: Readonly<Service>, { recent }: ServiceRequests): string | undefined {
-  const failed = latest(recent, 'unanswered', 1);
-  return failed && `the last ${failed.count} requests to service ${spec.Name} got no answer from it`;
-}
-
-function whyBroken(
-  { spec }: Readonly<Service>,
-  { recent, before }: ServiceRequests,
-  share: number,
-): string | undefined {
-  const [failed, earlier] = [latest(recent, 'errors', share), latest(before, 'errors', shares.problem)];
-  if (failed === undefined || (earlier !== undefined && !isWorse(failed, earlier))) return undefined;
-  return `${failed.count} of the last ${failed.requests} requests to service ${spec.Name} got a 5xx status`;
-}
-
-interface Failures {
-  count: number;
-  requests: number;
-  spanMs: number;
-}
-
-/** The share alone also grows when only the poller of a broken URL is left, and the rate alone when traffic grows. */
-const isWorse = (now: Failures, earlier: Failures): boolean =>
-  (['requests', 'spanMs'] as const).every(
-    (per) => now.count / now[per] >= (worsening * earlier.count) / earlier[per],
-  );
-
-/** The latest few failures and the number of requests that they are among, if they make up the given share of those. */
-function latest(
-  batches: readonly Batch[],
-  kind: 'errors' | 'unanswered',
-  shareMin: number,
-): Failures | undefined {
-  const sum = { count: 0, requests: 0, spanMs: 0 };
-  for (const batch of batches) {
-    sum.count += batch[kind];
-    sum.spanMs = batches[0]!.atMs - batch.atMs + trafficPeriodsMs.busy;
-    sum.requests += batch.requests - (kind === 'errors' ? batch.rejected : 0);
-    if (sum.count >= countMin) return sum.count >= shareMin * sum.requests ? sum : undefined;
-  }
-  return undefined;
+  const { recent = [], before = [] } = (service && requests?.of(view, service, nowMs)) ?? {};
+  const warned = (what: string): Step => ({
+    ...step,
+    warnings: [...(step.warnings ?? []), `${what}. See "enxame logs ${step.name}"`],
+  });
+  const failed = latest(recent, 'errors', shares.problem);
+  if (failed !== undefined)
+    return warned(`${failed.count} of its last ${failed.requests} requests got a 5xx status`);
+  const rejected = total(recent, 'rejected');
+  return rejected >= 2 * countMin && !hasSuccess(recent) && hasSuccess(before)
+    ? warned(`its last ${rejected} requests got a 4xx status`)
+    : step;
 }

@@ -14,6 +14,8 @@ const gatewayWaitMs = { starting: 60_000, down: 10_000, disabled: 0, traefik: 0 
 export interface RouteFailure {
   reason: string;
   waitMs: number;
+  /** The service may work by now, so nothing is undone or held against its version. */
+  isDoubt?: boolean;
 }
 
 /**

@@ -4,7 +4,7 @@
  * order, unless it leads to a newer deployment. Pure.
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
-import { isWanted, type ClusterView, type Service, type Task } from '#libs/model';
+import { isWanted, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
 import { refutationOf, undoesProven } from '#libs/orchestrator';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isProven, isUp } from './judge-service.js';
@@ -72,12 +72,8 @@ export function withUndoOrder(
       return down.has(step) ? !isProven(view, live) : failsEveryRequest({ view, nowMs, requests }, live);
     }),
   );
-  const goesBeside = (dependent: Step, dependency: Step): boolean => {
-    const { after: spec } = changeOf(dependency);
-    const staysUp =
-      spec?.UpdateConfig?.Order === 'start-first' && spec.RollbackConfig?.Order !== 'stop-first';
-    return urgent.has(dependent) && staysUp && !down.has(dependency);
-  };
+  const goesBeside = (dependent: Step, dependency: Step): boolean =>
+    urgent.has(dependent) && staysUpInUndo(changeOf(dependency).after) && !down.has(dependency);
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
   // Recreate pruned services early. If one of them fails, the versions that work without it stay.
@@ -104,6 +100,9 @@ export function withUndoOrder(
   );
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
+
+export const staysUpInUndo = (target: ServiceSpec | undefined): boolean =>
+  target?.UpdateConfig?.Order === 'start-first' && target.RollbackConfig?.Order !== 'stop-first';
 
 /** One replica that serves is enough, because the service then has something to lose. */
 function works(

@@ -122,6 +122,7 @@ function serviceOf(text: string): ServiceRequestDto {
         ? { Global: {} }
         : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
+    ...(has('one-by-one') && { UpdateConfig: { Order: 'start-first', Parallelism: 1 } }),
     ...(has('continue') && { UpdateConfig: { FailureAction: 'continue' } }),
     ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
   };
@@ -150,21 +151,23 @@ export class Stage {
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
   #access = rootAccess();
-  /** The tags that get no request (`none`), no answer (`fail`), or new errors (`bug`, or `part` for some) or old ones (`err`). */
+  /** The tags that get no request (`none`), no answer (`fail`), or new errors (`bug`, `beside` old tasks that have none, or `part` for some) or old ones (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #requests: Requests = {
     countedSinceMs: -Infinity,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
-      const errors = ['fail', 'bug', 'part', 'err'].includes(how ?? '') ? 9 : 0;
+      const errors = ['fail', 'bug', 'beside', 'part', 'err'].includes(how ?? '') ? 9 : 0;
       const counts = {
         requests: how === 'part' ? 12 : errors || 10,
         errors,
         rejected: 0,
         unanswered: how === 'fail' ? 9 : 0,
       };
-      const batch = { atMs, ...counts, hasOwnError: how === 'bug' };
-      return { recent: how === 'none' ? [] : [batch], before: how === 'err' ? [batch] : [] };
+      const batch = { atMs, ...counts, hasOwnError: how === 'bug' || how === 'beside' };
+      const recent = how === 'none' ? [] : [batch];
+      const older = how === 'beside' ? [{ ...batch, errors: 0 }] : [];
+      return { recent, current: recent, older, before: how === 'err' ? [batch] : [] };
     },
   };
 
