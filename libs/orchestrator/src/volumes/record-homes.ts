@@ -84,7 +84,7 @@ function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Chan
   const pinnedBy = pinnersOf(view, stored?.pinnedBy ?? [], uses);
   const owner = standbyOwners(view).get(volume);
   if (pinnedBy.length === 0 && owner === undefined)
-    return stored === undefined ? [] : planUnpinning(view, stored);
+    return stored === undefined ? [] : planUnpinning(view, stored, uses);
   const pinners = pinnedBy.length > 0 ? pinnedBy : usersOf(view, [volume]).map(({ spec }) => spec.Name);
   const tasks = uses
     .filter(({ service }) => stored?.node !== undefined || pinners.includes(service.spec.Name))
@@ -108,13 +108,18 @@ function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Chan
   return Object.keys(fields).length === 0 ? [] : [volumeHomes.patch(stored, fields)];
 }
 
-/** The home of a volume that had a standby stays, with an empty `pinnedBy`, until its node is known to be up. */
-function planUnpinning(view: ClusterView, home: Readonly<VolumeHome>): Change[] {
+/**
+ * The home of a volume that had a standby stays, with an empty `pinnedBy`, until its node is known to be up. It also
+ * outlasts a drain, or giving up a handover would start the database on an empty volume.
+ */
+function planUnpinning(view: ClusterView, home: Readonly<VolumeHome>, uses: readonly Use[]): Change[] {
   const { id, node, pinnedBy, version } = home;
   const isWaiting = pinnedBy.length === 0;
-  const stays =
-    node !== undefined &&
-    (hasStandbyOrLease(view, id) || (isWaiting && resolveNode(view, node)?.status.state !== 'ready'));
+  const { status, spec } = (node && resolveNode(view, node)) ?? {};
+  const isAway =
+    status?.state !== 'ready' ||
+    (spec?.Availability === 'drain' && uses.some(({ service }) => !isPerNode(service.spec)));
+  const stays = node !== undefined && (hasStandbyOrLease(view, id) || (isWaiting && isAway));
   if (!stays) return [volumeHomes.delete(id, version)];
   return isWaiting ? [] : [volumeHomes.patch(home, { pinnedBy: [] })];
 }

@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
+import { standbyRule } from './standby-rule.js';
 import { standbyFindings } from './standby-states.js';
 import { presentPromotion } from './standbys.controller.js';
 import { StandbyWorld } from './testing/standby-world.js';
@@ -201,6 +202,23 @@ describe('drains and the standby on n2 of a database on n1', () => {
       cluster.deploy({ 'enxame.standby': 'off' });
       await cluster.runFor(30_000);
       expect(cluster.busyNodes).to.deep.equal([]);
+    });
+
+    it('the tasks wait for their data if the label was its only pin', async () => {
+      await start();
+      drain('n2', 'n1');
+      await stall();
+      const before = view().serviceByName('db')!;
+      const spec = { ...before.spec, Labels: { 'enxame.standby': 'off' } };
+      expect([...standbyRule({ view: view(), spec, before })].join()).to.contain(
+        'service db stops, because n1 has its data and is drained',
+      );
+      cluster.relabel(spec.Labels);
+      await cluster.runFor(60_000);
+      expect([cluster.busyNodes, cluster.home, rows()]).to.deep.equal([[], 'n1', []]);
+      cluster.setAvailability('n1', 'active');
+      await cluster.runFor(30_000);
+      expect([cluster.places, cluster.home]).to.deep.equal([['n1', 'n1'], '']);
     });
 
     it('a new leader keeps the tasks and the unfinished copy while the nodes reconnect', async () => {

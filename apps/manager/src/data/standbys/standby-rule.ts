@@ -12,8 +12,10 @@ import {
 import {
   fixedVolumesOf,
   hasTemplatedMounts,
+  homeOf,
   isPerNode,
   needsSeveralNodes,
+  resolveNode,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, whyNoLeases } from './failover-rules.js';
@@ -27,15 +29,14 @@ import {
 } from './volume-groups.js';
 
 const label = serviceLabels.standby.intervalMs;
+const asks = (spec: ServiceSpec): boolean => settingsOf(spec).standby.intervalMs !== undefined;
 
 export function* standbyRule({ view, spec, before }: RuleInput): Objections {
-  if (settingsOf(spec).standby.intervalMs === undefined) {
-    if (
-      !label.isSetOn(spec) &&
-      before !== undefined &&
-      settingsOf(before.spec).standby.intervalMs !== undefined
-    )
+  if (!asks(spec)) {
+    if (before === undefined || !asks(before.spec)) return;
+    if (!label.isSetOn(spec))
       yield `without the label ${label.name}, service ${spec.Name} no longer keeps a standby of its volumes. If that is intended, set ${label.name}=off`;
+    yield* drainWarning({ view, spec });
     return;
   }
   const { ContainerSpec: container, Placement: placement } = spec.TaskTemplate;
@@ -62,6 +63,16 @@ export function* standbyRule({ view, spec, before }: RuleInput): Objections {
     yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. A drain takes them along, but they are lost with the node. Mount a named volume there if it holds data`;
   if ([...view.nodes.all()].filter((node) => satisfiesConstraints(node, placement?.Constraints)).length < 2)
     yield `service ${spec.Name} gets no standby until a second node can run it`;
+}
+
+/** Only the standby label keeps tasks running on a drained home. */
+function* drainWarning({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): Objections {
+  if (isPerNode(spec) || groupWith({ view, spec }).some(asks)) return;
+  for (const volume of fixedVolumesOf(spec.TaskTemplate).keys()) {
+    const home = homeOf(view, volume)?.node;
+    if (home && resolveNode(view, home)?.spec.Availability === 'drain')
+      return yield `service ${spec.Name} stops, because ${home.hostname} has its data and is drained. Run "docker node update --availability active ${home.hostname}" or "enxame volume move ${volume} --to NODE"`;
+  }
 }
 
 /** Rejects an automatic failover that could never happen. */
@@ -100,7 +111,6 @@ function groupWith({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): ServiceSpe
 export function* sharedStandbyRule({ view, spec }: RuleInput): Objections {
   if (!label.isSetOn(spec) && labelledServices(view.services).length === 0) return;
   if (isPerNode(spec)) return;
-  const asks = (each: ServiceSpec): boolean => settingsOf(each).standby.intervalMs !== undefined;
   const group = groupWith({ view, spec });
   const [asker, off] = [group.find(asks), group.find((each) => label.isSetOn(each) && !asks(each))];
   if (asker !== undefined && off !== undefined)
@@ -120,7 +130,7 @@ export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
     yield `service ${spec.Name} joins the standbys of ${joined.map(({ owner }) => owner.spec.Name).join(' and ')} into one. Until one node has a copy of all their volumes, none of them fails over by itself`;
   const { name } = serviceLabels.standby.failover;
   const manual = group.find(forbidsFailover);
-  const undecided = group.find((each) => !isAuto(each) && settingsOf(each).standby.intervalMs !== undefined);
+  const undecided = group.find((each) => !isAuto(each) && asks(each));
   if (manual !== undefined)
     yield `service ${auto.Name} will not fail over by itself, because it shares a standby with ${manual.Name}, which has ${name}=manual`;
   else if (undecided !== undefined)
