@@ -110,19 +110,20 @@ describe('networks and ports of docker run', function () {
       'router',
       'sh',
       '-c',
-      'ip addr add 10.179.0.200/24 dev eth0; ip addr add 192.0.2.1/32 dev lo',
+      'ip addr add 10.179.0.200/24 dev eth0; ip addr add 198.51.100.1/32 dev lo',
     );
     expect(await neighbour('ip -o -4 addr show eth0; ip route'))
       .to.match(/inet 10\.179\.0\.\d+\/24 brd 10\.179\.0\.255/)
       .and.include('default via 10.179.0.1 ');
-    const targets = ['10.179.0.255', '224.0.0.1', '10.179.0.200', '192.0.2.1'];
+    // A new link may drop its first packet. ARP asks again, but nothing repeats a broadcast, so that goes second.
+    const targets = ['10.179.0.200', '10.179.0.255', '224.0.0.1', '198.51.100.1'];
     const pings = targets.map((address) => `ping -c 1 -w 10 ${address}`);
-    const replies = await neighbour(['ip route add 192.0.2.0/24 via 10.179.0.10', ...pings].join('; '));
+    const replies = await neighbour(['ip route add 198.51.100.0/24 via 10.179.0.10', ...pings].join('; '));
     expect(replies.match(/bytes from [\d.]+/g)?.map((line) => line.split(' ')[2])).to.deep.equal([
-      '10.179.0.10',
-      '10.179.0.10',
       '10.179.0.200',
-      '192.0.2.1',
+      '10.179.0.10',
+      '10.179.0.10',
+      '198.51.100.1',
     ]);
     const published = 'timeout 10 wget -q -O - http://10.179.0.1:18079/of-the-image';
     expect(await docker('exec', 'router', 'sh', '-c', published), 'its own port').to.equal('from the image');
@@ -338,17 +339,17 @@ describe('networks and ports of docker run', function () {
   it('assigns MAC addresses as requested or derived from the IP address, and IP addresses only from the range', async () => {
     const range = [
       '--subnet',
-      '10.79.0.0/16',
+      '10.180.0.0/16',
       '--ip-range',
-      '10.79.5.2/31',
+      '10.180.5.2/31',
       '--aux-address',
-      'router=10.79.5.3',
+      'router=10.180.5.3',
     ];
     await docker('network', 'create', ...range, '-o', 'com.docker.network.driver.mtu=1400', 'ranged');
     const show = ['--network', 'ranged', busyboxImage, 'ip', 'addr', 'show', 'eth0'];
     expect(await docker('run', '--rm', ...show))
-      .to.include('inet 10.79.5.2/')
-      .and.include('link/ether 02:42:0a:4f:05:02')
+      .to.include('inet 10.180.5.2/')
+      .and.include('link/ether 02:42:0a:b4:05:02')
       .and.include('mtu 1400');
     const mac = '92:d0:c6:0a:29:33';
     expect(await docker('run', '--rm', '--mac-address', mac, ...show)).to.include(`link/ether ${mac}`);
