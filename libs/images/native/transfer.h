@@ -16,6 +16,7 @@
  *   enxame-unpack describe FOLDER   writes the names and hashes of FOLDER/_data to stdout
  *   enxame-unpack follow RESERVE SCRATCH NAME DIRECTORY [NAME DIRECTORY]...
  *   enxame-unpack apply FOLDER      applies one round from stdin to FOLDER/_data, and syncs it
+ *   enxame-unpack outline FOLDER    prints a hash of the names, owners, modes, sizes and times in FOLDER/_data
  *
  * `follow` first reads a description from stdin, so it sends only what that copy lacks. It then makes one pass for each byte
  * on stdin: `l` while the writers are live, and `f` while they are frozen, which ends a round. After each pass it prints on
@@ -78,6 +79,7 @@ enum { payload_bytes_max = 1 << 20 };
 int transfer_send(const char *directory);
 int transfer_receive(const char *folder);
 int transfer_describe(const char *folder);
+int transfer_outline(const char *folder);
 int transfer_follow(int argc, char **argv);
 int transfer_apply(const char *folder);
 

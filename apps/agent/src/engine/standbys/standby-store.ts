@@ -15,6 +15,7 @@ import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
@@ -28,6 +29,8 @@ interface State {
   roundId?: string | undefined;
   /** Set while a committed journal may not have been fully applied to the copy. */
   hasJournal?: true | undefined;
+  /** What the copy looked like after its last round. The source knows only what it has sent, not what is still here. */
+  outline?: string | undefined;
   /** Set once the promotion of the copy to real volumes has begun. */
   isPromoted?: true;
 }
@@ -44,6 +47,7 @@ export interface IncomingRound<Result> {
 }
 
 const spaceCheckBytes = 8 << 20;
+const damage = "something has changed or removed files of the standby's copy";
 
 export class StandbyStore {
   readonly #deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> };
@@ -71,7 +75,8 @@ export class StandbyStore {
       const state = await settle(folder);
       if (state.isPromoted) throw new EnxameError('failed-precondition', promotedAlready);
       makeFolderSync(join(folder, '_data'));
-      const goesOn = follows !== undefined && follows === state.roundId;
+      const outline = await outlineOf(folder);
+      const goesOn = follows !== undefined && follows === state.roundId && outline === state.outline;
       if (!goesOn) await writeState(folder, { ...state, roundId: undefined });
       const hasJournal = state.volumes !== undefined;
       try {
@@ -92,7 +97,11 @@ export class StandbyStore {
         if (result.sentBytes !== counted.bytes)
           throw new EnxameError('data-damaged', 'the copy was interrupted');
         if (hasJournal && counted.bytes > (await spareBytes(folder))) throw noSpace(counted.bytes);
-        this.#received.set(id, { volumes, roundId, ...(hasJournal && { hasJournal }) });
+        this.#received.set(id, {
+          volumes,
+          roundId,
+          ...(hasJournal ? { hasJournal, outline } : { outline: await outlineOf(folder) }),
+        });
         return result;
       } catch (error) {
         await rm(join(folder, 'journal'), { force: true });
@@ -109,6 +118,7 @@ export class StandbyStore {
       const state = this.#received.get(id);
       this.#received.delete(id);
       if (state?.roundId !== roundId) throw new EnxameError('conflict', 'the copy was interrupted');
+      if (await isDamaged(folder, state)) throw new EnxameError('data-damaged', damage);
       await syncFolder(folder);
       await writeState(folder, state);
       await settle(folder);
@@ -140,6 +150,11 @@ export class StandbyStore {
           throw new EnxameError('not-found', `there is no complete copy of volume ${name}`);
         return copy;
       });
+      if (!state.isPromoted && (await isDamaged(folder, state)))
+        throw new EnxameError(
+          'data-damaged',
+          `${damage}. The next round repairs it. If the home is lost, restore a backup, which keeps what is left of the copy as a volume`,
+        );
       const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
       for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
       if (afterLease) this.#witness.requireEnded(id, performance.now());
@@ -218,6 +233,7 @@ export class StandbyStore {
       await syncTree(folder);
       await writeState(folder, {
         volumes: copies.map(({ name, createdAtMs, labels }) => ({ name, createdAtMs, labels })),
+        outline: await outlineOf(folder),
       });
     });
   }
@@ -264,11 +280,25 @@ async function settle(folder: string): Promise<State> {
   const journal = join(folder, 'journal');
   if (hasJournal) {
     await apply(folder, createReadStream(journal), new AbortController().signal);
+    state.outline = await outlineOf(folder);
     await writeState(folder, state);
   }
   await rm(journal, { force: true });
   return state;
 }
+
+async function outlineOf(folder: string): Promise<string> {
+  const program = spawn(defaultUnpackProgram(), ['outline', folder], { env: {} });
+  const [outline] = await Promise.all([
+    text(program.stdout),
+    finished(program, new AbortController().signal),
+  ]);
+  return outline;
+}
+
+/** A copy from 0.9.0 has no outline until its next round. */
+const isDamaged = async (folder: string, { outline }: State): Promise<boolean> =>
+  outline !== undefined && outline !== (await outlineOf(folder));
 
 async function apply(folder: string, round: AsyncIterable<Buffer>, signal: AbortSignal): Promise<void> {
   const program = spawn(defaultUnpackProgram(), ['apply', folder], { env: {} });

@@ -47,6 +47,11 @@ describe('a standby', function () {
   const copied = (of = folder()) => digests((name) => join(of, '_data', name));
   const runtime = { list: () => [] };
 
+  function patchState(fields: object): void {
+    const file = join(folder(), 'state.json');
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...fields }));
+  }
+
   function connect(): void {
     source?.stop();
     source = new StandbySource({
@@ -174,6 +179,27 @@ describe('a standby', function () {
     expect((await round()).length).to.be.within(8_192, 16_000);
   });
 
+  for (const damage of ['rm a', ': > b', 'echo c > b', 'mv b d', 'chmod 0 d', 'rm -r ../../_data'])
+    it(`is repaired, and not promoted until then, after "${damage}" in its copy`, async () => {
+      const spoil = () => sh(damage, join(folder(), '_data', 'data'));
+      await round();
+      spoil();
+      expect(await failureOf(store.promote('one', names))).to.contain('changed or removed files');
+      await round();
+      const { roundId } = await receive();
+      spoil();
+      expect(await failureOf(store.commit('one', roundId))).to.contain('changed or removed files');
+      await round();
+      await store.promote('one', names);
+    });
+
+  it('promotes a copy that an earlier version has stored without an outline', async () => {
+    await round();
+    patchState({ outline: undefined });
+    await store.promote('one', names);
+    expect(await digests((name) => there.sourceOf(name))).to.deep.equal(await original());
+  });
+
   it('reads and sends under 1% of unchanged volumes, and needs no more memory for more files', async () => {
     await round();
     const smallKb = senderFigure('status', 'RssAnon');
@@ -297,8 +323,10 @@ describe('a standby', function () {
         const offsets = [...recordOffsets(sent), sent.length];
         // Half of the journals are applied in full first, which is the hardest case for applying them again.
         const input = cut % 2 === 0 ? sent : sent.subarray(0, offsets[cut % offsets.length]);
+        patchState({ roundId, hasJournal: true });
         spawnSync(defaultUnpackProgram(), ['apply', folder()], { input });
-        await store.commit('one', roundId);
+        // Any use of the copy first applies a committed journal.
+        expect(await failureOf(store.promote('one', ['other']))).to.contain('no complete copy');
         expect(await copied()).to.deep.equal(await original());
       }
     });
