@@ -185,6 +185,21 @@ describe('planning alerts', () => {
     expect(story.pass(50, broken('shop_db')), 'while it starts again').to.deep.equal([]);
   });
 
+  it("names a standby that can take over in its dead node's alert", () => {
+    const story = new Story();
+    const commands = ['enxame volume promote data'];
+    const standby = {
+      key: 'standby/volume/data',
+      message: 'It can take over.',
+      commands,
+      causeKey: 'node-2',
+    };
+    story.pass(100, broken('db', standby), deadNode);
+    expect(story.notices.map(({ details, commands: [first] }) => [details.at(-1), first])).to.deep.equal([
+      [standby.message, ...commands],
+    ]);
+  });
+
   it('is quiet during a planned reboot, until the node is overdue', () => {
     const story = new Story();
     const db = broken('db', { causeKey: 'node-2' });

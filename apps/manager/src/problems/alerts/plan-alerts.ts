@@ -169,10 +169,21 @@ class Pass {
       if (!(isDue || isWorse) || !this.#hasRoom(destination) || isMuted) continue;
       const changed = hasNewOutage ? outages.slice(0, 10) : isWorse && worst !== cause ? [worst] : [];
       const news = changed.map((each) => subjectOf(each).message);
+      // A dead node's own advice does not bring its databases back.
+      const standbys = affected
+        .filter(({ key }) => key.startsWith('standby/'))
+        .slice(0, 5)
+        .map(subjectOf);
       this.#queue(destination, {
         ...subject,
         severity: worst.severity,
-        details: [...news, ...affectedLine(cause, affected), ...subject.details],
+        details: [
+          ...news,
+          ...affectedLine(cause, affected),
+          ...standbys.map(({ message, details }) => [message, ...details].join(' ')),
+          ...subject.details,
+        ],
+        commands: [...new Set([...standbys, subject].flatMap(({ commands }) => commands))],
         type: cause.isEvent ? 'event' : lastMs === undefined || isWorse ? 'problem' : 'reminder',
         ...(isWorse && { isWorse }),
         sinceMs,
