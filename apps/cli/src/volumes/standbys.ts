@@ -110,7 +110,8 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   console.log(
     `${to} is now the home of ${volumes.join(', ')}. ${lostSeconds === undefined ? 'Nothing was lost' : `At most ${lostSeconds} seconds of writes were lost`}.`,
   );
-  if (divergedVolumes.length > 0) console.log(`${from} will keep its data as ${divergedVolumes.join(', ')}.`);
+  if (divergedVolumes.length > 0)
+    console.log(`${from} will keep its data as ${divergedVolumes.join(', ')}, if it still has it.`);
 
   for (
     const untilMs = performance.now() + startWaitMs;

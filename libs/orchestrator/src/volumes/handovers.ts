@@ -4,9 +4,10 @@
  */
 import { standbysFeature, type ClusterView, type NodeId, type Task } from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
+import { isPerNode } from './pins.js';
 import { standbyOwners } from './standby-groups.js';
 import { standbys } from './standbys.js';
-import { isNode, resolveNode, volumeHomes } from './tables.js';
+import { isNode, locationsOfVolume, resolveNode, volumeHomes } from './tables.js';
 import { dataNodesOf } from './volume-data.js';
 
 const isOn = (view: ClusterView, volume: string, nodeId: NodeId | undefined): boolean =>
@@ -22,9 +23,17 @@ function volumesHandedOver(view: ClusterView, task: Readonly<Task>, nodeId: Node
   const volumes = [...owners].flatMap(([name, owner]) =>
     own.some((each) => owners.get(each) === owner) && !volumeHomes.rows(view).get(name)?.isShared ? name : [],
   );
+  // A service that had a copy before the label pinned the volume is tied to that one.
+  const spec = view.services.get(task.serviceId)?.spec;
+  const hasOwnCopy = (name: string): boolean =>
+    !isPerNode(spec) &&
+    locationsOfVolume(view, name).some(
+      ({ service, node }) => service === spec?.Name && isNode(view, node, nodeId),
+    );
   const isHome =
-    volumes.some((name) => dataNodesOf(view, name).some((node) => isNode(view, node, nodeId))) &&
-    volumes.every((name) => !own.includes(name) || isOn(view, name, nodeId));
+    volumes.some(
+      (name) => hasOwnCopy(name) || dataNodesOf(view, name).some((node) => isNode(view, node, nodeId)),
+    ) && volumes.every((name) => !own.includes(name) || hasOwnCopy(name) || isOn(view, name, nodeId));
   return isHome ? volumes : [];
 }
 

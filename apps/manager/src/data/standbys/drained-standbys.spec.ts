@@ -82,6 +82,25 @@ describe('drains and the standby on n2 of a database on n1', () => {
     ]);
   });
 
+  it('has a problem for as long as first copies run out of space', async () => {
+    cluster = new StandbyWorld(['n1', 'n2', 'n3']);
+    cluster.deploy();
+    cluster.world.runFor(5_000);
+    cluster.commit([]);
+    const seen: string[] = [];
+    cluster.disturb = (step) => {
+      if (step !== 'before fetch') return;
+      seen.push(cluster.findings.join());
+      throw new Error('No space left on device');
+    };
+    await cluster.runFor(90_000);
+    expect(seen).to.have.length.within(3, 9);
+    for (const findings of seen.slice(1)) expect(findings).to.match(/^wrong: .*No space left/);
+    cluster.disturb = () => undefined;
+    await cluster.runFor(60_000);
+    expect(cluster.findings).to.deep.equal([]);
+  });
+
   it('leaves it, as a problem, until another node is free', async () => {
     await start();
     cluster.setAvailability('n3', 'pause');

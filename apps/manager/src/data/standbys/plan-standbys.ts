@@ -269,7 +269,10 @@ function planGroup(
   const active = chooseActive(view, rows, { group, home, nowMs });
   if (active === undefined) {
     const epoch = Math.max(1, ...rows.map((row) => row.epoch));
-    return void plan.changes.push(standbys.put({ id: newId(), volumes, epoch }));
+    // The next node may be as full as the last one, so the failure of a first copy stands until one succeeds.
+    const full = rows.find(({ copy, failure }) => copy === undefined && failure?.isFull)?.failure;
+    const failure = full && { atMs: full.atMs, error: full.error, code: 'resource-exhausted' as const };
+    return void plan.changes.push(standbys.put({ id: newId(), volumes, epoch, ...(failure && { failure }) }));
   }
   const isComplete = volumes.every((name) => Object.hasOwn(active.copy?.volumes ?? {}, name));
   const others = newestFirst(rows.filter((row) => row !== active));

@@ -130,6 +130,9 @@ describe('a database whose volumes are connected to those of services without a 
       'enxame volume use x --on n1',
       'enxame volume move z --to n1',
     ]);
+    world.patchNode('n2' as NodeId, { spec: { Role: 'worker', Availability: 'drain' } });
+    commit();
+    expect(places(), 'a drain spares the task with the other copy').to.deep.equal(['n1', 'n1', 'n2']);
     commit(planNewHome(world.view, 'x', node('n1')));
     move(['z'], 'n2', 'n1');
     expect(places()).to.deep.equal(['n1', 'n1', 'n1']);
@@ -162,6 +165,10 @@ describe('a database whose volumes are connected to those of services without a 
       const now = world.view.tasks.get(task!.id)!;
       expect([now.nodeId, now.desiredState]).to.deep.equal(['n2', 'running']);
       expect(handoverNoteOf(world.view, now)).to.contain('volume x is on another node');
+      expect(standbyFindings(world.view, world.nowMs)[0]?.commands).to.deep.equal([
+        'docker node update --availability active n2',
+        join,
+      ]);
     });
 
     it('has no plan for a handover', () => {

@@ -8,6 +8,7 @@ import {
   volumeDataOf,
   type NodeReference,
 } from '#libs/orchestrator';
+import { isInactive } from './standby-nodes.js';
 import { isUp, localVolumeNames, type VolumeGroup } from './volume-groups.js';
 
 /** The data that the service uses. It is not the home's if the service had a copy before the volume was pinned. */
@@ -60,5 +61,12 @@ export function splitOf(view: ClusterView, { volumes, services }: VolumeGroup): 
     .filter((home) => used.some(({ volume, node }) => volume === home.volume && node.id !== home.node.id))
     .map(({ volume, node }) => `enxame volume use ${volume} --on ${node.hostname}`);
   const away = sorted(nodes.slice(1).flatMap((node) => volumesOn(node)));
-  return { parts, commands: [...choices, `enxame volume move ${away.join(' ')} --to ${nodes[0]!.hostname}`] };
+  const { hostname } = nodes[0]!;
+  const activation = isInactive(resolveNode(view, nodes[0]!))
+    ? [`docker node update --availability active ${hostname}`]
+    : [];
+  return {
+    parts,
+    commands: [...activation, ...choices, `enxame volume move ${away.join(' ')} --to ${hostname}`],
+  };
 }

@@ -199,7 +199,12 @@ export class StandbyJobs {
         refusals.slice(0, refusalsShownMax).join('; ') || 'the cluster has no other node',
       );
     const { node } = best;
-    await this.#write(job, signal, (row) => [standbys.patch(row, { node, failure: undefined })]);
+    await this.#write(job, signal, (row) => [
+      standbys.patch(row, {
+        node,
+        ...(row.failure?.code !== 'resource-exhausted' && { failure: undefined }),
+      }),
+    ]);
   }
 
   async #update(job: Round, signal: AbortSignal): Promise<void> {
@@ -311,7 +316,7 @@ export class StandbyJobs {
    * failure at any step, they start again on the old node.
    */
   #handOver(job: Round, cancelled: AbortSignal): Promise<void> {
-    const { store, nodes } = this.#deps;
+    const { store, nodes, steadyClock } = this.#deps;
     const { group, from, to } = job;
     return this.#hold(group.volumes, cancelled, async (lock) => {
       const { signal } = lock;
@@ -320,9 +325,17 @@ export class StandbyJobs {
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
       const imageError = await this.#pullImages(group, to, signal);
       if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
-      const copy = await this.#sendRound(job, false, signal);
-      await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
-      await lock.stopTasks([from, to]);
+      let sentAtMs = 0;
+      const catchUp = async (): Promise<void> => {
+        const copy = await this.#sendRound(job, false, signal);
+        await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
+        sentAtMs = steadyClock.nowMs();
+      };
+      await catchUp();
+      // A task may write for minutes before it stops, and the home can be lost meanwhile.
+      await lock.stopTasks([from, to], async () => {
+        if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
+      });
       const lastRound = await this.#sendRound(job, true, signal);
       await sendAnonymousVolumes(nodes, store.view(), job, signal);
       await this.#promote(job, lock, group.volumes, { lastRound });

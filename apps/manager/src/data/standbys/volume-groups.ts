@@ -12,6 +12,7 @@ import {
   dataNodesOf,
   distinctNodes,
   fixedVolumesOf,
+  hasTasksToStop,
   heldServices,
   isLostVolume,
   labelledServices,
@@ -117,7 +118,12 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
   for (const name of volumes) {
     const lock = volumeLocks.rows(view).get(name);
     // Wait for a restore or an import: it replaces volumes one by one, so a round could copy a mix of old and new data.
-    if (lock?.stopsTasksOn !== undefined && lock.operation !== 'promotion')
+    // That begins only once the tasks have stopped, and they write until then.
+    if (
+      lock?.stopsTasksOn !== undefined &&
+      lock.operation !== 'promotion' &&
+      !hasTasksToStop(view, name, node.id)
+    )
       return { state: 'busy', home, reason: `volume ${name} is being ${volumeOperations[lock.operation]}` };
   }
   // A stack's undo gives up its locks when the leader changes, perhaps with only some volumes replaced.

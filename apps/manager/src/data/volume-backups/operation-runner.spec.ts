@@ -1,6 +1,6 @@
 import { eventually } from '#libs/concurrency/testing';
 import { EnxameError, supportedFeatures, type VolumeUser } from '#libs/model';
-import { lostVolumes } from '#libs/orchestrator';
+import { lostVolumes, volumeLocks } from '#libs/orchestrator';
 import { ResticError } from '#libs/restic';
 import { expect } from 'chai';
 import type { SelfNode } from '../../api/edge/self-node.js';
@@ -137,6 +137,14 @@ describe('a restore of two volumes', () => {
     node.afterDownload = () => node.users.set('two', [{ name: 'reader', isRunning: true }]);
     const error = 'volume two on node node-2 is in use by container reader. Stop the container first';
     expect(await restore()).to.deep.equal({ swapped: [], lost: [], error });
+  });
+
+  it('marks nothing if the node is lost while the tasks stop, so that a standby can take over', async () => {
+    store.watch(() => {
+      if (volumeLocks.rows(store.view()).get('one')?.stopsTasksOn) node.isReachable = false;
+    });
+    expect(await restore()).to.deep.equal({ swapped: [], lost: [], error: 'no route' });
+    expect(recordOf(store.view(), 'one')?.lastRestore).to.equal(undefined);
   });
 
   it('lets the tasks run on the old data if the first swap is refused', async () => {

@@ -35,7 +35,7 @@ import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
-import { VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
+import { replacedNodeOf, VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
 import { operationAhead } from '../volumes/volume-queue.js';
 import { refusal } from './backup-sources.js';
 import { afterInspection, afterListing, beforeBackup, type Listed } from './doubts.js';
@@ -359,6 +359,9 @@ export class OperationRunner extends LeaderLoop {
     const { node, backups } = plan;
     const volumes = staged.map(({ volume }) => volume);
     // A container may have begun to use a volume during the download.
+    await this.#replaceable(node, volumes, lock.signal);
+    // A stop can take minutes. Nothing is marked until the node has answered after it, so a failover can still follow.
+    await lock.stopTasks([...staged.map((swap) => replacedNodeOf(this.store.view(), swap)), node]);
     const copies = await this.#replaceable(node, volumes, lock.signal);
     const before = this.store.view();
     await write(planSwap);

@@ -100,22 +100,23 @@ describe('the lock of a volume', () => {
       expect([await outcomeAfter([promotion]), await outcomeAfter([])]).to.deep.equal([expected, expected]);
     });
 
-  it("is taken from a lost manager's backup within seconds of an automatic failover", async () => {
-    const sweeper = new AbandonedLocks(store, clock, () => undefined);
-    const route = { id: 's', volumes: ['data'], from: first, to: second };
-    await store.propose([
-      volumeLocks.put({ id: 'data', operation: 'backup', holderId: 'lost', renewals: 0 }),
-      promotions.put({ ...route, state: 'running', cause: 'failover', isAutomatic: true }),
-    ]);
-    const beganAtMs = nowMs;
-    sweeper.start();
-    await eventually('the release', 5_000, async () => {
-      nowMs += 1_000;
-      sweeper.reconciler.kick('time has passed');
-      return volumeLocks.rows(store.view()).get('data') === undefined;
-    }).finally(() => sweeper.stop());
-    expect(nowMs - beganAtMs).to.be.below(15_000);
-  });
+  for (const operation of ['backup', 'promotion'] as const)
+    it(`is taken from a lost manager's ${operation} within seconds, for a standby`, async () => {
+      const sweeper = new AbandonedLocks(store, clock, () => undefined);
+      const route = { id: 's', volumes: ['data'], from: first, to: second };
+      await store.propose([
+        volumeLocks.put({ id: 'data', operation, holderId: 'lost', renewals: 0 }),
+        promotions.put({ ...route, state: 'running', cause: 'failover', isAutomatic: true }),
+      ]);
+      const beganAtMs = nowMs;
+      sweeper.start();
+      await eventually('the release', 5_000, async () => {
+        nowMs += 1_000;
+        sweeper.reconciler.kick('time has passed');
+        return volumeLocks.rows(store.view()).get('data') === undefined;
+      }).finally(() => sweeper.stop());
+      expect(nowMs - beganAtMs).to.be.below(15_000);
+    });
 
   it('is refused during a move', async () => {
     const move = {

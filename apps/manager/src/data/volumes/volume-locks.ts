@@ -85,10 +85,22 @@ export interface HeldLock {
    * are kept as `replacedVolume`. The tasks start again when the lock is released.
    */
   swapIn(swap: Swap): Promise<{ replacedVolume: string | undefined }>;
-  /** Stops the tasks of all locked volumes, on these nodes and their stand-ins, until the lock is released. */
-  stopTasks(nodes: readonly NodeReference[]): Promise<void>;
+  /**
+   * Stops the tasks of all locked volumes, on these nodes and their stand-ins, until the lock is released. Calls
+   * `meanwhile` again and again while it waits for them.
+   */
+  stopTasks(nodes: readonly NodeReference[], meanwhile?: () => Promise<void>): Promise<void>;
   /** Stores the changes, unless the lock has been lost. */
   finish(plan: () => Change[]): Promise<void>;
+}
+
+/** The node whose copy of the volume a swap replaces. */
+export function replacedNodeOf(
+  view: ClusterView,
+  { volume, node }: Pick<Swap, 'volume' | 'node'>,
+): NodeReference {
+  const recorded = recordedNodesOf(view, volume);
+  return recorded.find(({ id }) => id === node.id) ?? recorded[0] ?? node;
 }
 
 function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
@@ -166,14 +178,15 @@ export class VolumeLocks {
             throw new EnxameError('conflict', 'the volumes are no longer locked');
           return [...own().map((row) => volumeLocks.patch(row, fields)), ...plan()];
         });
-      const stopTasks = async (nodes: readonly NodeReference[]): Promise<void> => {
+      const stopTasks: HeldLock['stopTasks'] = async (nodes, meanwhile) => {
         const locations = volumes.flatMap((name) => locationsOfVolume(this.store.view(), name));
-        const stopsTasksOn = [...nodes, ...locations.flatMap(({ standIn }) => standIn ?? [])].map(
-          ({ id }) => id,
-        );
+        const standIns = locations.flatMap(({ standIn }) => standIn ?? []);
+        const stopsTasksOn = [...new Set([...nodes, ...standIns].map(({ id }) => id))];
         await write({ stopsTasksOn });
-        while (volumes.some((name) => this.#hasTasksToStop(name, stopsTasksOn)))
+        while (volumes.some((name) => this.#hasTasksToStop(name, stopsTasksOn))) {
+          await meanwhile?.();
           await sleep(pollMs, undefined, { signal });
+        }
       };
       const swapIn = (swap: Swap): ReturnType<HeldLock['swapIn']> => this.#swapIn(swap, signal);
       return await work({ signal, swapIn, stopTasks, finish: (plan) => write({}, plan) });
@@ -255,8 +268,7 @@ export class VolumeLocks {
     { volume, node, digest, labels = {}, alongside }: Swap,
     signal: AbortSignal,
   ): ReturnType<HeldLock['swapIn']> {
-    const recorded = recordedNodesOf(this.store.view(), volume);
-    const from = recorded.find(({ id }) => id === node.id) ?? recorded[0] ?? node;
+    const from = replacedNodeOf(this.store.view(), { volume, node });
     const move = { id: volume, moveId: this.newId(), from, to: node, replace: true };
     // An unpinned task that left a dead node runs on an empty stand-in, and would keep writing there.
     const standIns = locationsOfVolume(this.store.view(), volume).flatMap(({ standIn }) => standIn?.id ?? []);
@@ -320,6 +332,8 @@ export class VolumeLocks {
 export class AbandonedLocks extends LeaderLoop {
   /** When each row expires, keyed by its ID and version. */
   #expiries = new Map<string, number>();
+  /** The holders of an earlier leader's promotions. They ended with its term, and may have stopped a database. */
+  #orphans: string[] = [];
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
@@ -338,6 +352,9 @@ export class AbandonedLocks extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
+    this.#orphans = [...volumeLocks.rows(this.store.view()).all()].flatMap(({ operation, holderId }) =>
+      operation === 'promotion' ? holderId : [],
+    );
     return [() => this.#expiries.clear()];
   }
 
@@ -353,8 +370,11 @@ export class AbandonedLocks extends LeaderLoop {
         .filter(({ move }) => !move)
         .map((row) => [volumeTurns, row] as const),
     ];
-    for (const [table, { id, version, operation }] of rows) {
-      const isInTheWay = table === volumeLocks && promotionBefore(view, { operation, volumes: [id] });
+    for (const [table, row] of rows) {
+      const { id, version, operation } = row;
+      const isInTheWay =
+        'holderId' in row &&
+        (this.#orphans.includes(row.holderId) || promotionBefore(view, { operation, volumes: [id] }));
       const atMs = Math.min(
         known.get(`${id} ${version}`) ?? Infinity,
         nowMs + (isInTheWay ? makesWayMs : abandonedAfterMs),
