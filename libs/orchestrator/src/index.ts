@@ -3,7 +3,7 @@ export * from './cron/index.js';
 export { isHalted } from './job.js';
 export { rebalancePatienceMs } from './moves.js';
 export { planOrchestration } from './plan.js';
-export type { Plan, PlanningInput, Term } from './planning.js';
+export type { Plan, PlanningInput, RolloutHold, Term } from './planning.js';
 export { exitsOnPurpose, updateRules } from './policy.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';

@@ -40,16 +40,20 @@ export function planReplicas(board: ServiceBoard): void {
 /**
  * Sorts slots so that those to keep come first: running, then starting, then ended. Among running slots, every node's
  * first slot comes before any node's second. So scaling down first removes tasks that are not running, then tasks on
- * the nodes with the most replicas, highest slot first.
+ * the nodes with the most replicas, highest slot first. While a deployment doubts the new version, old tasks stay.
  */
 function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const copiesOnNode = new Map<NodeId, number>();
+  const isHeld = board.input.holdOnRollout?.(board.input.view, board.service) !== undefined;
   const ranked = slots.map((slot) => {
     const running = slot.tasks.findLast((task) => isWanted(task) && board.isRunning(task));
     const nodeId = running?.nodeId;
     const copy = nodeId === undefined ? 0 : (copiesOnNode.get(nodeId) ?? 0);
     if (nodeId !== undefined) copiesOnNode.set(nodeId, copy + 1);
-    const worth = running !== undefined ? 2 : Number(slot.tasks.some(isLive));
+    const worth =
+      running !== undefined
+        ? 2 + Number(isHeld && !board.isCurrent(running))
+        : Number(slot.tasks.some(isLive));
     return { slot, worth, copy };
   });
   ranked.sort((a, b) => b.worth - a.worth || a.copy - b.copy);

@@ -109,14 +109,14 @@ function planReplacing(board: ServiceBoard): void {
     if (latestOf(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
     return;
   }
-  const isHeld = board.input.isRolloutHeld?.(board.input.view, board.service) === true;
-  if (isHeld) withdrawUnproven(board);
+  const hold = board.input.holdOnRollout?.(board.input.view, board.service);
+  if (hold === 'failing') withdrawUnproven(board);
   if (ports?.is === 'waiting') return;
-  replaceSlots(board, rules, isHeld);
+  replaceSlots(board, rules, hold);
   if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
-  else if (hasRun && ports?.is === 'open')
+  else if (hasRun && ports?.is === 'open' && hold === undefined)
     end(board, {
       state: 'succeeded',
       stage: 'replaced',

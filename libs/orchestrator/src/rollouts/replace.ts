@@ -4,6 +4,7 @@
  * `orchestrator/update/updater.go`.
  */
 import { isWanted, wantedReplicas, type Task } from '#libs/model';
+import type { RolloutHold } from '../planning.js';
 import type { UpdateRules } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
@@ -70,8 +71,8 @@ function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
-/** A rollout that is held replaces only the slots that do not serve. */
-export function replaceSlots(board: ServiceBoard, rules: UpdateRules, isHeld: boolean): void {
+/** A hold never spares a slot that does not serve. */
+export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: RolloutHold | undefined): void {
   const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
   const busy = board.tasks().filter((task) => isBusy(board, task, rules));
@@ -89,7 +90,8 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, isHeld: bo
     board.sortedSlots().filter(serves).length === 1 &&
     board.tasks().some((task) => isStartingReplica(board, task));
   const successors = board.tasks().filter((task) => takesTurn(board, task));
-  const servingRoom = sparesLast || isHeld ? 0 : roomAmongServing(board, rules, successors);
+  const heldRoom = { failing: 0, trial: rules.parallelism - successors.filter(isWanted).length };
+  const servingRoom = sparesLast ? 0 : hold ? heldRoom[hold] : roomAmongServing(board, rules, successors);
   for (const [index, slot] of ordered.slice(0, room).entries())
     if (index < servingRoom || !serves(slot)) beginSlot(board, slot, rules);
 }

@@ -34,7 +34,7 @@ import {
   isBeingDeployed,
   isDeployedJob,
   isNeededByJob,
-  isRolloutHeld,
+  holdOnRollout,
 } from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
@@ -84,7 +84,7 @@ export const leaderLoops: readonly Planner[] = [
           isBeingDeployed,
           isDeployedJob,
           isNeededByJob,
-          isRolloutHeld,
+          holdOnRollout,
         },
         services,
       );

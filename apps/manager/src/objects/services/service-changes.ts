@@ -134,8 +134,8 @@ export function planRestore(
   context: WriteContext,
   service: Readonly<Service>,
   { spec, action, auth, order }: Restoration,
+  reason = `${action} by ${stampOf(context).author}`,
 ): ServiceWrite {
-  const reason = `${action} by ${stampOf(context).author}`;
   return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false, order } });
 }
 

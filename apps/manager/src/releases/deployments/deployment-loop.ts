@@ -62,8 +62,8 @@ export class DeploymentLoop extends LeaderLoop {
     this.#watches = new Map();
     this.#requests = new RecentRequests(this.clock.nowMs());
     return [
-      this.traffic.subscribe((_, report) =>
-        this.#requests.add(this.store.view(), report, this.clock.nowMs()),
+      this.traffic.subscribe((nodeId, report) =>
+        this.#requests.add(this.store.view(), nodeId, report, this.clock.nowMs()),
       ),
     ];
   }

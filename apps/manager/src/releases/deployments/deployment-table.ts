@@ -23,6 +23,7 @@ import {
   mayBeRunning,
   withDigest,
   type NodeReference,
+  type RolloutHold,
 } from '#libs/orchestrator';
 import type { Access } from '../../api/routing/index.js';
 
@@ -265,17 +266,23 @@ export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Servic
 }
 
 export const holdWarning = 'requests to its new tasks fail, so no more tasks are replaced until they succeed';
+export const trialNote = ', watching its first requests';
 
-/** The steps whose rollouts may replace no task that serves. */
+const holdOfStep = ({ warnings, text }: Step): RolloutHold | undefined =>
+  warnings?.includes(holdWarning) ? 'failing' : text.endsWith(trialNote) ? 'trial' : undefined;
+
 export const heldSteps = (deployment: Readonly<Deployment> | undefined): Step[] =>
-  deployment && isOpen(deployment)
-    ? deployment.steps.filter(({ warnings }) => warnings?.includes(holdWarning))
-    : [];
+  deployment && isOpen(deployment) ? deployment.steps.filter(holdOfStep) : [];
 
-export const isRolloutHeld = (view: ClusterView, { spec, rollouts }: Readonly<Service>): boolean =>
-  heldSteps(deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '')).some(
+export function holdOnRollout(
+  view: ClusterView,
+  { spec, rollouts }: Readonly<Service>,
+): RolloutHold | undefined {
+  const step = heldSteps(deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '')).find(
     ({ rolloutId }) => rolloutId === rollouts?.at(-1)?.id,
   );
+  return step && holdOfStep(step);
+}
 
 /** True while a deployment waits for the job's run to end. */
 export function isDeployedJob(view: ClusterView, { id, spec }: Readonly<Service>): boolean {

@@ -12,10 +12,10 @@ import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { awaitsEarlierRun } from './awaited-jobs.js';
 import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand, planHolds } from './data-undo.js';
-import { deployments, historyOf, stages, type Deployment, type Step } from './deployment-table.js';
+import { deployments, historyOf, stages, trialNote, type Deployment, type Step } from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, withDisplacedWarning } from './final-verdict.js';
-import { holdOf } from './held-rollouts.js';
+import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
@@ -50,7 +50,7 @@ import { Transaction } from './transaction.js';
 import { awaitsProof } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
 
-/** The time since which each blocked step has been blocked. Kept only in the current leader's memory. */
+/** When each wait of a deployment began. Kept only in the current leader's memory. */
 export type Watches = ReadonlyMap<string, number>;
 
 export interface DeploymentInput {
@@ -90,7 +90,14 @@ export function planDeployment(
   const watches = new Map<string, number>();
   const watched = deployment.steps.map((stored) => {
     if (!isWatched(stored)) return stored;
-    const { step, verdict: held } = holdOf(input, stored);
+    const startKey = `${stored.rolloutId} started`;
+    const {
+      step,
+      verdict: held,
+      isOnTrial,
+      sinceMs,
+    } = holdOf(input, deployment.steps, stored, earlier.get(startKey));
+    if (sinceMs !== undefined) watches.set(startKey, sinceMs);
     const {
       isBlocked,
       blockedMsMax = blockedMsUsual,
@@ -103,6 +110,7 @@ export function planDeployment(
     return withRerunWarning(input.view, {
       ...withInterruptionWarning(input.view, step),
       ...verdict,
+      ...(isOnTrial && !isOverdue && { text: verdict.text + trialNote }),
       ...(verdict.state === 'done' && { doneAtIndex: crashesJudgedUntil(input.view, step) }),
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
@@ -122,7 +130,11 @@ export function planDeployment(
     ? cancel(transaction, deployment, judged, trafficFault)
     : unanswered
       ? judged
-      : advance(transaction, deployment, judged);
+      : advance(transaction, deployment, judged).map((step, at) =>
+          step.hasWritten && !judged[at]!.hasWritten
+            ? withTrial(input, transaction.view, judged, step)
+            : step,
+        );
   const steps =
     transaction.changes.length > 0
       ? advanced
@@ -454,6 +466,8 @@ function withRerunWarning(view: ClusterView, step: Step): Step {
   const warning =
     'it exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm';
   if (service === undefined || service.spec.TaskTemplate.RestartPolicy !== undefined) return step;
+  // A program with a health check is a server, which has only been restarted.
+  if (service.spec.TaskTemplate.ContainerSpec?.Healthcheck !== undefined) return step;
   if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
   return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
 }

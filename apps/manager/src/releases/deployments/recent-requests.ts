@@ -6,6 +6,7 @@ import {
   stackLabel,
   trafficPeriodsMs,
   type ClusterView,
+  type NodeId,
   type RevisionId,
   type Service,
   type ServiceId,
@@ -13,57 +14,47 @@ import {
   type TrafficReport,
 } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
-import { historyOf, isOpen } from './deployment-table.js';
+import { historyOf, isBeingDeployed, isOpen } from './deployment-table.js';
+import {
+  countMin,
+  hasRecovered,
+  roundMs,
+  successesIn,
+  total,
+  type Batch,
+  type ServiceRequests,
+} from './request-shares.js';
 import { servicesOf } from './route-outcome.js';
-
-/** What one gateway has reported for one period. */
-export interface Batch {
-  /** By the leader's clock. */
-  atMs: number;
-  requests: number;
-  errors: number;
-  /** A 4xx status shows that the program answers, but not that it works. */
-  rejected: number;
-  /** The errors that no program has sent. */
-  unanswered: number;
-  /** A program of the service's current version has sent an error. */
-  hasOwnError: boolean;
-  /** For a batch with errors: the services of the stack's open deployment that had a task yet to start, or a job running. */
-  starting?: ServiceId[];
-  /** One of those is another service, and is a job or has no running task. */
-  isBesideOutage?: boolean;
-}
-
-/** Each list has the newest first. */
-export interface ServiceRequests {
-  /** Since the service got its current version. */
-  recent: readonly Batch[];
-  /** Of those, the ones that went to that version's tasks, and to older tasks. Only requests and errors are known. */
-  current: readonly Batch[];
-  older: readonly Batch[];
-  /** From when the stack's latest deployment had succeeded, so that a retry is judged like the first try. */
-  before: readonly Batch[];
-}
 
 /** Failures from before the stack began to change say nothing about the present once they are this old. */
 const recentMs = 60_000;
-const requestsKept = 25;
-/** Within this time, every gateway that has requests reports. */
-export const roundMs = 1.5 * trafficPeriodsMs.busy;
+const latelyMs = 5_000;
+const requestsKept = 50;
 
 export class RecentRequests {
-  readonly #services = new Map<ServiceId, ServiceRequests & { revisionId: RevisionId }>();
+  readonly #services = new Map<ServiceId, Omit<ServiceRequests, 'waiting'> & { revisionId: RevisionId }>();
+  readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
 
   constructor(readonly countedSinceMs: number) {}
 
-  add(view: ClusterView, report: TrafficReport, nowMs: number): void {
+  add(view: ClusterView, nodeId: NodeId, { services }: TrafficReport, nowMs: number): void {
     for (const id of this.#services.keys())
       if (view.services.get(id) === undefined) this.#services.delete(id);
-    for (const [id, traffic] of Object.entries(report.services)) {
+    // A gateway's first report says nothing about how the waiting requests have changed.
+    const last = this.#lastReports.get(nodeId)?.services ?? services;
+    this.#lastReports.set(nodeId, { services, atMs: nowMs });
+    for (const id of Object.keys({ ...last, ...services }) as ServiceId[]) {
       const service = view.services.get(id);
-      const batch = service && batchOf(traffic, service.revisionId, nowMs);
-      if (service === undefined || !batch?.requests) continue;
-      const { recent, current, older, before } = this.of(view, service, nowMs);
+      if (service === undefined) continue;
+      const traffic = services[id] ?? { open: 0, held: 0, revisions: {} };
+      const isCurrent = (revisionId: string): boolean => revisionId === service.revisionId;
+      const ofCurrent = partOf(traffic, last[id], isCurrent, nowMs);
+      const ofOlder = partOf(traffic, last[id], (revisionId) => !isCurrent(revisionId), nowMs);
+      const batch: Batch = {
+        ...batchOf(traffic, service.revisionId, nowMs),
+        stuck: ofCurrent.stuck + ofOlder.stuck,
+      };
+      const { recent, current, older, before, lately } = this.#listsOf(view, service, nowMs);
       if (batch.errors > 0) {
         const starting = startingBeside(view, service);
         batch.starting = starting.map((each) => each.id);
@@ -73,20 +64,27 @@ export class RecentRequests {
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         recent: withBatch(recent, batch),
-        current: withBatch(
-          current,
-          partOf(traffic, (revisionId) => revisionId === service.revisionId, nowMs),
-        ),
-        older: withBatch(
-          older,
-          partOf(traffic, (revisionId) => revisionId !== service.revisionId, nowMs),
-        ),
-        before: isSettled ? withBatch(before, batch) : before,
+        current: withBatch(current, ofCurrent),
+        older: withBatch(older, ofOlder),
+        before:
+          cleanRunOf(withBatch(recent, batch), before) ?? (isSettled ? withBatch(before, batch) : before),
+        lately: isBeingDeployed(view, service)
+          ? lately
+          : withBatch(lately, batch).filter(({ atMs }) => nowMs - atMs < latelyMs),
       });
     }
   }
 
   of(view: ClusterView, service: Readonly<Service>, nowMs: number): ServiceRequests {
+    let waiting = 0;
+    for (const [nodeId, { services, atMs }] of this.#lastReports)
+      if (view.nodes.get(nodeId) === undefined) this.#lastReports.delete(nodeId);
+      else if (Math.abs(nowMs - atMs) < trafficPeriodsMs.idle)
+        waiting += services[service.id]?.revisions[service.revisionId]?.waiting ?? 0;
+    return { ...this.#listsOf(view, service, nowMs), waiting };
+  }
+
+  #listsOf(view: ClusterView, service: Readonly<Service>, nowMs: number): Omit<ServiceRequests, 'waiting'> {
     const known = this.#services.get(service.id);
     const fromMs = Math.min(nowMs - recentMs, changingSinceMs(view, service));
     const listed = (list: 'recent' | 'current' | 'older'): Batch[] =>
@@ -96,8 +94,20 @@ export class RecentRequests {
       current: listed('current'),
       older: listed('older'),
       before: known?.before ?? [],
+      lately: known?.lately ?? [],
     };
   }
+}
+
+/** Errors from before a deployment excuse new ones only if they have lasted. Returns the requests that show otherwise. */
+function cleanRunOf(recent: readonly Batch[], before: readonly Batch[]): Batch[] | undefined {
+  const end = recent.findIndex(({ errors }) => errors > 0);
+  const run = recent.slice(0, end < 0 ? undefined : end);
+  const isOver =
+    total(before, 'errors') >= countMin &&
+    successesIn(run) >= 2 * countMin &&
+    hasRecovered([...new Set([...run, ...before])]);
+  return isOver ? run : undefined;
 }
 
 /** When the first deployment after the stack's last success began, if there is one. */
@@ -125,9 +135,13 @@ function startingBeside(view: ClusterView, { spec }: Readonly<Service>): Readonl
   );
 }
 
-function batchOf({ routes = {}, revisions }: ServiceTraffic, current: RevisionId, atMs: number): Batch {
+function batchOf(
+  { routes = {}, revisions }: ServiceTraffic,
+  current: RevisionId,
+  atMs: number,
+): Omit<Batch, 'stuck'> {
   const sum = (key: 'requests' | 'errors' | 'rejected' | 'unanswered'): number =>
-    Object.values(routes).reduce((total, route) => total + (route[key] ?? 0), 0);
+    Object.values(routes).reduce((count, route) => count + (route[key] ?? 0), 0);
   return {
     atMs,
     requests: sum('requests'),
@@ -138,21 +152,31 @@ function batchOf({ routes = {}, revisions }: ServiceTraffic, current: RevisionId
   };
 }
 
-function partOf({ revisions }: ServiceTraffic, counts: (revisionId: string) => boolean, atMs: number): Batch {
-  const part = { atMs, requests: 0, errors: 0, rejected: 0, unanswered: 0, hasOwnError: false };
-  for (const [revisionId, { requests, errors }] of Object.entries(revisions)) {
-    if (!counts(revisionId)) continue;
-    part.requests += requests;
-    part.errors += errors;
-  }
-  return part;
+function partOf(
+  { revisions }: ServiceTraffic,
+  last: ServiceTraffic | undefined,
+  counts: (revisionId: string) => boolean,
+  atMs: number,
+): Batch {
+  const sum = (key: 'requests' | 'errors' | 'abandoned' | 'waiting', all = revisions): number =>
+    Object.entries(all).reduce((count, [id, traffic]) => count + (counts(id) ? (traffic[key] ?? 0) : 0), 0);
+  return {
+    atMs,
+    requests: sum('requests'),
+    errors: sum('errors'),
+    rejected: sum('abandoned'),
+    unanswered: 0,
+    stuck: sum('abandoned') + sum('waiting') - sum('waiting', last?.revisions ?? {}),
+    hasOwnError: false,
+  };
 }
 
 function withBatch(batches: readonly Batch[], batch: Batch): readonly Batch[] {
-  if (batch.requests === 0) return batches;
+  if (batch.requests === 0 && batch.stuck === 0) return batches;
   let newer = 0;
-  return [batch, ...batches].filter(
-    ({ requests, atMs }) =>
-      (newer += requests) - requests < requestsKept || Math.abs(batch.atMs - atMs) < roundMs,
-  );
+  return [batch, ...batches].filter(({ requests, atMs }) => {
+    const isKept = newer < requestsKept || Math.abs(batch.atMs - atMs) < roundMs;
+    newer += Math.max(1, requests);
+    return isKept;
+  });
 }

@@ -43,7 +43,7 @@ const answers: Record<string, Partial<RevisionTraffic>> = {
  */
 function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
   const world = new World({ prepareMs: () => 0, startMs: () => startMs, stopMs: () => 0, lifeMs: () => 0 });
-  world.addNode('n1');
+  const nodeId = world.addNode('n1');
   world.createService(specOf('demo:0'));
   const requests = new RecentRequests(0);
   let [number, steps] = [0, [webStep]];
@@ -80,7 +80,7 @@ function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
     const routes = { web: { ...emptyTraffic(), requests: 1, ...answers[sign] } };
     const revisions = sign === 'x' ? { [world.service(web).revisionId]: routes.web } : {};
     const services = { [web]: { open: 0, held: 0, revisions, routes } };
-    requests.add(world.view, { periodMs: 1_000, services }, world.nowMs);
+    requests.add(world.view, nodeId, { periodMs: 1_000, services }, world.nowMs);
   };
   const [past = '', future = ''] = timeline.split('|');
   for (const sign of past) play(sign);

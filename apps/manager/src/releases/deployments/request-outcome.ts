@@ -2,11 +2,22 @@
 import { takesSite } from '#libs/compose/changes';
 import { stackLabel, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { isScheduled, refutationOf } from '#libs/orchestrator';
-import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { changingSinceMs, roundMs, type Batch, type RecentRequests } from './recent-requests.js';
-import { countMin, hasSuccess, latest, shares, total, whyBroken, whySilent } from './request-shares.js';
-import { servicesOf, type RouteFailure } from './route-outcome.js';
+import { changingSinceMs, type RecentRequests } from './recent-requests.js';
+import {
+  countMin,
+  hasRecovered,
+  hasSuccess,
+  latest,
+  roundMs,
+  shares,
+  total,
+  whyBroken,
+  whyHanging,
+  whySilent,
+  type Batch,
+} from './request-shares.js';
+import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
 export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
 
@@ -22,12 +33,17 @@ export interface RequestInput {
 
 /** How long a service gets to recover. One that is unchanged may depend on another that is still starting. */
 const waitsMs = { usual: 10_000, long: 45_000 };
+/** A little longer than the gateway's usual timeout, which turns a request that hangs into an error. */
+const answerMsMax = 65_000;
 /** How long after a failed request its gateway may report it. */
 const lateMs = 3_000;
 const unrefuted = ', and no later request shows that it works';
 /** A step's warning about its requests: for errors that are the service's own, and for those that may have another cause. */
 const warningsOf = { own: 'its requests are failing', other: 'its latest requests have failed' };
 const isRequestWarning = (text: string): boolean => Object.values(warningsOf).includes(text);
+
+export const failingShare = ({ isUndo }: Pick<RequestInput, 'isUndo'>): number =>
+  isUndo ? shares.undo : shares.failure;
 
 /** Undefined if the requests give no reason to hold the deployment back. `sinceMs` is when it began to wait for them. */
 export function requestFailure(
@@ -63,8 +79,10 @@ function failureOf(
   const history = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
   const hasFailedBefore = !isUndo && hasUnansweredFailure(history, steps, step);
   const silence = whySilent(service, counted);
-  const what = silence ?? whyBroken(service, counted, isUndo);
+  const what = silence ?? whyBroken(service, counted, failingShare(input));
   if (what === undefined) {
+    const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
+    if (hang !== undefined) return failure(hang, waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     return isStored && !hasSuccess(counted.recent)
@@ -75,9 +93,6 @@ function failureOf(
   const isPatient = isRescue || (written.length > 0 && !step.hasWritten);
   const waitMs = silence === undefined && isPatient ? waitsMs.long : waitsMs.usual;
   const failed = counted.recent.find(({ errors }) => errors > 0)!;
-  const hasRecovered = counted.recent.some(
-    ({ atMs, requests: all, rejected }) => atMs - failed.atMs >= roundMs && all > rejected,
-  );
   const isOwn = step.hasWritten && failed.hasOwnError;
   const isInherited = isUndo || failed.atMs <= (history.at(-1)?.createdAtMs ?? 0);
   const cures = isInherited
@@ -86,7 +101,7 @@ function failureOf(
   const mayBeCured = failed.isBesideOutage || (!isOwn && hasStartedSince(view, cures, failed));
   const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(view, [step], failed);
   const isExcused = isOfOldTasks || (mayBeCured && isInherited && !hasFailedBefore);
-  if (nowMs - sinceMs >= waitMs && (hasRecovered || isExcused)) return undefined;
+  if (nowMs - sinceMs >= waitMs && (hasRecovered(counted.recent) || isExcused)) return undefined;
   return failure(what + (mayBeCured || nowMs - failed.atMs > waitMs ? unrefuted : ''), waitMs, mayBeCured);
 }
 
@@ -95,7 +110,7 @@ export function withFailingWarning({ view, nowMs, requests, isUndo }: RequestInp
   const [service] = step.hasWritten || step.action === 'keep' ? servicesOf(view, [step]) : [];
   const counted = service && requests?.of(view, service, nowMs);
   if (service === undefined || counted === undefined) return step;
-  if (whyBroken(service, counted, isUndo) === undefined)
+  if (whyBroken(service, counted, failingShare({ isUndo })) === undefined)
     return hasSuccess(counted.recent) ? withoutRequestWarning(step) : step;
   const failed = counted.recent.find(({ errors }) => errors > 0)!;
   const beganAtMs = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.createdAtMs ?? 0;
@@ -162,7 +177,7 @@ const hasStartedSince = (view: ClusterView, steps: readonly Step[], { atMs, star
 /**
  * A new leader has counted no requests yet, which does not show that none fails. Nor has a service that gets another's
  * route only at the end, as after a rename. And no monitor time follows a job or the removal of a service, although
- * either can break a site. `sinceMs` is when the deployment began to wait.
+ * either can break a site. A few clients that all wait for an answer send no more requests. `sinceMs` is when the deployment began to wait.
  */
 export function uncountedRequests(
   { view, nowMs, requests, isUndo }: RequestInput,
@@ -176,15 +191,20 @@ export function uncountedRequests(
       requests.of(view, service, nowMs).recent.filter(({ atMs }) => atMs > afterMs),
       'requests',
     );
-  const isRouted = (service: Readonly<Service>): boolean => presentRoutes(view, [service]).length > 0;
+  const isSite = (service: Readonly<Service>): boolean => isRouted(view, service);
   const hasMoreVisitors = (service: Readonly<Service>): boolean =>
     countAfter(service, sinceMs - waitsMs.usual) > 0 && countAfter(service, sinceMs + roundMs) < 2 * countMin;
   const mayHaveBroken = !isUndo && steps.some((step) => (step.hasWritten && step.isJob) || hasPruned(step));
+  const awaitsAnswer = (service: Readonly<Service>): boolean => {
+    const { waiting, recent } = requests.of(view, service, nowMs);
+    return waiting > 0 && !hasSuccess(recent.filter(({ atMs }) => atMs > sinceMs - roundMs));
+  };
   const waits =
-    (isEarly(requests.countedSinceMs) && servicesOf(view, steps).some(isRouted)) ||
+    (Math.abs(nowMs - sinceMs) < answerMsMax && servicesOf(view, steps).some(awaitsAnswer)) ||
+    (isEarly(requests.countedSinceMs) && servicesOf(view, steps).some(isSite)) ||
     (isEarly(sinceMs) &&
       (heirsOf(view, steps).some((service) => countAfter(service, -Infinity) < 2 * countMin) ||
-        (mayHaveBroken && servicesOf(view, steps).filter(hasMoreVisitors).some(isRouted))));
+        (mayHaveBroken && servicesOf(view, steps).filter(hasMoreVisitors).some(isSite))));
   return waits ? { reason: 'no requests have been counted', waitMs: Infinity } : undefined;
 }
 

@@ -1,19 +1,91 @@
 /** What a service's latest requests show. Pure. */
-import { trafficPeriodsMs, type Service } from '#libs/model';
-import type { Batch, ServiceRequests } from './recent-requests.js';
+import { trafficPeriodsMs, type Service, type ServiceId } from '#libs/model';
 
+/** What one gateway has reported for one period. */
+export interface Batch {
+  /** By the leader's clock. */
+  atMs: number;
+  requests: number;
+  errors: number;
+  /** A 4xx status shows that the program answers, but not that it works. */
+  rejected: number;
+  /** The errors that no program has sent. */
+  unanswered: number;
+  /** How many more requests wait for an answer than before, plus those whose clients gave up. It can be negative. */
+  stuck: number;
+  /** A program of the service's current version has sent an error. */
+  hasOwnError: boolean;
+  /** For a batch with errors: the services of the stack's open deployment that had a task yet to start, or a job running. */
+  starting?: ServiceId[];
+  /** One of those is another service, and is a job or has no running task. */
+  isBesideOutage?: boolean;
+}
+
+/** Each list has the newest first. */
+export interface ServiceRequests {
+  /** Since the service got its current version. */
+  recent: readonly Batch[];
+  /** Of those, the ones that went to that version's tasks, and to older tasks. There, a 4xx status counts as a success. */
+  current: readonly Batch[];
+  older: readonly Batch[];
+  /** From when the stack's latest deployment had succeeded, so that a retry is judged like the first try. */
+  before: readonly Batch[];
+  /** From just before the open deployment, even if the one before it failed. */
+  lately: readonly Batch[];
+  /** The requests that the current version's tasks have yet to answer. */
+  waiting: number;
+}
+
+/** Within this time, every gateway that has requests reports. */
+export const roundMs = 1.5 * trafficPeriodsMs.busy;
 /** Every site has a few errors. */
 export const countMin = 5;
 /** The shares of failed requests that fail a deployment or an undo, and that show a service to have a problem. */
 export const shares = { failure: 0.5, undo: 1, problem: 0.2 };
 /** Errors from before the deployment excuse new ones, unless they have grown by this factor. */
 const worsening = 1.5;
+/** Errors are over once a service that still had them would show so many successes in a row only this rarely. */
+const luckMax = 0.001;
 
 export const hasSuccess = (batches: readonly Batch[]): boolean =>
   batches.some(({ requests, errors, rejected }) => requests > errors + rejected);
 
-export const total = (batches: readonly Batch[], kind: 'requests' | 'errors' | 'rejected'): number =>
-  batches.reduce((sum, batch) => sum + batch[kind], 0);
+export const total = (
+  batches: readonly Batch[],
+  kind: 'requests' | 'errors' | 'rejected' | 'stuck',
+): number => batches.reduce((sum, batch) => sum + batch[kind], 0);
+
+export const successesIn = (batches: readonly Batch[]): number =>
+  total(batches, 'requests') - total(batches, 'errors') - total(batches, 'rejected');
+
+/** One success ends an outage, but it takes a run of them to end errors that came and went. */
+export function hasRecovered(batches: readonly Batch[]): boolean {
+  const last = batches.findIndex(({ errors }) => errors > 0);
+  if (last < 0) return true;
+  const since = batches.slice(0, last);
+  const during = batches.slice(last, batches.findLastIndex(({ errors }) => errors > 0) + 1);
+  const luck = successesIn(during) / (successesIn(during) + total(during, 'errors'));
+  return succeedsAfter(since, batches[last]!) && luck ** successesIn(since) <= luckMax;
+}
+
+const succeedsAfter = (batches: readonly Batch[], failed: Batch): boolean =>
+  hasSuccess(batches.filter(({ atMs }) => atMs - failed.atMs >= roundMs));
+
+/**
+ * Requests hang if they pile up, or their clients give up. `part` must show that, and so must the whole service, because
+ * long polls that only move from old tasks to new ones are no fault.
+ */
+export function whyHanging(
+  { spec }: Readonly<Service>,
+  { recent, before, waiting }: ServiceRequests,
+  part = recent,
+  share = shares.failure,
+): string | undefined {
+  const stuck = latest(part, 'stuck', share);
+  if (!stuck || !latest(recent, 'stuck', 0) || latest(before, 'stuck', shares.problem)) return undefined;
+  if (waiting === 0 && succeedsAfter(part, part.find((batch) => batch.stuck > 0)!)) return undefined;
+  return `${stuck.count} of the last ${stuck.requests} requests to service ${spec.Name} hang without an answer`;
+}
 
 /** Any answer, even an error page, shows that the program serves. */
 export function whySilent({ spec }: Readonly<Service>, { recent }: ServiceRequests): string | undefined {
@@ -24,12 +96,19 @@ export function whySilent({ spec }: Readonly<Service>, { recent }: ServiceReques
 export function whyBroken(
   { spec }: Readonly<Service>,
   { recent, before }: Pick<ServiceRequests, 'recent' | 'before'>,
-  isUndo = false,
+  share: number,
 ): string | undefined {
-  const share = isUndo ? shares.undo : shares.failure;
-  const [failed, earlier] = [latest(recent, 'errors', share), latest(before, 'errors', shares.problem)];
+  const earlier = latest(before, 'errors', shares.problem);
+  const mayLinger = share < shares.undo && total(before, 'errors') < countMin;
+  const failed = latest(recent, 'errors', share) ?? (mayLinger ? lingering(recent, share) : undefined);
   if (failed === undefined || (earlier !== undefined && !isWorse(failed, earlier))) return undefined;
   return `${failed.count} of the last ${failed.requests} requests to service ${spec.Name} got a 5xx status`;
+}
+
+/** A few lucky requests do not clear a service whose errors have reached the share. */
+function lingering(batches: readonly Batch[], share: number): Failures | undefined {
+  const hasFailed = batches.some((_, at) => latest(batches.slice(at), 'errors', share) !== undefined);
+  return hasFailed && !hasRecovered(batches) ? latest(batches, 'errors', 0) : undefined;
 }
 
 interface Failures {
@@ -47,14 +126,15 @@ const isWorse = (now: Failures, earlier: Failures): boolean =>
 /** The latest few failures and the number of requests that they are among, if they make up the given share of those. */
 export function latest(
   batches: readonly Batch[],
-  kind: 'errors' | 'unanswered',
+  kind: 'errors' | 'unanswered' | 'stuck',
   shareMin: number,
 ): Failures | undefined {
   const sum = { count: 0, requests: 0, spanMs: 0 };
   for (const batch of batches) {
     sum.count += batch[kind];
     sum.spanMs = batches[0]!.atMs - batch.atMs + trafficPeriodsMs.busy;
-    sum.requests += batch.requests - (kind === 'errors' ? batch.rejected : 0);
+    sum.requests +=
+      batch.requests - (kind === 'unanswered' ? 0 : batch.rejected) + (kind === 'stuck' ? batch.stuck : 0);
     if (sum.count >= countMin) return sum.count >= shareMin * sum.requests ? sum : undefined;
   }
   return undefined;

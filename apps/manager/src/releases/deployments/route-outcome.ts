@@ -63,6 +63,9 @@ export function routeFailure(
   };
 }
 
+export const isRouted = (view: ClusterView, service: Readonly<Service>): boolean =>
+  presentRoutes(view, [service]).length > 0;
+
 export function servicesOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
   return steps.flatMap(({ stage, objectId = '' }) =>
     stage === 'services' ? (view.services.get(objectId) ?? []) : [],

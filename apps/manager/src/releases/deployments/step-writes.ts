@@ -97,8 +97,11 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
       text: `service ${step.name} was changed by somebody else`,
       isOverridden: true,
     };
-  if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live))
-    return { ...step, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
+  if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live)) {
+    // A crash from before the deployment counts too. It is judged at the end, so that it delays no automatic undo.
+    const judged = kind === 'deploy' && { doneAtIndex: 0 };
+    return { ...step, ...judged, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
+  }
   requireNoUnseenRun(transaction.view, step);
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
   requireNode(transaction.view, live, service.spec);
@@ -415,7 +418,8 @@ export function withdraw(
       if (step.isJob || step.isNew || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
       const order = undoOrder(service.spec, target.spec);
-      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled', order }));
+      const reason = state === 'failed' ? step.text : undefined;
+      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled', order }, reason));
       return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
     },
     (error) => ended(`cannot roll back: ${plainly(error)}`),

@@ -5,7 +5,7 @@
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
 import { isWanted, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
-import { refutationOf, undoesProven } from '#libs/orchestrator';
+import { latestRollout, undoesProven } from '#libs/orchestrator';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
@@ -34,7 +34,10 @@ export function withUndoOrder(
   versions: readonly DeployedService[],
   { restarts, isForward, nowMs, requests }: Situation,
 ): Step[] {
-  const changing = steps.filter(({ action }) => restarts || action !== 'keep');
+  // A service that is still rolling back has the old spec, but tasks that need the new dependencies.
+  const changing = steps.filter(
+    ({ name, action }) => restarts || action !== 'keep' || isReplacing(view, view.serviceByName(name)),
+  );
   const after = new Map<string, Dependency[]>(steps.map(({ name }) => [name, []]));
   /** An earlier rule wins over a later one that contradicts it. */
   const order = (isBefore: (first: Step, second: Step) => boolean, isRequired: boolean): void => {
@@ -93,11 +96,15 @@ export function withUndoOrder(
   order(needsPruned, true);
   // A service has its newer version only while its dependencies have theirs.
   const needsOther = (one: Step, other: Step): boolean => needs.get(one.name)!.has(other.name);
-  order(
-    (first, second) =>
-      isForward ? needsOther(second, first) : needsOther(first, second) && !goesBeside(first, second),
-    true,
-  );
+  const isBefore = (first: Step, second: Step): boolean =>
+    isForward ? needsOther(second, first) : needsOther(first, second) && !goesBeside(first, second);
+  // If an unproven dependent fails to go back, its dependency's new version may be the cause, so that still follows.
+  const isUnproven = (step: Step): boolean =>
+    !isForward &&
+    !missing.has(step) &&
+    latestRollout(view, view.serviceByName(step.name)!).state !== 'succeeded';
+  order((first, second) => isBefore(first, second) && isUnproven(first), false);
+  order(isBefore, true);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 
@@ -110,7 +117,11 @@ function works(
   service: Readonly<Service>,
   { nowMs, requests }: Pick<Situation, 'nowMs' | 'requests'>,
 ): boolean {
-  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const input = { view, nowMs, requests };
+  const isUnderWay = isReplacing(view, service);
+  const tasks = view
+    .tasksOfService(service.id)
+    .filter(({ revisionId }) => isUnderWay || revisionId === service.revisionId);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   if (running.length === 0) return isUp(view, service);
   const recentCrashes = new Map<unknown, Readonly<Task>[]>();
@@ -122,10 +133,24 @@ function works(
     const crashes = (recentCrashes.get(replicaOf(task)) ?? []).sort((a, b) => b.createdAtMs - a.createdAtMs);
     return crashes.length < 2 || nowMs - task.createdAtMs > (crashes[0]!.status.upMs ?? 0) + bootMarginMs;
   };
-  // A version that has failed its deployment may still serve some of its URLs.
-  const servesInPart =
-    refutationOf(view, service) !== undefined && servesSomeRequests({ view, nowMs, requests }, service);
-  return (isProven(view, service) || servesInPart) && running.some(serves);
+  // A version that has failed may still serve some of its URLs, and one that is being rolled out has not failed.
+  const mayServe =
+    isProven(view, service) ||
+    servesSomeRequests(input, service) ||
+    (isUnderWay && recentCrashes.size === 0 && !failsEveryRequest(input, service));
+  return mayServe && running.some(serves);
+}
+
+function isReplacing(view: ClusterView, service: Readonly<Service> | undefined): boolean {
+  return (
+    service !== undefined &&
+    latestRollout(view, service).state === 'running' &&
+    view
+      .tasksOfService(service.id)
+      .some(
+        (task) => isWanted(task) && task.status.state === 'running' && task.revisionId !== service.revisionId,
+      )
+  );
 }
 
 const replicaOf = ({ slot, nodeId }: Readonly<Task>): unknown => slot || nodeId;

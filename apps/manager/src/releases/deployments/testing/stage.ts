@@ -64,6 +64,7 @@ import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
 import type { Requests } from '../request-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
+import type { Visitors } from './visitors.js';
 
 const stack = 'shop';
 const tickMs = 500;
@@ -153,7 +154,7 @@ export class Stage {
   #access = rootAccess();
   /** The tags that get no request (`none`), no answer (`fail`), or new errors (`bug`, `beside` old tasks that have none, or `part` for some) or old ones (`err`). */
   readonly #erring = new Map<string, string | undefined>();
-  readonly #requests: Requests = {
+  readonly #described: Requests = {
     countedSinceMs: -Infinity,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
@@ -162,14 +163,22 @@ export class Stage {
         requests: how === 'part' ? 12 : errors || 10,
         errors,
         rejected: 0,
+        stuck: 0,
         unanswered: how === 'fail' ? 9 : 0,
       };
       const batch = { atMs, ...counts, hasOwnError: how === 'bug' || how === 'beside' };
       const recent = how === 'none' ? [] : [batch];
       const older = how === 'beside' ? [{ ...batch, errors: 0 }] : [];
-      return { recent, current: recent, older, before: how === 'err' ? [batch] : [] };
+      return { recent, current: recent, older, before: how === 'err' ? [batch] : [], lately: [], waiting: 0 };
     },
   };
+
+  /** Replaces the described requests with counted ones. */
+  visitors: Visitors | undefined;
+
+  get #requests(): Requests {
+    return this.visitors?.requests ?? this.#described;
+  }
 
   constructor(
     readonly world = new World({
@@ -457,6 +466,7 @@ export class Stage {
       case 'quietly':
         for (let tick = 0; tick < (Number(first) * 1_000) / tickMs; tick++) {
           world.runFor(tickMs);
+          this.visitors?.visit(world.view, world.leaderMs);
           this.#commit([]);
         }
         if (name === 'quietly')

@@ -1,0 +1,130 @@
+import { expect } from 'chai';
+import { createHash } from 'node:crypto';
+import { historyOf } from './deployment-table.js';
+import { RecentRequests } from './recent-requests.js';
+import { Stage } from './testing/stage.js';
+import { Visitors, type Answer } from './testing/visitors.js';
+
+describe('a release of a site with visitors', () => {
+  let stage: Stage;
+  let draws: number;
+  const sometimes = (share: number): Answer =>
+    createHash('sha1').update(String(draws++)).digest()[0]! < 256 * share ? 'error' : 'ok';
+  const state = () => historyOf(stage.world.view, 'shop').at(-1)!.state;
+  const countOf = (tag: number): number => stage.run('show').split(`demo:${tag} running`).length - 1;
+
+  /** `V` in `services` is the version. Returns when the second one has been submitted. */
+  function release(services: string, visitors: Visitors): void {
+    stage = new Stage();
+    stage.visitors = visitors;
+    draws = 0;
+    stage.run(`deploy ${services.replaceAll('V', '1')}`);
+    stage.run('run 25');
+    visitors.failed = 0;
+    stage.run(`deploy ${services.replaceAll('V', '2')}`);
+  }
+
+  /** Returns the most tasks that version 2 had. */
+  function finish(): number {
+    let most = 0;
+    for (let seconds = 0; state() === 'running' && seconds < 120; seconds++) {
+      stage.run('run 1');
+      most = Math.max(most, countOf(2));
+    }
+    stage.run('run 6');
+    return most;
+  }
+
+  const faults: Record<string, () => Answer> = {
+    fails: () => 'error',
+    'mostly fails': () => sometimes(0.7),
+    hangs: () => 'none',
+  };
+  for (const [services, replicas] of [
+    ['web:V,site,replicas=4,one-by-one', 4],
+    ['web:V,site,start-first', 1],
+    ['api:V,replicas=2,one-by-one web:0,site', 2],
+  ] as const)
+    for (const rate of [1, 100]) {
+      const second = (answer: () => Answer) =>
+        new Visitors(rate, (...tags) => (tags.includes('2') ? answer() : 'ok'));
+      for (const [fault, answer] of Object.entries(faults))
+        it(`takes back the first task of ${services} if it ${fault} at ${2 * rate} requests a second`, () => {
+          release(services, second(answer));
+          expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', replicas]);
+        });
+
+      it(`lets ${services} pass with a warm-up and rare errors at ${2 * rate} requests a second`, () => {
+        let warmAtMs: number | undefined;
+        const isWarm = (): boolean => stage.world.nowMs > (warmAtMs ??= stage.world.nowMs + 5_000);
+        release(
+          services,
+          second(() => (isWarm() ? sometimes(0.02) : 'error')),
+        );
+        expect([finish(), state()]).to.deep.equal([replicas, 'succeeded']);
+      });
+    }
+
+  it('takes back a version that fails a third of the requests of a site that had no errors', () => {
+    release(
+      'web:V,site,replicas=4,one-by-one',
+      new Visitors(100, (web) => (web === '2' ? sometimes(0.33) : 'ok')),
+    );
+    expect([finish(), state()]).to.deep.equal([1, 'failed']);
+  });
+
+  it('keeps an old task when it is scaled down during a hold', () => {
+    release('web:V,site,replicas=2,one-by-one', new Visitors(2, (web) => (web === '2' ? 'error' : 'ok')));
+    for (const command of ['run 8', 'scale web 1']) stage.run(command);
+    expect([finish(), state(), countOf(1)]).to.deep.equal([0, 'failed', 1]);
+  });
+
+  it('is not excused by an outage that ended as the deployment began', () => {
+    const isOutage = (): boolean => ++draws > 80 && draws < 104;
+    release(
+      'api:V web:V,site,after=api',
+      new Visitors(2, (web) => (isOutage() || web === '2' ? 'error' : 'ok')),
+    );
+    finish();
+    expect(state()).to.equal('failed');
+  });
+
+  it('keeps its trial under a new leader', () => {
+    release('web:V,site,replicas=4,one-by-one', new Visitors(1, (web) => (web === '2' ? 'error' : 'ok')));
+    stage.run('new-leader');
+    stage.visitors!.requests = new RecentRequests(stage.world.leaderMs);
+    expect([finish(), state()]).to.deep.equal([1, 'failed']);
+  });
+
+  for (const [fault, answer] of Object.entries(faults))
+    it(`fails if one of several changed services ${fault}`, () => {
+      release('api:V other:V web:0,site', new Visitors(1, (_, api) => (api === '2' ? answer() : 'ok')));
+      finish();
+      expect(state()).to.equal('failed');
+    });
+
+  it('goes on if only the new front end fits the new back end', () => {
+    release(
+      'api:V,replicas=2,one-by-one web:V,site,replicas=2,one-by-one,after=api',
+      new Visitors(2, (web, api) => (web === api ? 'ok' : 'error')),
+    );
+    expect([finish(), state()]).to.deep.equal([4, 'succeeded']);
+  });
+
+  for (const [what, web, commands] of [
+    ['is rolling back', 'one-by-one', ['cancel', 'undo']],
+    ['awaits its promotion', 'manual', ['run 10', 'undo']],
+  ] as const)
+    it(`is undone from the front while that ${what}`, () => {
+      release(
+        `api:V,start-first web:V,site,replicas=4,after=api,${web}`,
+        new Visitors(4, (front, api) => (front > api ? 'error' : 'ok')),
+      );
+      while (countOf(2) < 4) stage.run('run 0.5');
+      for (const command of commands) stage.run(command);
+      const { steps } = historyOf(stage.world.view, 'shop').at(-1)!;
+      expect(steps.find(({ name }) => name === 'shop_api')!.after?.[0]?.name).to.equal('shop_web');
+      finish();
+      expect([state(), countOf(1), stage.visitors!.failed]).to.deep.equal(['succeeded', 5, 0]);
+    });
+});

@@ -1,0 +1,59 @@
+/** Sends requests to the service `web`, which calls `api` if there is one, and reports them as a gateway would. */
+import {
+  emptyTraffic,
+  isWanted,
+  type ClusterView,
+  type NodeId,
+  type RevisionId,
+  type RevisionTraffic,
+  type Task,
+} from '#libs/model';
+import { RecentRequests } from '../recent-requests.js';
+
+export type Answer = 'ok' | 'error' | 'none';
+
+export class Visitors {
+  requests = new RecentRequests(-Infinity);
+  failed = 0;
+  #sent = 0;
+  readonly #waiting: RevisionId[] = [];
+
+  /** `answer` gets the tags of the images of the tasks that a request reaches. */
+  constructor(
+    readonly perVisit: number,
+    readonly answer: (web: string, api: string) => Answer,
+  ) {}
+
+  visit(view: ClusterView, nowMs: number): void {
+    const site = view.serviceByName('shop_web');
+    if (site === undefined) return;
+    const running = [...view.tasks.all()].filter((task) => isWanted(task) && task.status.state === 'running');
+    const pick = (name: string): Readonly<Task> | undefined => {
+      const tasks = running.filter(({ serviceId }) => serviceId === view.serviceByName(name)?.id);
+      return tasks[this.#sent % tasks.length];
+    };
+    const tagOf = (task?: Readonly<Task>): string =>
+      view.revisions.get(task?.revisionId ?? '')?.taskTemplate.ContainerSpec!.Image.split(/[:@]/)[1] ?? '';
+    const route = emptyTraffic();
+    const revisions: Record<RevisionId, RevisionTraffic> = {};
+    for (let count = 0; count < this.perVisit; count++, this.#sent++) {
+      const web = pick('shop_web');
+      if (web === undefined) continue;
+      const answer = this.answer(tagOf(web), tagOf(pick('shop_api')));
+      if (answer !== 'ok') this.failed++;
+      if (answer === 'none') this.#waiting.push(web.revisionId);
+      else
+        for (const traffic of [route, (revisions[web.revisionId] ??= emptyTraffic())]) {
+          traffic.requests++;
+          traffic.errors += Number(answer === 'error');
+        }
+    }
+    for (const id of this.#waiting) {
+      if (!running.some(({ revisionId }) => revisionId === id)) continue;
+      const traffic = (revisions[id] ??= emptyTraffic());
+      traffic.waiting = (traffic.waiting ?? 0) + 1;
+    }
+    const services = { [site.id]: { open: 0, held: 0, revisions, routes: { web: route } } };
+    this.requests.add(view, 'n1' as NodeId, { periodMs: 500, services }, nowMs);
+  }
+}
