@@ -16,7 +16,8 @@
  *   enxame-unpack describe FOLDER   writes the names and hashes of FOLDER/_data to stdout
  *   enxame-unpack follow RESERVE SCRATCH NAME DIRECTORY [NAME DIRECTORY]...
  *   enxame-unpack apply FOLDER      applies one round from stdin to FOLDER/_data, and syncs it
- *   enxame-unpack outline FOLDER    prints a hash of the names, owners, modes, sizes and times in FOLDER/_data
+ *   enxame-unpack outline FOLDER    prints a hash of the names, owners, modes, sizes and times in FOLDER/_data,
+ *                                   and another for the numbered links
  *
  * `follow` first reads a description from stdin, so it sends only what that copy lacks. It then makes one pass for each byte
  * on stdin: `l` while the writers are live, and `f` while they are frozen, which ends a round. After each pass it prints on

@@ -48,6 +48,6 @@ static uint64_t outline_of(int parent, const char *directory) {
 
 int transfer_outline(const char *folder) {
   if (chdir(folder) < 0) fail_system("cannot enter \"%s\"", folder);
-  printf("%016" PRIx64, outline_of(AT_FDCWD, "_data"));
+  printf("%016" PRIx64 " %016" PRIx64, outline_of(AT_FDCWD, "_data"), outline_of(AT_FDCWD, "numbered"));
   return 0;
 }

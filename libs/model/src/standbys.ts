@@ -54,3 +54,6 @@ export interface DivergedItem {
 /** Adds the standby's warning, if it has one, to a text that advises its promotion. */
 export const withWarning = (advice: string, standby: { warning?: string | undefined } | undefined): string =>
   standby?.warning ? `${advice}. ${standby.warning}` : advice;
+
+/** Part of the error with which a standby's node refuses to use its copy. */
+export const copyDamage = "something has changed or removed files of the standby's copy";

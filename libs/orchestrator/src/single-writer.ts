@@ -17,6 +17,7 @@ import { isStoppingWriter } from './stopping-writers.js';
 import { dataMountsOf, dependsOnNode, isWriter, writeSameData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive } from './task-predicates.js';
 import { ownTime } from './term.js';
+import { promotions } from './volumes/standbys.js';
 
 /** Time for a removed node to learn of its removal, and for SIGKILL to take effect. */
 const removalMarginMs = 5_000;
@@ -122,9 +123,20 @@ export function mayWriteUntilMs(input: PlanningInput, task: Readonly<Task>): num
   const { view, nowMs } = input;
   if (hasEnded(task) || task.nodeId === undefined || view.nodes.get(task.nodeId) !== undefined)
     return undefined;
-  if (!isAssigned(task) || !isWriter(view, task)) return undefined;
+  if (!isAssigned(task) || !isWriter(view, task) || hasFailedOver(view, task)) return undefined;
   const graceMs = stopGraceMs(view.revisions.get(task.revisionId)?.taskTemplate);
   const untilMs =
     (isWanted(task) ? nowMs : ownTime(input, task, task.updatedAtMs)) + graceMs + removalMarginMs;
   return untilMs > nowMs ? untilMs : undefined;
+}
+
+/** A failover follows the end of a lease, or the user's word that the node is off. */
+function hasFailedOver(view: ClusterView, task: Readonly<Task>): boolean {
+  return [...promotions.rows(view).all()].some(
+    ({ loss, from, volumes, version }) =>
+      loss !== undefined &&
+      from.id === task.nodeId &&
+      version > task.version &&
+      dataMountsOf(view, task).some(({ localVolume = '' }) => volumes.includes(localVolume)),
+  );
 }

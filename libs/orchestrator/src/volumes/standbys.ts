@@ -1,5 +1,6 @@
 /** The cluster's records of standby copies and their promotions. `apps/manager/src/data/standbys` writes them. */
 import {
+  copyDamage,
   FeatureTable,
   standbysFeature,
   type Change,
@@ -177,3 +178,6 @@ export function urgentPromotionOf(
       own.some((name) => volumes.includes(name)),
   );
 }
+
+export const isCopyDamaged = ({ failure }: Readonly<Standby>): boolean =>
+  failure?.error.includes(copyDamage) === true;

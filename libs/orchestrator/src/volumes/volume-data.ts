@@ -17,7 +17,13 @@ import {
   volumeMoves,
   type NodeReference,
 } from './tables.js';
-import { completeStandbysOf, planStandbysKept, promotions, recordedLossOf } from './standbys.js';
+import {
+  completeStandbysOf,
+  isCopyDamaged,
+  planStandbysKept,
+  promotions,
+  recordedLossOf,
+} from './standbys.js';
 import { servicesMounting } from './volume-users.js';
 
 /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. `diverged`: left behind by a promotion. */
@@ -82,7 +88,10 @@ export function volumeDataOf(
     doubt === undefined || doubt.kind === 'vanished' || doubt.good.id === '' ? latest : doubt.good;
   const laterDumper = backup && laterDumperOf(view, volume, backup);
   const standbys = completeStandbysOf(view, volume).filter(
-    ({ node }) => resolveNode(view, node) && !current.some((home) => isSameNode(view, home, node)),
+    (row) =>
+      resolveNode(view, row.node) &&
+      !isCopyDamaged(row) &&
+      !current.some((home) => isSameNode(view, home, row.node)),
   );
   const standby = standbys.find(({ node }) => copy('current', node).isReachable);
   const warning = standby && replacementWarning(view, standby.copy);

@@ -8,7 +8,7 @@ import { Turns } from '#libs/concurrency';
 import { isMissing, makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
 import { defaultUnpackProgram } from '#libs/images';
 import { Grants, Witness } from '#libs/leases';
-import { EnxameError, formatBytes, promotedAlready, type CopiedVolume } from '#libs/model';
+import { copyDamage, EnxameError, formatBytes, promotedAlready, type CopiedVolume } from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { spawn } from 'node:child_process';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
@@ -47,7 +47,6 @@ export interface IncomingRound<Result> {
 }
 
 const spaceCheckBytes = 8 << 20;
-const damage = "something has changed or removed files of the standby's copy";
 
 export class StandbyStore {
   readonly #deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> };
@@ -100,7 +99,9 @@ export class StandbyStore {
         this.#received.set(id, {
           volumes,
           roundId,
-          ...(hasJournal ? { hasJournal, outline } : { outline: await outlineOf(folder) }),
+          ...(hasJournal
+            ? { hasJournal, outline: goesOn ? outline : ofData(outline) }
+            : { outline: await outlineOf(folder) }),
         });
         return result;
       } catch (error) {
@@ -118,7 +119,7 @@ export class StandbyStore {
       const state = this.#received.get(id);
       this.#received.delete(id);
       if (state?.roundId !== roundId) throw new EnxameError('conflict', 'the copy was interrupted');
-      if (await isDamaged(folder, state)) throw new EnxameError('data-damaged', damage);
+      if (await isDamaged(folder, state.outline)) throw new EnxameError('data-damaged', copyDamage);
       await syncFolder(folder);
       await writeState(folder, state);
       await settle(folder);
@@ -150,10 +151,10 @@ export class StandbyStore {
           throw new EnxameError('not-found', `there is no complete copy of volume ${name}`);
         return copy;
       });
-      if (!state.isPromoted && (await isDamaged(folder, state)))
+      if (!state.isPromoted && (await isDamaged(folder, ofData(state.outline))))
         throw new EnxameError(
           'data-damaged',
-          `${damage}. The next round repairs it. If the home is lost, restore a backup, which keeps what is left of the copy as a volume`,
+          `${copyDamage}. The next round repairs it. If the home is lost, restore a backup, which keeps what is left of the copy as a volume`,
         );
       const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
       for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
@@ -297,8 +298,11 @@ async function outlineOf(folder: string): Promise<string> {
 }
 
 /** A copy from 0.9.0 has no outline until its next round. */
-const isDamaged = async (folder: string, { outline }: State): Promise<boolean> =>
-  outline !== undefined && outline !== (await outlineOf(folder));
+const isDamaged = async (folder: string, outline: string | undefined): Promise<boolean> =>
+  outline !== undefined && !(await outlineOf(folder)).startsWith(outline);
+
+/** The numbered links matter only to a round that continues from the last one. */
+const ofData = (outline: string | undefined): string | undefined => outline?.split(' ')[0];
 
 async function apply(folder: string, round: AsyncIterable<Buffer>, signal: AbortSignal): Promise<void> {
   const program = spawn(defaultUnpackProgram(), ['apply', folder], { env: {} });

@@ -193,6 +193,16 @@ describe('a standby', function () {
       await store.promote('one', names);
     });
 
+  it('stays whole without its numbered links', async () => {
+    await round();
+    sh('rm numbered/*', folder());
+    sh('echo x | dd of=a conv=notrunc');
+    await round();
+    sh('rm -r numbered', folder());
+    await store.promote('one', names);
+    expect(await digests((name) => there.sourceOf(name))).to.deep.equal(await original());
+  });
+
   it('promotes a copy that an earlier version has stored without an outline', async () => {
     await round();
     patchState({ outline: undefined });

@@ -1,4 +1,4 @@
-import { isWanted, type NodeId } from '#libs/model';
+import { copyDamage, isWanted, type NodeId } from '#libs/model';
 import { leases, standbys, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
@@ -99,6 +99,31 @@ describe('drains and the standby on n2 of a database on n1', () => {
     cluster.disturb = () => undefined;
     await cluster.runFor(60_000);
     expect(cluster.findings).to.deep.equal([]);
+  });
+
+  it('does not offer a copy that its node has refused as damaged', async () => {
+    await start(automatic);
+    cluster.disturb = (step) => {
+      if (step === 'before promote') throw new Error(copyDamage);
+    };
+    cluster.kill('n1');
+    await cluster.runFor(90_000);
+    expect(status()).to.contain(`is not ready: node n1 is down, and ${copyDamage}`);
+    expect(status() + cluster.places.join()).to.not.match(/volume promote|taking over/);
+  });
+
+  it('does not wait out the grace period of a task on a home that was removed', async () => {
+    await start(undefined, () => {
+      const { id, spec } = view().serviceByName('db')!;
+      const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec!, StopGracePeriod: 600e9 };
+      cluster.world.updateService(id, { ...spec, TaskTemplate: { ContainerSpec } });
+    });
+    cluster.kill('n1');
+    await cluster.runFor(5_000);
+    cluster.commit([{ op: 'delete', table: 'nodes', id: 'n1' as NodeId }]);
+    cluster.promote(consent);
+    await cluster.runFor(10_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
   });
 
   it('leaves it, as a problem, until another node is free', async () => {

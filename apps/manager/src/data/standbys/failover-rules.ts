@@ -16,6 +16,7 @@ import {
   beforeReplacement,
   completeStandbysOf,
   isAbandoned,
+  isCopyDamaged,
   isNode,
   isReplacedInPlace,
   leases,
@@ -55,6 +56,7 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   const node = row.node && resolveNode(view, row.node);
   const isComplete = group.volumes.every((name) => Object.hasOwn(row.copy?.volumes ?? {}, name));
   if (node === undefined || row.isDiscarded || !isComplete) return 'there is no complete copy';
+  if (isCopyDamaged(row)) return 'its copy is damaged';
   const { hostname } = node.description;
   // A node that only reconnects still counts, so that a new leader or a restart does not end the lease.
   if (node.status.state === 'down') return `node ${hostname} is down`;

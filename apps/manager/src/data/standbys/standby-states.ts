@@ -9,6 +9,7 @@ import {
 } from '#libs/model';
 import {
   beforeReplacement,
+  isCopyDamaged,
   isSameNode,
   leases,
   promotions,
@@ -173,6 +174,8 @@ function judgeLoss(
   reason: string,
 ): Pick<StandbyState, 'condition' | 'reason'> {
   if (standby?.copy === undefined) return { condition: 'failing', reason };
+  if (isCopyDamaged(standby))
+    return { condition: 'failing', reason: `${reason}, and ${standby.failure!.error}` };
   return standby.volumes.some((name) => volumeDataOf(view, name).standby)
     ? { condition: 'needed', reason }
     : {
