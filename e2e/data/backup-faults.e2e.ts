@@ -1,5 +1,6 @@
 /** After each failure the service still runs, the error names the cause, and only complete backups are listed. */
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually, TestCluster } from '../harness/cluster.js';
@@ -147,18 +148,26 @@ describe('failures during volume backups', function () {
     expect(await cluster.tasks('pair')).to.have.length(1);
     // After that check, the container can start using the volume only while the task is stopping.
     await docker('kill reader');
-    const [error] = await Promise.all([
+    const [late] = await Promise.all([
       db.refused('volume restore one two --yes'),
-      eventually('the swap', 120_000, async () => (await cluster.tasks('pair')).length > 1).then(() =>
+      eventually('the stop', 120_000, async () => (await cluster.tasks('pair')).length > 1).then(() =>
         docker('start reader'),
       ),
     ]);
+    expect(late).to.contain('failed: volume two on node node-2 is in use');
+    await docker('rm -f reader');
+    await cluster.allRunning('pair', 1, 120_000);
+    // A mount point cannot be renamed, so the second swap fails.
+    const directory = join(await db.pathOf('two'), '..');
+    execFileSync('mount', ['--bind', directory, directory]);
+    const error = await db
+      .refused('volume restore one two --yes')
+      .finally(() => execFileSync('umount', ['--lazy', directory]));
     expect(error).to.contain('only one was restored');
     await eventually('the waiting task', 60_000, async () =>
       (await docker('service ps --no-trunc pair')).includes('volume two has not been restored yet'),
     );
     expect(await docker('ps -q --filter name=pair')).to.equal('');
-    await docker('rm -f reader');
     await db.enxame(`${/volume restore two --id \S+ --node node-2/.exec(error)![0]} --yes`);
     await cluster.allRunning('pair', 1, 120_000);
   });
