@@ -35,7 +35,7 @@ export function planHandovers(board: ServiceBoard): void {
       // While the successor waits for a dependency, stopping this task would leave the service without one.
       const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
       if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
-      if (!mayStop(board, slot, incoming, task)) continue;
+      if (staysForTrial(board, incoming, task) || !mayStop(board, slot, incoming, task)) continue;
       if (isLast && isGatewayAway(board, task)) board.waitsForOtherService = true;
       else board.desire(task, 'shutdown');
     }
@@ -53,6 +53,19 @@ export function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolea
     return false;
   return [...board.input.view.nodes.all()].some(
     (node) => node.description.gateway !== undefined && isExpectedBack(board, node),
+  );
+}
+
+/** While a deployment doubts the new version, the old task serves beside it, unless both would write the same data. */
+function staysForTrial(board: ServiceBoard, incoming: Readonly<Task>, outgoing: Readonly<Task>): boolean {
+  const { view, holdOnRollout } = board.input;
+  return (
+    holdOnRollout?.(view, board.service) !== undefined &&
+    [incoming, outgoing].every((task) => board.isRunning(task)) &&
+    !board.isCurrent(outgoing) &&
+    !board.mustLeave(outgoing) &&
+    !isWriter(view, outgoing) &&
+    !outgoing.status.container?.hasAnonymousVolumes
   );
 }
 

@@ -73,6 +73,32 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state()]).to.deep.equal([1, 'failed']);
   });
 
+  it('keeps the only old task through the trial, whatever else changes', () => {
+    release('web:V,site,start-first other:V', new Visitors(1, (web) => (web === '2' ? 'error' : 'ok')));
+    const { id } = stage.world.view.serviceByName('shop_web')!;
+    const serving = () =>
+      stage.world.view.tasksOfService(id).flatMap((task) => (task.status.state === 'running' ? task.id : []));
+    const [old] = serving();
+    finish();
+    expect([state(), serving()]).to.deep.equal(['failed', [old]]);
+  });
+
+  it('takes back a task that the gateway avoids after its first request has hung', () => {
+    release(
+      'web:V,site,replicas=2,one-by-one',
+      new Visitors(1, (web) => (web === '1' ? 'ok' : draws++ === 0 ? 'none' : 'avoided')),
+    );
+    expect([finish(), state()]).to.deep.equal([1, 'failed']);
+  });
+
+  it('is not released by a short run of successes', () => {
+    release(
+      'web:V,site,replicas=2,one-by-one',
+      new Visitors(2, (web) => (web === '2' && draws++ % 19 < 12 ? 'error' : 'ok')),
+    );
+    expect([finish(), state()]).to.deep.equal([1, 'failed']);
+  });
+
   it('keeps an old task when it is scaled down during a hold', () => {
     release('web:V,site,replicas=2,one-by-one', new Visitors(2, (web) => (web === '2' ? 'error' : 'ok')));
     for (const command of ['run 8', 'scale web 1']) stage.run(command);

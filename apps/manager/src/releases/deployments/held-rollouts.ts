@@ -25,10 +25,14 @@ import { isRouted, servicesOf } from './route-outcome.js';
 import { servedBefore } from './served-before.js';
 
 /** Visitors see errors for as long as a hold lasts, and more of them once a gateway cannot avoid the new tasks. */
-const holdsMs = { usual: 30_000, exposed: 10_000 };
+const holdsMs = { usual: 30_000, exposed: 10_000, recovering: 90_000 };
 /** How long a trial waits for enough requests, and how long if some of them have failed. */
 const trialsMs = { usual: 10_000, suspect: 30_000 };
 const visitsMin = 3;
+/** What ends a hold: so many requests with few errors, or so long without any. */
+const calm = { requests: 15, ms: 20_000 };
+/** A service whose answers take longer on average may use long polls. */
+const promptSecondsMax = 2;
 /** After a version with fewer errors than this, a smaller share of them is enough for a hold. */
 const cleanShare = 0.03;
 
@@ -81,9 +85,10 @@ export function holdOf(given: RequestInput, steps: readonly Step[], step: Step, 
 
   const [input, tasks] = [{ ...given, requests }, tasksOf(view, service)];
   const sinceMs = tasks.current === 0 && tasks.starting > 0 ? undefined : (seenMs ?? nowMs);
+  const ageMs = nowMs - (sinceMs ?? nowMs);
   const isSite = isRouted(view, service);
   const evidence = isSite
-    ? ownEvidence(input, steps, service, tasks)
+    ? ownEvidence(input, steps, service, tasks, ageMs)
     : evidenceInFront(input, isUndo ? [] : sitesInFront(view, steps, service), tasks, sinceMs);
   const { batches, fault, olderServe = wasHeld } = evidence;
   const hasWayBack = servedBefore(view, service) !== undefined;
@@ -93,9 +98,13 @@ export function holdOf(given: RequestInput, steps: readonly Step[], step: Step, 
       ? !isUndo || hasWayBack
       : !isUndo && hasWayBack && !mayHaveUpgradedData(view, service, view.tasksOfService(service.id));
   const fails = fault !== undefined || (wasHeld && !hasSuccess(batches));
-  if (stage !== 'replacing' || !mayGiveUp || !olderServe || !fails) {
-    const isOnTrial =
-      step.text.endsWith(trialNote) && !isTrialOver(evidence, tasks, nowMs - (sinceMs ?? nowMs));
+  if (
+    stage !== 'replacing' ||
+    !mayGiveUp ||
+    !olderServe ||
+    !(fails || (wasHeld && !isCalm(batches, nowMs)))
+  ) {
+    const isOnTrial = step.text.endsWith(trialNote) && !isTrialOver(evidence, tasks, ageMs);
     return { step: released, sinceMs, isOnTrial };
   }
   const isExposed = isSite && fault !== 'hangs' && tasks.current > tasks.older;
@@ -109,7 +118,7 @@ export function holdOf(given: RequestInput, steps: readonly Step[], step: Step, 
         ? `requests to its new tasks ${verb}, and those to the old ones ${tasks.older > 0 ? 'do' : 'did'} not`
         : `the stack's requests began to ${verb} when its new tasks started`,
       isBlocked: true,
-      blockedMsMax: isExposed ? holdsMs.exposed : holdsMs.usual,
+      blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },
   };
 }
@@ -117,6 +126,13 @@ export function holdOf(given: RequestInput, steps: readonly Step[], step: Step, 
 /** Canary and blue-green rollouts compare their versions themselves. */
 const mayBeHeld = (service: Readonly<Service>): boolean =>
   service.rollout === undefined && rolloutRules(service).failureAction !== 'continue';
+
+/** A hold is judged again at every report, so sooner or later a short run of successes would end it by luck. */
+function isCalm(batches: readonly Batch[], nowMs: number): boolean {
+  if (!batches.some(({ errors, atMs }) => errors > 0 && nowMs - atMs < calm.ms)) return true;
+  let newer = 0;
+  return serves(batches.filter(({ requests }) => (newer += requests) - requests < calm.requests));
+}
 
 function isTrialOver({ batches, reach, olderServe }: Evidence, { older }: Tasks, ageMs: number): boolean {
   // If the old tasks fail too, as after a migration, the new ones cannot come soon enough.
@@ -133,6 +149,7 @@ function ownEvidence(
   steps: readonly Step[],
   service: Readonly<Service>,
   tasks: Tasks,
+  ageMs: number,
 ): Evidence {
   const { view, nowMs, requests } = input;
   const counted = requests.of(view, service, nowMs);
@@ -142,7 +159,12 @@ function ownEvidence(
   const share = wasClean && !input.isUndo ? shares.problem : failingShare(input);
   const isBroken =
     whyBroken(service, { recent: current, before }, share) !== undefined && !hasRecovered(current);
-  const hangs = whyHanging(service, counted, current) !== undefined;
+  // A gateway avoids a task that hangs or fails, so such a task may never get many requests.
+  const neverServed = ageMs >= trialsMs.usual && !hasSuccess(current);
+  const isPrompt = total(older, 'seconds') < promptSecondsMax * total(older, 'requests');
+  const hangs =
+    whyHanging(service, counted, current) !== undefined ||
+    (neverServed && isPrompt && total(current, 'stuck') > 0);
   // With no old task to compare with, any other change may be the cause, or may have broken the old version too.
   const isAlone = !steps.some(({ hasWritten, objectId }) => hasWritten && objectId !== service.id);
   const known = total(older, 'requests') >= countMin ? older : tasks.older === 0 && isAlone ? lately : [];
@@ -150,7 +172,12 @@ function ownEvidence(
   return {
     batches: current,
     reach: 1,
-    fault: isBroken ? 'errors' : hangs ? 'hangs' : undefined,
+    fault:
+      isBroken || (neverServed && wasClean && total(current, 'errors') > 1)
+        ? 'errors'
+        : hangs
+          ? 'hangs'
+          : undefined,
     olderServe: known.length === 0 ? undefined : !mayBeCured && serves(known),
   };
 }
@@ -199,7 +226,7 @@ function evidenceInFront(
   const usable = all.filter(({ olderServe }) => olderServe !== false);
   return (
     usable.find(({ fault }) => fault !== undefined) ?? {
-      batches: usable.flatMap(({ batches }) => batches),
+      batches: usable.flatMap(({ batches }) => batches).sort((a, b) => b.atMs - a.atMs),
       reach,
       fault: undefined,
       olderServe: usable.length === 0 ? false : undefined,

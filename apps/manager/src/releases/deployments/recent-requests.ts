@@ -167,6 +167,10 @@ function partOf(
     rejected: sum('abandoned'),
     unanswered: 0,
     stuck: sum('abandoned') + sum('waiting') - sum('waiting', last?.revisions ?? {}),
+    seconds: Object.entries(revisions).reduce(
+      (all, [id, { latency }]) => all + (counts(id) ? latency.sum : 0),
+      0,
+    ),
     hasOwnError: false,
   };
 }

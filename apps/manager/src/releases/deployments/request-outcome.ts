@@ -11,6 +11,7 @@ import {
   latest,
   roundMs,
   shares,
+  successesIn,
   total,
   whyBroken,
   whyHanging,
@@ -238,13 +239,14 @@ export const servesSomeRequests = (input: RequestInput, service: Readonly<Servic
 export function withErrorWarning({ view, nowMs, requests }: RequestInput, given: Step): Step {
   const step = withoutRequestWarning(given);
   const [service] = servicesOf(view, [step]);
-  const { recent = [], before = [] } = (service && requests?.of(view, service, nowMs)) ?? {};
+  const { recent = [], current = [], before = [] } = (service && requests?.of(view, service, nowMs)) ?? {};
   const warned = (what: string): Step => ({
     ...step,
     warnings: [...(step.warnings ?? []), `${what}. See "enxame logs ${step.name}"`],
   });
   const failed = latest(recent, 'errors', shares.problem);
-  if (failed !== undefined)
+  const isCured = step.hasWritten && total(current, 'errors') === 0 && successesIn(current) >= countMin;
+  if (failed !== undefined && !(isCured && hasRecovered(recent)))
     return warned(`${failed.count} of its last ${failed.requests} requests got a 5xx status`);
   const rejected = total(recent, 'rejected');
   return rejected >= 2 * countMin && !hasSuccess(recent) && hasSuccess(before)

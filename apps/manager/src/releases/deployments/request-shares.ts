@@ -13,6 +13,8 @@ export interface Batch {
   unanswered: number;
   /** How many more requests wait for an answer than before, plus those whose clients gave up. It can be negative. */
   stuck: number;
+  /** Only for one version's part: the sum of the requests' times until their answers began. */
+  seconds?: number;
   /** A program of the service's current version has sent an error. */
   hasOwnError: boolean;
   /** For a batch with errors: the services of the stack's open deployment that had a task yet to start, or a job running. */
@@ -52,8 +54,8 @@ export const hasSuccess = (batches: readonly Batch[]): boolean =>
 
 export const total = (
   batches: readonly Batch[],
-  kind: 'requests' | 'errors' | 'rejected' | 'stuck',
-): number => batches.reduce((sum, batch) => sum + batch[kind], 0);
+  kind: 'requests' | 'errors' | 'rejected' | 'stuck' | 'seconds',
+): number => batches.reduce((sum, batch) => sum + (batch[kind] ?? 0), 0);
 
 export const successesIn = (batches: readonly Batch[]): number =>
   total(batches, 'requests') - total(batches, 'errors') - total(batches, 'rejected');

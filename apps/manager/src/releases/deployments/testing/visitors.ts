@@ -10,7 +10,7 @@ import {
 } from '#libs/model';
 import { RecentRequests } from '../recent-requests.js';
 
-export type Answer = 'ok' | 'error' | 'none';
+export type Answer = 'ok' | 'error' | 'none' | 'avoided';
 
 export class Visitors {
   requests = new RecentRequests(-Infinity);
@@ -40,6 +40,7 @@ export class Visitors {
       const web = pick('shop_web');
       if (web === undefined) continue;
       const answer = this.answer(tagOf(web), tagOf(pick('shop_api')));
+      if (answer === 'avoided') continue;
       if (answer !== 'ok') this.failed++;
       if (answer === 'none') this.#waiting.push(web.revisionId);
       else
