@@ -148,11 +148,12 @@ describe('alerts', function () {
       deps.store.propose([
         destinations.put({ id: 'd', name: 'd', kind, url, afterMs: 60_000, handledIndex: 0 }),
       ]);
-    async function deliverFor(minutes: number): Promise<void> {
+    async function deliverFor(minutes: number, setBackMs = 0): Promise<void> {
       const { store, clock, leadership, history, log } = deps;
       const loop = new DeliveryLoop(store, store, clock, leadership, history, log, sender as AlertSender);
       loop.start();
       for (let minute = 0; minute < minutes; minute++, nowMs += 60_000) {
+        if (minute === 1) nowMs -= setBackMs;
         loop.reconciler.kick('time passed');
         do await turn();
         while (loop.reconciler.report().state !== 'idle');
@@ -183,6 +184,12 @@ describe('alerts', function () {
       await deliverFor(3);
       hasQuorum = false;
       await deliverFor(3);
+      expect(sent).to.deep.equal(['beat', 'beat', 'beat']);
+    });
+
+    it('go on after the clock was set back', async () => {
+      await add('heartbeat');
+      await deliverFor(4, 3_600_000);
       expect(sent).to.deep.equal(['beat', 'beat', 'beat']);
     });
 

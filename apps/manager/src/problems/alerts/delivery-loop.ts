@@ -30,6 +30,7 @@ const rejectionsMax = 5;
 interface Lane {
   isBusy: boolean;
   notBeforeMs: number;
+  pauseMs?: number;
   failures: number;
   rejections: number;
   /** If deleting a delivered message fails, only the deletion is repeated. */
@@ -70,6 +71,8 @@ export class DeliveryLoop extends LeaderLoop {
       const lane = this.#lanes.get(id) ?? { isBusy: false, notBeforeMs: 0, failures: 0, rejections: 0 };
       this.#lanes.set(id, lane);
       if (lane.isBusy || (kind !== 'heartbeat' && queueOf(view, id).length === 0)) continue;
+      // A clock that is set back must not lengthen the pause.
+      lane.notBeforeMs = Math.min(lane.notBeforeMs, clock.nowMs() + (lane.pauseMs ?? 0));
       const hasPassedTest = lane.failures > 0 && failure === undefined;
       if (lane.notBeforeMs > clock.nowMs() && !hasPassedTest) waits.push(lane.notBeforeMs);
       else void this.#advance(destination, lane);
@@ -88,6 +91,7 @@ export class DeliveryLoop extends LeaderLoop {
       return retryMs.first;
     });
     lane.notBeforeMs = clock.nowMs() + pauseMs;
+    lane.pauseMs = pauseMs;
     lane.isBusy = false;
     this.reconciler.kick('a delivery ended');
   }
