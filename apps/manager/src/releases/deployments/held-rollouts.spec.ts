@@ -1,3 +1,4 @@
+import { emptyTraffic, type NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { createHash } from 'node:crypto';
 import { historyOf } from './deployment-table.js';
@@ -39,11 +40,11 @@ describe('a release of a site with visitors', () => {
     fails: () => 'error',
     'mostly fails': () => sometimes(0.7),
     hangs: () => 'none',
+    'mostly hangs': () => (sometimes(0.6) === 'ok' ? 'ok' : 'none'),
   };
   for (const [services, replicas] of [
     ['web:V,site,replicas=4,one-by-one', 4],
     ['web:V,site,start-first', 1],
-    ['api:V,replicas=2,one-by-one web:0,site', 2],
   ] as const)
     for (const rate of [1, 100]) {
       const second = (answer: () => Answer) =>
@@ -123,11 +124,66 @@ describe('a release of a site with visitors', () => {
   });
 
   for (const [fault, answer] of Object.entries(faults))
-    it(`fails if one of several changed services ${fault}`, () => {
-      release('api:V other:V web:0,site', new Visitors(1, (_, api) => (api === '2' ? answer() : 'ok')));
+    it(`fails if its back end ${fault}`, () => {
+      release('api:V web:0,site', new Visitors(1, (_, api) => (api === '2' ? answer() : 'ok')));
       finish();
       expect(state()).to.equal('failed');
     });
+
+  it('takes back a version for which a third of the clients give up waiting', () => {
+    release(
+      'web:V,site,replicas=4,one-by-one',
+      new Visitors(2, (web) => (web === '2' && draws++ % 3 === 0 ? 'abandoned' : 'ok')),
+    );
+    expect([finish(), state()]).to.deep.equal([1, 'failed']);
+  });
+
+  it('does not hold the last errors of a rejected version against the one that serves', () => {
+    release('web:V,site,replicas=2,one-by-one', new Visitors(1, (web) => (web === '2' ? 'error' : 'ok')));
+    const { view, leaderMs } = stage.world;
+    const revisions = { rejected: { ...emptyTraffic(), requests: 9, errors: 9 } };
+    const services = { [view.serviceByName('shop_web')!.id]: { open: 0, held: 0, revisions } };
+    stage.visitors!.requests.add(view, 'n1' as NodeId, { periodMs: 500, services }, leaderMs);
+    expect([finish(), state()]).to.deep.equal([1, 'failed']);
+  });
+
+  it('fails on a quiet site too', () => {
+    release(
+      'web:V,site',
+      new Visitors(1, (web) => (draws++ % 12 > 0 ? 'avoided' : web === '2' ? 'error' : 'ok')),
+    );
+    finish();
+    expect(state()).to.equal('failed');
+  });
+
+  it('is rolled back while another service is still on its way', () => {
+    release('web:V,site,start-first', new Visitors(2, (web) => (web === '3' ? 'error' : 'ok')));
+    finish();
+    for (const command of ['deploy web:3,site,start-first report:1,job,huge', 'run 40']) stage.run(command);
+    expect([state(), countOf(2), countOf(3)]).to.deep.equal(['running', 1, 0]);
+  });
+
+  it('goes on if a back end migrates at its start, and so breaks its old tasks', () => {
+    let isMigrated = false;
+    release(
+      'api:V,replicas=4,one-by-one web:0,site',
+      new Visitors(20, (_, api) => ((isMigrated ||= api === '2') && api === '1' ? 'error' : 'ok')),
+    );
+    expect([finish(), state()]).to.deep.equal([4, 'succeeded']);
+  });
+
+  it('fails its automatic undo if an unchanged front end still fails', () => {
+    let isSpoiled = false;
+    release(
+      'api:V web:0,site on-failure=rollback',
+      new Visitors(2, (_, api) => {
+        isSpoiled ||= api === '2';
+        return isSpoiled ? 'error' : 'ok';
+      }),
+    );
+    finish();
+    expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'failed' });
+  });
 
   it('goes on if only the new front end fits the new back end', () => {
     release(

@@ -12,7 +12,15 @@ import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { awaitsEarlierRun } from './awaited-jobs.js';
 import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand, planHolds } from './data-undo.js';
-import { deployments, historyOf, stages, trialNote, type Deployment, type Step } from './deployment-table.js';
+import {
+  deployments,
+  historyOf,
+  holdWarning,
+  stages,
+  trialNote,
+  type Deployment,
+  type Step,
+} from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, withDisplacedWarning } from './final-verdict.js';
 import { holdOf, withTrial } from './held-rollouts.js';
@@ -123,7 +131,7 @@ export function planDeployment(
     return fault?.isDoubt ? undefined : fault?.reason;
   };
   const requestDoubt = (current: readonly Step[]): RouteFailure | undefined =>
-    requestFailure(input, current, earlier.get(routesKey)) ??
+    requestFailure(input, [...current, ...skippedServices(input.view, deployment)], earlier.get(routesKey)) ??
     uncountedRequests(input, current, earlier.get(routesKey));
   const unanswered = isAboutToPrune(deployment, judged) ? requestDoubt(judged) : undefined;
   const advanced = deployment.cancel
@@ -131,9 +139,7 @@ export function planDeployment(
     : unanswered
       ? judged
       : advance(transaction, deployment, judged).map((step, at) =>
-          step.hasWritten && !judged[at]!.hasWritten
-            ? withTrial(input, transaction.view, judged, step)
-            : step,
+          step.hasWritten && !judged[at]!.hasWritten ? withTrial(input, transaction.view, step) : step,
         );
   const steps =
     transaction.changes.length > 0
@@ -184,6 +190,17 @@ export function planDeployment(
   )
     return { changes: withUndo(transaction, deployment, steps, fields), watches };
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
+}
+
+/** An automatic undo has no steps for unchanged services, but their requests show whether the stack works again. */
+function skippedServices(view: ClusterView, { causedBy, content, steps }: Readonly<Deployment>): Step[] {
+  if (causedBy === undefined) return [];
+  return content.services.flatMap(({ spec: { Name: name } }) => {
+    const objectId = steps.some((step) => step.name === name) ? undefined : view.serviceByName(name)?.id;
+    return objectId
+      ? { stage: 'services', kind: 'service', name, objectId, action: 'keep', state: 'done', text: '' }
+      : [];
+  });
 }
 
 /** True for an undo that restores data, or that leaves a deployment which did not succeed. */
@@ -269,7 +286,10 @@ function advance(
       steps[index] = { ...checkAgain(transaction, step), arrivedBefore: arrived };
   }
   const isStuck = transaction.changes.length === 0 && !isUnderWay(deployment, steps, transaction.view);
-  const failing = isStuck ? steps.findIndex(({ state }) => state === 'failing') : -1;
+  // Visitors see errors during a hold, so that does not wait for the other steps.
+  const isUrgent = ({ warnings }: Step): boolean =>
+    transaction.changes.length === 0 && warnings?.includes(holdWarning) === true;
+  const failing = steps.findIndex((step) => step.state === 'failing' && (isStuck || isUrgent(step)));
   if (failing >= 0) steps[failing] = withdraw(transaction, deployment, steps[failing]!, 'failed');
   return steps;
 }

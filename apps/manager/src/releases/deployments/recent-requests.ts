@@ -49,7 +49,12 @@ export class RecentRequests {
       const traffic = services[id] ?? { open: 0, held: 0, revisions: {} };
       const isCurrent = (revisionId: string): boolean => revisionId === service.revisionId;
       const ofCurrent = partOf(traffic, last[id], isCurrent, nowMs);
-      const ofOlder = partOf(traffic, last[id], (revisionId) => !isCurrent(revisionId), nowMs);
+      // A version that was rolled back can still end its last requests, which say nothing about the one that serves.
+      const isOlder = (revisionId: string): boolean =>
+        !isCurrent(revisionId) &&
+        (revisionId === service.previousRevisionId ||
+          view.tasksOfService(id).some((task) => task.revisionId === revisionId && isWanted(task)));
+      const ofOlder = partOf(traffic, last[id], isOlder, nowMs);
       const batch: Batch = {
         ...batchOf(traffic, service.revisionId, nowMs),
         stuck: ofCurrent.stuck + ofOlder.stuck,

@@ -100,7 +100,7 @@ describe("the requests in a deployment's proof", () => {
   // What follows `|` repeats.
   for (const [what, timeline, verdict] of [
     ['no request', '[W|', 'up 0'],
-    ['a few errors', '.....[Wxxxx|', 'up 0'],
+    ['a few errors', '.....[Wxxxx|', 'warning 0'],
     ['a new version that answers nothing', '.....[Wuuuuu|u', 'silent 10'],
     ['an unchanged service that answers nothing', 'uuuuu[|', 'silent 10'],
     ['failures long ago', `uuuuu${'_'.repeat(60)}[|`, 'up 0'],

@@ -13,10 +13,12 @@ import {
   shares,
   successesIn,
   total,
+  visitsMin,
   whyBroken,
   whyHanging,
   whySilent,
   type Batch,
+  type ServiceRequests,
 } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
@@ -200,13 +202,45 @@ export function uncountedRequests(
     const { waiting, recent } = requests.of(view, service, nowMs);
     return waiting > 0 && !hasSuccess(recent.filter(({ atMs }) => atMs > sinceMs - roundMs));
   };
+  const suspects = servicesOf(
+    view,
+    steps.filter(({ hasWritten }) => hasWritten && !isUndo),
+  ).filter((service) => hasOnlyFailed(requests.of(view, service, nowMs)));
+  const isUndecided = (step: Step): boolean =>
+    servicesOf(view, [step]).some((service) => {
+      const { recent, current, before } = requests.of(view, service, nowMs);
+      const visits = before.filter(({ atMs }) => sinceMs - atMs < waitsMs.long);
+      const isUnasked = step.hasWritten && current.length === 0 && visits.length >= visitsMin;
+      return (
+        isUnasked ||
+        looksBad(
+          recent.filter(({ atMs }) => sinceMs - atMs < waitsMs.usual),
+          before,
+        )
+      );
+    });
   const waits =
+    (isEarly(sinceMs) && !isUndo && steps.some(isUndecided)) ||
+    (Math.abs(nowMs - sinceMs) < waitsMs.long && suspects.length > 0) ||
     (Math.abs(nowMs - sinceMs) < answerMsMax && servicesOf(view, steps).some(awaitsAnswer)) ||
     (isEarly(requests.countedSinceMs) && servicesOf(view, steps).some(isSite)) ||
     (isEarly(sinceMs) &&
       (heirsOf(view, steps).some((service) => countAfter(service, -Infinity) < 2 * countMin) ||
         (mayHaveBroken && servicesOf(view, steps).filter(hasMoreVisitors).some(isSite))));
   return waits ? { reason: 'no requests have been counted', waitMs: Infinity } : undefined;
+}
+
+/** True for a version on a quiet site that has failed all its requests, but too few for a verdict. */
+const hasOnlyFailed = ({ recent, current }: Pick<ServiceRequests, 'recent' | 'current'>): boolean =>
+  recent.some(({ hasOwnError }) => hasOwnError) &&
+  !hasSuccess(current) &&
+  total(current, 'errors') < countMin;
+
+/** True for new failures that are too few for a verdict so far. */
+function looksBad(batches: readonly Batch[], before: readonly Batch[]): boolean {
+  const isNew = total(before, 'errors') < countMin && !hasRecovered(batches);
+  const bad = total(batches, 'stuck') + (isNew ? total(batches, 'errors') : 0);
+  return bad > Math.max(1, shares.problem * successesIn(batches));
 }
 
 const hasPruned = ({ stage, kind, state }: Step): boolean =>
@@ -248,6 +282,8 @@ export function withErrorWarning({ view, nowMs, requests }: RequestInput, given:
   const isCured = step.hasWritten && total(current, 'errors') === 0 && successesIn(current) >= countMin;
   if (failed !== undefined && !(isCured && hasRecovered(recent)))
     return warned(`${failed.count} of its last ${failed.requests} requests got a 5xx status`);
+  if (step.hasWritten && hasOnlyFailed({ recent, current }))
+    return warned('every request to its new version got a 5xx status');
   const rejected = total(recent, 'rejected');
   return rejected >= 2 * countMin && !hasSuccess(recent) && hasSuccess(before)
     ? warned(`its last ${rejected} requests got a 4xx status`)

@@ -27,7 +27,7 @@ export interface Batch {
 export interface ServiceRequests {
   /** Since the service got its current version. */
   recent: readonly Batch[];
-  /** Of those, the ones that went to that version's tasks, and to older tasks. There, a 4xx status counts as a success. */
+  /** Of those, the ones that went to that version's tasks, and to older tasks. There, `rejected` counts only clients that gave up. */
   current: readonly Batch[];
   older: readonly Batch[];
   /** From when the stack's latest deployment had succeeded, so that a retry is judged like the first try. */
@@ -42,6 +42,8 @@ export interface ServiceRequests {
 export const roundMs = 1.5 * trafficPeriodsMs.busy;
 /** Every site has a few errors. */
 export const countMin = 5;
+/** With fewer recent requests, a site cannot be expected to get more. */
+export const visitsMin = 3;
 /** The shares of failed requests that fail a deployment or an undo, and that show a service to have a problem. */
 export const shares = { failure: 0.5, undo: 1, problem: 0.2 };
 /** Errors from before the deployment excuse new ones, unless they have grown by this factor. */
@@ -80,10 +82,12 @@ const succeedsAfter = (batches: readonly Batch[], failed: Batch): boolean =>
 export function whyHanging(
   { spec }: Readonly<Service>,
   { recent, before, waiting }: ServiceRequests,
-  part = recent,
-  share = shares.failure,
+  part: readonly Batch[],
 ): string | undefined {
-  const stuck = latest(part, 'stuck', share);
+  const lingers =
+    total(part, 'stuck') >= Math.max(countMin, shares.problem * successesIn(part)) &&
+    hasReached(part, 'stuck', shares.failure);
+  const stuck = latest(part, 'stuck', lingers ? 0 : shares.failure);
   if (!stuck || !latest(recent, 'stuck', 0) || latest(before, 'stuck', shares.problem)) return undefined;
   if (waiting === 0 && succeedsAfter(part, part.find((batch) => batch.stuck > 0)!)) return undefined;
   return `${stuck.count} of the last ${stuck.requests} requests to service ${spec.Name} hang without an answer`;
@@ -109,9 +113,13 @@ export function whyBroken(
 
 /** A few lucky requests do not clear a service whose errors have reached the share. */
 function lingering(batches: readonly Batch[], share: number): Failures | undefined {
-  const hasFailed = batches.some((_, at) => latest(batches.slice(at), 'errors', share) !== undefined);
-  return hasFailed && !hasRecovered(batches) ? latest(batches, 'errors', 0) : undefined;
+  return hasReached(batches, 'errors', share) && !hasRecovered(batches)
+    ? latest(batches, 'errors', 0)
+    : undefined;
 }
+
+const hasReached = (batches: readonly Batch[], kind: 'errors' | 'stuck', share: number): boolean =>
+  batches.some((_, at) => latest(batches.slice(at), kind, share) !== undefined);
 
 interface Failures {
   count: number;

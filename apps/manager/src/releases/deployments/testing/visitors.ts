@@ -10,7 +10,7 @@ import {
 } from '#libs/model';
 import { RecentRequests } from '../recent-requests.js';
 
-export type Answer = 'ok' | 'error' | 'none' | 'avoided';
+export type Answer = 'ok' | 'error' | 'none' | 'avoided' | 'abandoned';
 
 export class Visitors {
   requests = new RecentRequests(-Infinity);
@@ -46,6 +46,8 @@ export class Visitors {
       else
         for (const traffic of [route, (revisions[web.revisionId] ??= emptyTraffic())]) {
           traffic.requests++;
+          const key = traffic === route ? 'rejected' : 'abandoned';
+          traffic[key] = (traffic[key] ?? 0) + Number(answer === 'abandoned');
           traffic.errors += Number(answer === 'error');
         }
     }
