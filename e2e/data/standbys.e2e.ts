@@ -63,7 +63,7 @@ describe('a database with a standby', function () {
       'docker service create -d --no-resolve-image --constraint node.role==worker --mount src=data,dst=/data';
     const script = `docker import ${postgresChanges} ${directory}/image.tar enxame/postgres:1
       ${create} --name db --label enxame.standby=1s --publish ${port}:5432 --stop-grace-period 5m enxame/postgres:1
-      ${create},readonly --name web --mount src=uploads,dst=/uploads --mount dst=/cache --stop-signal KILL enxame/postgres:1 sleep 9999`;
+      ${create},readonly --name web --mount src=uploads,dst=/uploads --mount dst=/cache --mount type=bind,src=${directory}/image.tar,dst=/image,readonly -p mode=host,published=8000,target=80 --stop-signal KILL enxame/postgres:1 sleep 9999`;
     const { code, stderr } = await run('sh', ['-ec', script], {
       env: cluster.dockerEnvironment(),
       timeoutMs: waitMs,
@@ -92,9 +92,24 @@ describe('a database with a standby', function () {
     await eventually('the image', waitMs, async () => (await docker('image ls -q', standby)) !== '');
   });
 
+  it('reports a host port or path that the standby lacks, and does not go there', async () => {
+    await docker('run -d --name other -p 8000:80 enxame/postgres:1 sleep 9999', standby);
+    await untilStandby('no-node');
+    expect((await tryEnxame('volume promote data --yes')).stderr).to.contain('address already in use');
+    await docker('rm -f other', standby);
+    rmSync(join(directory, 'image.tar'));
+    expect((await tryEnxame('volume promote data --yes')).stderr).to.contain('image.tar does not exist');
+    writeFileSync(join(directory, 'image.tar'), '');
+    await untilStandby('ready');
+  });
+
   it('runs on until the standby can take over, loses nothing in a drain, and reverses the direction', async () => {
     const old = home;
     writeFileSync(fileOn(old, 'uploads', 'photo'), 'cat');
+    // Damage that keeps the file's size and time is found only by reading it.
+    const copy = `${cluster.stateDir}/node-${standby}/volumes/.standbys/*/_data/data/db/PG_VERSION`;
+    const spoil = `f=$(ls ${copy}); echo 00 1<> $f; touch -r ${fileOn(old, 'data', 'db/PG_VERSION')} $f`;
+    expect((await run('sh', ['-ec', spoil])).code).to.equal(0);
     const inAnonymousVolume = async (): Promise<string> => {
       const [task] = await cluster.allRunning('web', 1, waitMs);
       return `/proc/${task!.Status.ContainerStatus!.PID}/root/cache/file`;

@@ -288,6 +288,7 @@ export function createEngine(options: EngineOptions): Engine {
         source: standbySource,
         store: standbys,
         cluster: options.cluster,
+        network: options.network,
       }),
       ...singleBackupRoutes(),
       ...undoRoutes({ volumes, staging, runtime, log }),

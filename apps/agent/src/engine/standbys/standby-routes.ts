@@ -4,16 +4,20 @@
  * directly from the source. It then tells the standby's node to `commit` them.
  */
 import { validateBody, type Route } from '#libs/docker-api';
+import { isMissing } from '#libs/files';
 import {
   describeError,
   EnxameError,
   errorCodeOf,
   volumeCopies,
   type CopiedVolume,
+  type PortConflict,
   type RoundResult,
   type SlowAnswer,
 } from '#libs/model';
+import type { NodeNetwork } from '#libs/network';
 import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString, Matches } from 'class-validator';
+import { access } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
@@ -27,6 +31,7 @@ export interface StandbyDependencies {
   source: StandbySource;
   store: StandbyStore;
   cluster: ClusterAccess;
+  network: Pick<NodeNetwork, 'requireFreePorts'>;
 }
 
 class RoundDto {
@@ -53,6 +58,11 @@ class PromoteDto {
   @IsString({ each: true }) volumes!: string[];
 }
 
+class NeedsDto {
+  @IsString({ each: true }) paths!: string[];
+  @IsArray() ports!: Pick<PortConflict, 'protocol' | 'port'>[];
+}
+
 class KeepDto {
   @Matches(/^[\w-]{1,40}$/) suffix!: string;
 }
@@ -68,7 +78,7 @@ class TakeOverDto {
 const keepAliveMs = 10_000;
 
 /** In these paths, `:name` is the standby's ID. */
-export function standbyRoutes({ source, store, cluster }: StandbyDependencies): Route[] {
+export function standbyRoutes({ source, store, cluster, network }: StandbyDependencies): Route[] {
   return [
     slowRoute('POST', '/:name/standby/offer', async (standbyId, request) =>
       source.offer(Object.assign(validateBody(OfferDto, await request.json()), { standbyId })),
@@ -95,6 +105,12 @@ export function standbyRoutes({ source, store, cluster }: StandbyDependencies): 
       const { volumes, afterLease = false } = validateBody(PromoteDto, await request.json());
       await store.promote(id, volumes, { afterLease });
       return null;
+    }),
+    slowRoute('POST', '/:name/standby/obstacle', async (_id, request) => {
+      const { ports, paths } = validateBody(NeedsDto, await request.json());
+      for (const path of paths)
+        if (await access(path).then(() => false, isMissing)) return `the host path ${path} does not exist`;
+      return network.requireFreePorts(ports).then(() => null, describeError);
     }),
     slowRoute('POST', '/:name/standby/revoke', async (id) => store.revokeLease(id)),
     {

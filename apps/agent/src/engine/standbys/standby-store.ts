@@ -122,7 +122,7 @@ export class StandbyStore {
       if (await isDamaged(folder, state.outline)) throw new EnxameError('data-damaged', copyDamage);
       await syncFolder(folder);
       await writeState(folder, state);
-      await settle(folder);
+      await settle(folder, { isFirstTry: true });
       this.#witness.resume(id);
     });
   }
@@ -276,12 +276,14 @@ const writeState = (folder: string, state: State): Promise<void> =>
   replaceDurably(join(folder, 'state.json'), JSON.stringify(state));
 
 /** Applies a committed journal, and deletes any other. */
-async function settle(folder: string): Promise<State> {
+async function settle(folder: string, { isFirstTry = false } = {}): Promise<State> {
   const { hasJournal, ...state } = await readState(folder);
   const journal = join(folder, 'journal');
   if (hasJournal) {
     await apply(folder, createReadStream(journal), new AbortController().signal);
     state.outline = await outlineOf(folder);
+    // No outline covers the time since a crash, so the next round must compare the files.
+    if (!isFirstTry) state.roundId = undefined;
     await writeState(folder, state);
   }
   await rm(journal, { force: true });

@@ -193,6 +193,15 @@ describe('a standby', function () {
       await store.promote('one', names);
     });
 
+  it('is repaired if it loses a file in a crash, before its journal is applied', async () => {
+    await round();
+    await untilSettled('b');
+    await round();
+    patchState({ roundId: (await receive()).roundId, hasJournal: true });
+    sh('rm _data/data/b', folder());
+    await round();
+  });
+
   it('stays whole without its numbered links', async () => {
     await round();
     sh('rm numbered/*', folder());

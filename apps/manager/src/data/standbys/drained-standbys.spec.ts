@@ -126,6 +126,21 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
   });
 
+  it('gives up the lease while no node has its host port free, and moves to the first that has', async () => {
+    await start(automatic, () => {
+      const { id, spec } = view().serviceByName('db')!;
+      const Ports = [{ TargetPort: 5432, PublishedPort: 5432, PublishMode: 'host' as const }];
+      cluster.world.updateService(id, { ...spec, EndpointSpec: { Ports } });
+    });
+    cluster.nodesWithoutPorts.add('n2').add('n3');
+    await cluster.runFor(60_000);
+    expect([holders(), leases.rows(view()).size]).to.deep.equal([['n2'], 0]);
+    expect(cluster.findings.join()).to.match(/^wrong: .*could not start on n2: the port is in use/);
+    cluster.nodesWithoutPorts.delete('n3');
+    await cluster.runFor(60_000);
+    expect([holders(), leases.rows(view()).size, cluster.findings]).to.deep.equal([['n3'], 1, []]);
+  });
+
   it('leaves it, as a problem, until another node is free', async () => {
     await start();
     cluster.setAvailability('n3', 'pause');

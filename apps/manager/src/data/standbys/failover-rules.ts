@@ -32,7 +32,7 @@ import {
 } from '#libs/orchestrator';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
-import { whyUnsuitable } from './standby-nodes.js';
+import { obstacleOf, whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 export const managersMin = 3;
@@ -71,7 +71,7 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
 
 /** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
 const whyNoRoom = ({ failure, node }: Readonly<Standby>): string | undefined =>
-  failure?.isFull && `the disk of node ${node!.hostname} is full`;
+  failure?.isFull ? `the disk of node ${node!.hostname} is full` : obstacleOf({ failure });
 
 /** `waitMs` is how long it will be until the standby can take over. */
 function whyTooStale(

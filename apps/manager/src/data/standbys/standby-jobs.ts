@@ -15,6 +15,7 @@ import {
 } from '#libs/model';
 import {
   abandonedVolumesOf,
+  isPerNode,
   leases,
   promotions,
   referenceTo,
@@ -37,7 +38,7 @@ import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, timeInName, type Promoted } from './promotion-rules.js';
-import { candidatesOf } from './standby-nodes.js';
+import { candidatesOf, cannotStart } from './standby-nodes.js';
 import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
 export interface JobDependencies {
@@ -58,6 +59,8 @@ export interface JobDependencies {
 type JobOf<Kind> = Extract<Job, { kind: Kind }>;
 type Round = Extract<Job, { group: unknown; to: unknown }>;
 type NodeJob = Extract<Job, { from?: undefined; to: unknown }>;
+/** In a `thorough` round, both nodes read all files. The `last` one follows the stop of the tasks. */
+type RoundKind = 'usual' | 'thorough' | 'last';
 
 const candidatesAskedMax = 8;
 const refusalsShownMax = 3;
@@ -186,7 +189,11 @@ export class StandbyJobs {
     for (const node of asked) {
       // Only the free space is needed. Passing the standby's ID, which names no volume, saves measuring one.
       const facts = await nodes.facts(node, job.standbyId, signal).catch(() => undefined);
+      // A copy on a node where the services cannot start is better than none.
+      const obstacle =
+        facts && others.some(({ copy }) => copy) && (await this.#obstacleTo({ ...job, to: node }, signal));
       if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
+      else if (obstacle) refusals.unshift(obstacle);
       else if (facts.freeBytes <= neededBytes)
         refusals.unshift(
           `${node.hostname}: ${formatBytes(neededBytes)} are needed, and ${formatBytes(facts.freeBytes)} are free`,
@@ -210,8 +217,11 @@ export class StandbyJobs {
   async #update(job: Round, signal: AbortSignal): Promise<void> {
     const { clock, nodes } = this.#deps;
     if (job.dueAtMs <= clock.nowMs()) {
-      const copy = await this.#sendRound(job, false, signal);
-      await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure: undefined })]);
+      const copy = await this.#sendRound(job, 'usual', signal);
+      const error = await this.#obstacleTo(job, signal);
+      const failure =
+        error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'conflict' as const };
+      await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
     }
     if (this.#hasPulled(job)) return;
     const imageError = await this.#pullImages(job.group, job.to, signal);
@@ -226,12 +236,40 @@ export class StandbyJobs {
     });
   }
 
+  /** The scheduler knows neither host paths nor the ports of other programs, and a pinned task cannot try another node. */
+  async #obstacleTo(
+    { standbyId, group, to }: Pick<Round, 'standbyId' | 'group' | 'to'>,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const specs = group.services.flatMap(({ spec }) => (isPerNode(spec) ? [] : spec));
+    // The node maps templates, sockets and Docker's own directories to other paths.
+    const paths = specs
+      .flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? [])
+      .flatMap(({ Type, Source = '', BindOptions }) =>
+        Type === 'bind' && !BindOptions?.CreateMountpoint && !/\{\{|\/docker\b|\.sock$/.test(Source)
+          ? Source
+          : [],
+      );
+    const ports = specs
+      .flatMap(({ EndpointSpec }) => EndpointSpec?.Ports ?? [])
+      .flatMap(({ PublishMode, PublishedPort: port, Protocol: protocol = 'tcp' }) =>
+        PublishMode === 'host' && port ? { port, protocol } : [],
+      );
+    if (ports.length + paths.length === 0) return undefined;
+    const path = `/${standbyId}/standby/obstacle`;
+    // Nodes up to 0.9.0 lack the route.
+    const obstacle = await this.#deps.nodes
+      .ask<string | null>({ node: to, method: 'POST', path, body: { ports, paths }, signal })
+      .catch(() => null);
+    return obstacle ? `${cannotStart} ${to.hostname}: ${obstacle}` : undefined;
+  }
+
   #hasPulled({ standbyId, group }: Round): boolean {
     const last = this.#pulls.get(standbyId);
     return last?.revisions === revisionsOf(group) && this.#deps.clock.nowMs() < last.untilMs;
   }
 
-  async #sendRound(job: Round, isLast: boolean, signal: AbortSignal): Promise<StandbyCopy> {
+  async #sendRound(job: Round, kind: RoundKind, signal: AbortSignal): Promise<StandbyCopy> {
     const { store, nodes, clock, steadyClock, newId } = this.#deps;
     const { standbyId, group, from, to } = job;
     const [row, roundId, beganAtMs] = [this.#rowOf(job), newId(), steadyClock.nowMs()];
@@ -254,14 +292,15 @@ export class StandbyJobs {
       copiedVolumes: originals,
       maxPauseMs: group.maxPauseMs,
       keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
-      isLast,
+      isLast: kind === 'last',
     }).catch(async (error: unknown) => {
       if (errorCodeOf(error) === 'not-found') await refuseLoss();
       throw error;
     });
     if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
       await refuseLoss();
-    const fetch = { ...offer, sourceId: from.id, ...nodes.addressOf(from) };
+    const follows = kind === 'thorough' ? undefined : offer.follows;
+    const fetch = { ...offer, follows, sourceId: from.id, ...nodes.addressOf(from) };
     const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch).catch(
       (error: unknown) => {
         // The standby's node passes on the home's errors, such as a full disk.
@@ -325,18 +364,22 @@ export class StandbyJobs {
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
       const imageError = await this.#pullImages(group, to, signal);
       if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
+      const obstacle = await this.#obstacleTo(job, signal);
+      if (obstacle !== undefined) throw new EnxameError('conflict', obstacle);
       let sentAtMs = 0;
-      const catchUp = async (): Promise<void> => {
-        const copy = await this.#sendRound(job, false, signal);
+      const catchUp = async (kind: RoundKind = 'usual'): Promise<void> => {
+        const copy = await this.#sendRound(job, kind, signal);
         await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
         sentAtMs = steadyClock.nowMs();
       };
+      // The original is overwritten afterwards, so the copy must be proven equal. A shutdown leaves no time for that.
+      if (store.view().nodes.get(from.id)?.status.stopping === undefined) await catchUp('thorough');
       await catchUp();
       // A task may write for minutes before it stops, and the home can be lost meanwhile.
       await lock.stopTasks([from, to], async () => {
         if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
       });
-      const lastRound = await this.#sendRound(job, true, signal);
+      const lastRound = await this.#sendRound(job, 'last', signal);
       await sendAnonymousVolumes(nodes, store.view(), job, signal);
       await this.#promote(job, lock, group.volumes, { lastRound });
     });

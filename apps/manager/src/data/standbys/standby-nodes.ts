@@ -22,6 +22,12 @@ export const whyTooOld = ({ description }: Readonly<Node>): string | undefined =
     ? undefined
     : `it needs Enxame ${features[standbysFeature]} or newer`;
 
+/** Begins the failure of a standby whose node lacks a host port or path. */
+export const cannotStart = 'the services could not start on';
+
+export const obstacleOf = ({ failure }: Pick<Standby, 'failure'>): string | undefined =>
+  failure?.error.startsWith(cannotStart) ? failure.error : undefined;
+
 /** Why the services could not run on the node even if it were up and active. */
 export function whyUnsuitable(
   view: ClusterView,
@@ -78,7 +84,9 @@ export function whyUnfit(
   // A node that only reconnects, as after a change of the leader, keeps the copy that the drain waits for.
   const isAway = node.status.state === 'down' || node.status.stopping !== undefined || isInactive(node);
   if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
-  return failure?.isFull ? 'its disk is full' : whyUnsuitable(view, group.services, node);
+  return failure?.isFull
+    ? 'its disk is full'
+    : (obstacleOf({ failure }) ?? whyUnsuitable(view, group.services, node));
 }
 
 /** True for a node that is drained or paused. Unlike a reboot, that does not end by itself. */
@@ -108,9 +116,8 @@ export function candidatesOf(
     if (node.status.state !== 'ready') return `its state is ${node.status.state}`;
     if (!takesTasks(node)) return 'it takes no tasks';
     const unsuitable = whyUnsuitable(view, group.services, node);
-    return (
-      unsuitable ?? (others.some((row) => isNode(view, row.node, node.id)) ? 'its disk is full' : undefined)
-    );
+    const own = others.find((row) => isNode(view, row.node, node.id));
+    return unsuitable ?? (own && (obstacleOf(own) ?? 'its disk is full'));
   };
   return [...view.nodes.all()]
     .filter(({ id }) => id !== home.id)

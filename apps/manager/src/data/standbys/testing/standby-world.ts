@@ -49,6 +49,7 @@ export const names = ['rows', 'uploads'];
 const volumeBytes = 1_000;
 
 export class StandbyWorld {
+  readonly nodesWithoutPorts = new Set<string>();
   readonly world = new World({
     prepareMs: () => 100,
     startMs: () => 100,
@@ -389,6 +390,7 @@ export class StandbyWorld {
   #answer(node: NodeReference, path: string, body: unknown): unknown {
     const [, id = '', , step = 'discard'] = path.split('/');
     if (id === 'standby') return null;
+    if (step === 'obstacle') return this.nodesWithoutPorts.has(node.id) ? 'the port is in use' : null;
     const { volumes, copies, freeBytes, witness } = this.machines.get(node.id)!;
     const request = body as { volumes: never[]; sourceId: NodeId; suffix: string; afterLease?: boolean };
     if (step === 'offer' && !volumes.has('rows')) throw new EnxameError('not-found', 'no such volume: rows');
