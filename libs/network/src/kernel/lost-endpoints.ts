@@ -34,9 +34,10 @@ export class LostEndpoints {
       const network = networks.get(networkId);
       const isUp = up.has(nodeId) || nodeId === program.self;
       const isExpired = nowMs - leftAtMs > (isUp ? drainingMsMax : lostMsMax);
-      if (network === undefined || isExpired || (!isUp && belongsToOther(network.blocks, address, nodeId)))
+      // A node drops a network while it has no endpoint, as in a failover. Its connections are still open when it returns.
+      if (isExpired || (!isUp && network !== undefined && belongsToOther(network.blocks, address, nodeId)))
         this.#entries.delete(address);
-      else if (!isUp) lost.push(address);
+      else if (!isUp && network !== undefined) lost.push(address);
     }
     return lost;
   }
