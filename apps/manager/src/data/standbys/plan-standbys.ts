@@ -33,7 +33,7 @@ import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { storePromotion } from './promotion-rules.js';
-import { hasSpareNode, isInactive, takesTasks, whyTooOld, whyUnfit } from './standby-nodes.js';
+import { hasSpareNode, isInactive, takesTasks, whyTooOld, whyUnfit, whyUnsuitable } from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
@@ -208,7 +208,30 @@ function planRunning(
   if (cause === 'drain' && !mustHandOver(view, source.node, volumes))
     return fail(`node ${source.home.hostname} is no longer drained`);
   if (!takesTasks(node)) return fail(`node ${promotion.to.hostname} takes no tasks`);
-  plan.jobs.push({ ...job, kind: 'handover', group });
+  const unsuitable = whyUnsuitable(view, group.services, node);
+  if (unsuitable !== undefined)
+    return fail(`the services cannot run on ${promotion.to.hostname}: ${unsuitable}`);
+  if (!awaitsTurn(view, promotion, groups)) plan.jobs.push({ ...job, kind: 'handover', group });
+}
+
+/** Services with reservations go to a node one group at a time, because it may have room for each but not for all. */
+function awaitsTurn(
+  view: ClusterView,
+  promotion: Readonly<Promotion>,
+  groups: readonly VolumeGroup[],
+): boolean {
+  const reserving = groups.filter(({ services }) =>
+    services.some(({ spec }) => Object.values(spec.TaskTemplate.Resources?.Reservations ?? {}).some(Boolean)),
+  );
+  const queue = [...promotions.rows(view).all()]
+    .filter(
+      (each) =>
+        each.state === 'running' &&
+        each.to.id === promotion.to.id &&
+        reserving.some((group) => overlap(group, each)),
+    )
+    .sort((a, b) => a.version - b.version || a.id.localeCompare(b.id));
+  return queue.findIndex(({ id }) => id === promotion.id) > 0;
 }
 
 /**

@@ -4,7 +4,9 @@ import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
+import { planStandbys } from './plan-standbys.js';
 import { planPromoted, planPromotion, planRequest } from './promotion-rules.js';
+import { whyUnsuitable } from './standby-nodes.js';
 import { standbyFindings } from './standby-states.js';
 
 describe('a database whose volumes are connected to those of services without a label', () => {
@@ -102,6 +104,41 @@ describe('a database whose volumes are connected to those of services without a 
     world.patchNode('n1' as NodeId, { spec: { Role: 'worker', Availability: 'drain' } });
     commit();
     expect(places()).to.deep.equal(['n1', 'n1', 'n1']);
+  });
+
+  it('is not handed to a node whose room another group has taken', () => {
+    const NanoCPUs = 0.4 * world.view.nodes.get('n3')!.description.resources.nanoCpus;
+    const create = (Name: string, place: string, Labels = {}): void => {
+      const ContainerSpec = {
+        Image: 'demo:1',
+        Mounts: [{ Type: 'volume' as const, Source: Name, Target: '/data' }],
+      };
+      world.createService({
+        Mode: { Replicated: { Replicas: 1 } },
+        Name,
+        Labels,
+        TaskTemplate: {
+          ContainerSpec,
+          Resources: { Reservations: { NanoCPUs } },
+          Placement: { Constraints: [`node.hostname${place}`] },
+        },
+      });
+      commit();
+    };
+    create('tenant', '==n3');
+    for (const id of ['a', 'b']) {
+      create(id, id === 'a' ? '!=n2' : '!=n1', standby);
+      const copy = { atMs: world.nowMs, volumes: { [id]: 1 }, pauseMs: 1, durationMs: 1, sentBytes: 1 };
+      commit([standbys.put({ id, volumes: [id], epoch: 1, node: node('n3'), copy })]);
+      commit(planRequest(world.view, id, {}));
+    }
+    const both = ['a', 'b'].map((name) => world.view.serviceByName(name)!);
+    expect(whyUnsuitable(world.view, both, world.view.nodes.get('n3')!)).to.contain('together');
+    const plan = () => planStandbys({ view: world.view, nowMs: world.nowMs, newId: world.newId });
+    expect(plan().jobs.map(({ kind, standbyId }) => `${kind} ${standbyId}`)).to.deep.equal(['handover a']);
+    commit(planNewHome(world.view, 'a', node('n3')));
+    commit(plan().changes);
+    expect(promotions.rows(world.view).get('b')!.error).to.match(/cannot run on n3: .*CPU/);
   });
 
   it('keeps all tasks waiting for a lost node until the promotion', () => {

@@ -246,7 +246,9 @@ export class StandbyJobs {
     const paths = specs
       .flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? [])
       .flatMap(({ Type, Source = '', BindOptions }) =>
-        Type === 'bind' && !BindOptions?.CreateMountpoint && !/\{\{|\/docker\b|\.sock$/.test(Source)
+        Type === 'bind' &&
+        !BindOptions?.CreateMountpoint &&
+        !/\{\{|^\/var\/lib\/docker(\/|$)|\.sock$/.test(Source)
           ? Source
           : [],
       );

@@ -1,9 +1,20 @@
 /** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
-import { features, isTerminal, isWanted, standbysFeature, type ClusterView, type Node } from '#libs/model';
+import {
+  features,
+  isTerminal,
+  isWanted,
+  standbysFeature,
+  wantedReplicas,
+  type ClusterView,
+  type Node,
+  type TaskSpec,
+} from '#libs/model';
 import {
   hasTemplatedMounts,
   hostPathClaimsOf,
   isNode,
+  isPerNode,
+  isScheduled,
   needsSeveralNodes,
   resolveNode,
   type Standby,
@@ -64,7 +75,38 @@ export function whyUnsuitable(
     if (claim !== undefined)
       return `it lacks the host path ${claim.path}, to which service ${spec.Name} writes`;
   }
-  return whyTooOld(node);
+  return whyNotTogether(view, services, node) ?? whyTooOld(node);
+}
+
+/** The scheduler judges one task at a time, but all replicas of a group go to the same node. */
+function whyNotTogether(
+  view: ClusterView,
+  services: VolumeGroup['services'],
+  node: Readonly<Node>,
+): string | undefined {
+  const moving = services.filter(
+    (each) => !needsSeveralNodes(each.spec) && !isPerNode(each.spec) && !isScheduled(view, each),
+  );
+  const { nanoCpus, memoryBytes } = node.description.resources;
+  for (const [key, what, capacity] of [
+    ['NanoCPUs', 'CPU', nanoCpus],
+    ['MemoryBytes', 'memory', memoryBytes],
+  ] as const) {
+    const reservedBy = (template?: TaskSpec): number => template?.Resources?.Reservations?.[key] ?? 0;
+    const needed = moving.reduce(
+      (sum, each) => sum + (wantedReplicas(each) ?? 0) * reservedBy(each.spec.TaskTemplate),
+      0,
+    );
+    if (needed === 0) continue;
+    const taken = view
+      .tasksOfNode(node.id)
+      .filter(
+        ({ status, serviceId }) => !isTerminal(status.state) && !moving.some(({ id }) => id === serviceId),
+      )
+      .reduce((sum, { revisionId }) => sum + reservedBy(view.revisions.get(revisionId)?.taskTemplate), 0);
+    if (needed + taken > capacity) return `together, the services reserve more ${what} than is free`;
+  }
+  return undefined;
 }
 
 /**

@@ -330,7 +330,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
       const tooRare = failover?.reason?.includes(maxLossLabel) && whyTooRare(standby!, group!);
       if (tooRare)
         return problem(
-          `The standby of ${subject} would not take over by itself, because ${tooRare}.`,
+          `The standby of ${subject} might not take over by itself, because ${tooRare}.`,
           ...raiseMaxLoss(standby!, group!),
           list,
         );
