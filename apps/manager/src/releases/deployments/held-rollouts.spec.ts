@@ -147,6 +147,21 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state()]).to.deep.equal([1, 'failed']);
   });
 
+  it('leaves a sole stop-first replica in place, because it may have migrated the database', () => {
+    release('web:V,site', new Visitors(20, (web) => (web === '2' ? 'error' : 'ok')));
+    finish();
+    expect([state(), countOf(2)]).to.deep.equal(['failed', 1]);
+  });
+
+  it('takes back a task that hangs after its first answers, and is then avoided', () => {
+    const answers: Answer[] = ['ok', 'ok', 'none', 'none', 'none'];
+    release(
+      'web:V,site,start-first',
+      new Visitors(1, (web) => (web === '1' ? 'ok' : (answers[draws++] ?? 'avoided'))),
+    );
+    expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 1]);
+  });
+
   it('fails on a quiet site too', () => {
     release(
       'web:V,site',

@@ -10,7 +10,6 @@ import { isTerminal, isWanted, settingsOf, type ClusterView, type Service } from
 import { latestRollout, rolloutRules } from '#libs/orchestrator';
 import { holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
-import { mayHaveUpgradedData } from './paused-update.js';
 import { failingShare, type RequestInput, type Requests } from './request-outcome.js';
 import {
   countMin,
@@ -69,7 +68,7 @@ export function withTrial(input: RequestInput, after: ClusterView, step: Step): 
   return successesIn(visits) >= visitsMin ? { ...step, text: step.text + trialNote } : step;
 }
 
-export function holdOf(given: RequestInput, steps: readonly Step[], step: Step, seenMs?: number): Hold {
+export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
   const { view, nowMs, requests, isUndo } = given;
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   if (service === undefined || requests === undefined) return { step };
@@ -84,14 +83,10 @@ export function holdOf(given: RequestInput, steps: readonly Step[], step: Step, 
   const [input, tasks] = [{ ...given, requests }, tasksOf(view, service)];
   const sinceMs = tasks.current === 0 && tasks.starting > 0 ? undefined : (seenMs ?? nowMs);
   const ageMs = nowMs - (sinceMs ?? nowMs);
-  const evidence = evidenceOf(input, steps, service, tasks, ageMs);
+  const evidence = evidenceOf(input, service, ageMs);
   const { batches, fault, olderServe = wasHeld } = evidence;
-  const hasWayBack = servedBefore(view, service) !== undefined;
-  // An undo with nothing to return to must arrive.
-  const mayGiveUp =
-    tasks.older > 0
-      ? !isUndo || hasWayBack
-      : !isUndo && hasWayBack && !mayHaveUpgradedData(view, service, view.tasksOfService(service.id));
+  // Only an old task that still serves shows that the old version would work. An undo with nothing to return to must arrive.
+  const mayGiveUp = (tasks.older > 0 || wasHeld) && (!isUndo || servedBefore(view, service) !== undefined);
   const fails = fault !== undefined || (wasHeld && !hasSuccess(batches));
   if (
     stage !== 'replacing' ||
@@ -109,7 +104,7 @@ export function holdOf(given: RequestInput, steps: readonly Step[], step: Step, 
     sinceMs,
     verdict: {
       state: 'running',
-      text: `requests to its new tasks ${verb}, and those to the old ones ${tasks.older > 0 ? 'do' : 'did'} not`,
+      text: `requests to its new tasks ${verb}, and those to the old ones do not`,
       isBlocked: true,
       blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },
@@ -139,16 +134,10 @@ function isTrialOver({ batches, olderServe }: Evidence, { older }: Tasks, ageMs:
   return ageMs >= (bad > shares.problem * good ? trialsMs.suspect : trialsMs.usual);
 }
 
-function evidenceOf(
-  input: Input,
-  steps: readonly Step[],
-  service: Readonly<Service>,
-  tasks: Tasks,
-  ageMs: number,
-): Evidence {
+function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Evidence {
   const { view, nowMs, requests } = input;
   const counted = requests.of(view, service, nowMs);
-  const { recent, current, older, before, lately } = counted;
+  const { current, older, before } = counted;
   const past = [...older, ...before];
   const wasClean = total(past, 'errors') < cleanShare * total(past, 'requests');
   const share = wasClean && !input.isUndo ? shares.problem : failingShare(input);
@@ -156,6 +145,11 @@ function evidenceOf(
     whyBroken(service, { recent: current, before }, share) !== undefined && !hasRecovered(current);
   // A gateway avoids a task that hangs or fails, so such a task may never get many requests.
   const neverServed = ageMs >= trialsMs.usual && !hasSuccess(current);
+  const stuckMax = neverServed
+    ? 0
+    : ageMs < holdsMs.usual
+      ? Infinity
+      : Math.max(1, shares.failure * successesIn(current));
   const isPrompt = total(older, 'seconds') < promptSecondsMax * total(older, 'requests');
   // Unlike requests that still wait, those that their clients gave up cannot be mistaken for long polls.
   const isAbandoned =
@@ -165,11 +159,7 @@ function evidenceOf(
   const hangs =
     isAbandoned ||
     whyHanging(service, isPrompt ? { ...counted, recent: current } : counted, current) !== undefined ||
-    (neverServed && isPrompt && total(current, 'stuck') > 0);
-  // With no old task to compare with, any other change may be the cause, or may have broken the old version too.
-  const isAlone = !steps.some(({ hasWritten, objectId }) => hasWritten && objectId !== service.id);
-  const known = total(older, 'requests') >= countMin ? older : tasks.older === 0 && isAlone ? lately : [];
-  const mayBeCured = tasks.older === 0 && recent.find(({ errors }) => errors > 0)?.isBesideOutage;
+    (isPrompt && total(current, 'stuck') > stuckMax);
   return {
     batches: current,
     fault:
@@ -178,7 +168,7 @@ function evidenceOf(
         : hangs
           ? 'hangs'
           : undefined,
-    olderServe: known.length === 0 ? undefined : !mayBeCured && serves(known),
+    olderServe: total(older, 'requests') < countMin ? undefined : serves(older),
   };
 }
 

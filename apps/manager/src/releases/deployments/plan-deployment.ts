@@ -99,12 +99,7 @@ export function planDeployment(
   const watched = deployment.steps.map((stored) => {
     if (!isWatched(stored)) return stored;
     const startKey = `${stored.rolloutId} started`;
-    const {
-      step,
-      verdict: held,
-      isOnTrial,
-      sinceMs,
-    } = holdOf(input, deployment.steps, stored, earlier.get(startKey));
+    const { step, verdict: held, isOnTrial, sinceMs } = holdOf(input, stored, earlier.get(startKey));
     if (sinceMs !== undefined) watches.set(startKey, sinceMs);
     const {
       isBlocked,

@@ -14,7 +14,7 @@ import {
   type TrafficReport,
 } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
-import { historyOf, isBeingDeployed, isOpen } from './deployment-table.js';
+import { historyOf, isOpen } from './deployment-table.js';
 import {
   countMin,
   hasRecovered,
@@ -28,7 +28,6 @@ import { servicesOf } from './route-outcome.js';
 
 /** Failures from before the stack began to change say nothing about the present once they are this old. */
 const recentMs = 60_000;
-const latelyMs = 5_000;
 const requestsKept = 50;
 
 export class RecentRequests {
@@ -59,7 +58,7 @@ export class RecentRequests {
         ...batchOf(traffic, service.revisionId, nowMs),
         stuck: ofCurrent.stuck + ofOlder.stuck,
       };
-      const { recent, current, older, before, lately } = this.#listsOf(view, service, nowMs);
+      const { recent, current, older, before } = this.#listsOf(view, service, nowMs);
       if (batch.errors > 0) {
         const starting = startingBeside(view, service);
         batch.starting = starting.map((each) => each.id);
@@ -73,9 +72,6 @@ export class RecentRequests {
         older: withBatch(older, ofOlder),
         before:
           cleanRunOf(withBatch(recent, batch), before) ?? (isSettled ? withBatch(before, batch) : before),
-        lately: isBeingDeployed(view, service)
-          ? lately
-          : withBatch(lately, batch).filter(({ atMs }) => nowMs - atMs < latelyMs),
       });
     }
   }
@@ -99,7 +95,6 @@ export class RecentRequests {
       current: listed('current'),
       older: listed('older'),
       before: known?.before ?? [],
-      lately: known?.lately ?? [],
     };
   }
 }

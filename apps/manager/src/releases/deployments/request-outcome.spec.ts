@@ -78,7 +78,9 @@ function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
       world.commit([deployments.patch(historyOf(world.view, 'shop').at(-1)!, { steps })]);
     if (answers[sign] === undefined) return;
     const routes = { web: { ...emptyTraffic(), requests: 1, ...answers[sign] } };
-    const revisions = sign === 'x' ? { [world.service(web).revisionId]: routes.web } : {};
+    const { revisionId, previousRevisionId } = world.service(web);
+    const served = { x: revisionId, '.': revisionId, o: previousRevisionId }[sign];
+    const revisions = served === undefined ? {} : { [served]: routes.web };
     const services = { [web]: { open: 0, held: 0, revisions, routes } };
     requests.add(world.view, nodeId, { periodMs: 1_000, services }, world.nowMs);
   };
@@ -125,6 +127,7 @@ describe("the requests in a deployment's proof", () => {
     ['errors since a dependency changed', '.....[Dxxxxx|x', 'broken 45'],
     ['errors while a dependency starts', `.....[Dxxxxx|${'x'.repeat(30)}${'.'.repeat(30)}`, 'warning 36'],
     ['errors that end at the last moment', '.....[Wxxxxx|xxxxxxxx..', 'warning 10'],
+    ['late errors of the old tasks', '.....[W.....ooooo|o.o', 'warning 0'],
     ['errors that are over', `.....[Dxxxxx${'.'.repeat(21)}|.`, 'up 0'],
     ['errors in a third of the requests', `.....[W${'x..'.repeat(5)}|x..`, 'warning 0'],
     ['errors everywhere after one broken URL', `${'x..'.repeat(6)}[Wxxxxx|x`, 'broken 10'],

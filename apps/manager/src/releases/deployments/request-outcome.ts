@@ -96,6 +96,11 @@ function failureOf(
   const isPatient = isRescue || (written.length > 0 && !step.hasWritten);
   const waitMs = silence === undefined && isPatient ? waitsMs.long : waitsMs.usual;
   const failed = counted.recent.find(({ errors }) => errors > 0)!;
+  // Requests that hung on the old tasks end as errors when those stop.
+  const isOldOnly =
+    total(counted.current, 'errors') === 0 &&
+    counted.older.some(({ atMs, errors }) => atMs === failed.atMs && errors > 0);
+  if (step.hasWritten && isOldOnly && successesIn(counted.current) >= countMin) return undefined;
   const isOwn = step.hasWritten && failed.hasOwnError;
   const isInherited = isUndo || failed.atMs <= (history.at(-1)?.createdAtMs ?? 0);
   const cures = isInherited
@@ -208,9 +213,14 @@ export function uncountedRequests(
   ).filter((service) => hasOnlyFailed(requests.of(view, service, nowMs)));
   const isUndecided = (step: Step): boolean =>
     servicesOf(view, [step]).some((service) => {
-      const { recent, current, before } = requests.of(view, service, nowMs);
-      const visits = before.filter(({ atMs }) => sinceMs - atMs < waitsMs.long);
-      const isUnasked = step.hasWritten && current.length === 0 && visits.length >= visitsMin;
+      const { recent, current, older, before } = requests.of(view, service, nowMs);
+      const visits = [...before, ...recent].filter(({ atMs }) => sinceMs - atMs < waitsMs.long);
+      // An old task may have served in place of the new one until the end of its trial.
+      const wasHelped = older.some(({ atMs }) => sinceMs - atMs < lateMs);
+      const isUnasked =
+        step.hasWritten &&
+        visits.length >= visitsMin &&
+        (current.length === 0 || (wasHelped && countAfter(service, sinceMs + roundMs) < countMin));
       return (
         isUnasked ||
         looksBad(

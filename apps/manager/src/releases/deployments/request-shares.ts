@@ -32,8 +32,6 @@ export interface ServiceRequests {
   older: readonly Batch[];
   /** From when the stack's latest deployment had succeeded, so that a retry is judged like the first try. */
   before: readonly Batch[];
-  /** From just before the open deployment, even if the one before it failed. */
-  lately: readonly Batch[];
   /** The requests that the current version's tasks have yet to answer. */
   waiting: number;
 }

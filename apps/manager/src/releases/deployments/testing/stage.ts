@@ -169,7 +169,7 @@ export class Stage {
       const batch = { atMs, ...counts, hasOwnError: how === 'bug' || how === 'beside' };
       const recent = how === 'none' ? [] : [batch];
       const older = how === 'beside' ? [{ ...batch, errors: 0 }] : [];
-      return { recent, current: recent, older, before: how === 'err' ? [batch] : [], lately: [], waiting: 0 };
+      return { recent, current: recent, older, before: how === 'err' ? [batch] : [], waiting: 0 };
     },
   };
 
