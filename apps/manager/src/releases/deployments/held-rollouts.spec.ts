@@ -162,6 +162,20 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 1]);
   });
 
+  it('goes on if the new tasks have only streams that stay open, and one that is starting', () => {
+    release('web:V,site,start-first', new Visitors(1, (web) => (web === '1' ? 'ok' : 'avoided')));
+    stage.run('node n2');
+    for (let streaming = 0; streaming < 90 && state() === 'running'; streaming++) {
+      const { view, leaderMs } = stage.world;
+      const { id, revisionId } = view.serviceByName('shop_web')!;
+      const revisions = { [revisionId]: { ...emptyTraffic(), streaming, waiting: streaming % 2 } };
+      const services = { [id]: { open: 0, held: 0, revisions } };
+      stage.visitors!.requests.add(view, 'n2' as NodeId, { periodMs: 1_000, services }, leaderMs);
+      stage.run('run 1');
+    }
+    expect(state()).to.equal('succeeded');
+  });
+
   it('fails on a quiet site too', () => {
     release(
       'web:V,site',

@@ -158,11 +158,12 @@ function partOf(
   counts: (revisionId: string) => boolean,
   atMs: number,
 ): Batch {
-  const sum = (key: 'requests' | 'errors' | 'abandoned' | 'waiting', all = revisions): number =>
+  const sum = (key: 'requests' | 'errors' | 'abandoned' | 'waiting' | 'streaming', all = revisions): number =>
     Object.entries(all).reduce((count, [id, traffic]) => count + (counts(id) ? (traffic[key] ?? 0) : 0), 0);
   return {
     atMs,
-    requests: sum('requests'),
+    // A WebSocket or another stream has been answered long before it ends.
+    requests: sum('requests') + Math.max(0, sum('streaming') - sum('streaming', last?.revisions ?? {})),
     errors: sum('errors'),
     rejected: sum('abandoned'),
     unanswered: 0,
