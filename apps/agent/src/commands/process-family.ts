@@ -1,4 +1,5 @@
 /** Finds and ends everything that a command has started. Every exec leads a session, which its children keep after their parent has exited. */
+import { readFileSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -80,8 +81,12 @@ export class ProcessFamily {
 }
 
 /** Undefined if the process is gone. */
-export async function startTimeOf(pid: number): Promise<string | undefined> {
-  return (await readProcess(pid))?.startedAt;
+export function startTimeOf(pid: number): string | undefined {
+  try {
+    return parseStat(pid, readFileSync(`/proc/${pid}/stat`, 'latin1')).startedAt;
+  } catch {
+    return undefined;
+  }
 }
 
 async function listProcesses(): Promise<Process[]> {
@@ -91,10 +96,13 @@ async function listProcesses(): Promise<Process[]> {
   return found.filter((each) => each !== undefined);
 }
 
-/** See proc_pid_stat(5). The program's name may contain spaces and parentheses. */
 async function readProcess(pid: number): Promise<Process | undefined> {
   const text = await readFile(`/proc/${pid}/stat`, 'latin1').catch(() => '');
-  if (text === '') return undefined;
+  return text === '' ? undefined : parseStat(pid, text);
+}
+
+/** See proc_pid_stat(5). The program's name may contain spaces and parentheses. */
+function parseStat(pid: number, text: string): Process {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const [state, parent, , session] = fields;
   // A main thread that has exited shows as a zombie while the other threads run.

@@ -1,4 +1,3 @@
-import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,7 +15,7 @@ describe('the commands of an earlier agent', function () {
     const start = (script: string) => spawn('sh', ['-c', script], { detached: true });
     const [command, stranger] = [start('sleep 60 & sleep 60'), start('read line; exit 7')];
     void new RunningCommands(runDir).supervise(command.pid!, new Promise(() => undefined));
-    const identity = await eventually('the file', () => readFileSync(fileOf(command), 'utf8') || undefined);
+    const identity = readFileSync(fileOf(command), 'utf8');
     writeFileSync(fileOf(stranger), `${identity}0`);
 
     const closed = once(command, 'close');

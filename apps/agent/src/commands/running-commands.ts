@@ -2,7 +2,8 @@
  * Keeps a file for each running `enxame exec`. Its client loses the connection when the agent exits, and may run the
  * command again, so the next agent ends what is left.
  */
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ProcessFamily, startTimeOf } from './process-family.js';
 
@@ -15,14 +16,19 @@ export class RunningCommands {
     this.#graceMs = graceMs;
   }
 
-  /** Waits until `hasExited` is settled, and ends the command's processes if it is false. */
+  /**
+   * Waits until `hasExited` is settled, and ends the command's processes if it is false. The file is written
+   * synchronously, so that it exists before the client sees any output.
+   */
   async supervise(pid: number, hasExited: Promise<boolean>): Promise<void> {
     const family = new ProcessFamily(pid);
     const file = join(this.#directory, String(pid));
-    // A full disk must not keep anyone from running the command that frees it.
-    await mkdir(this.#directory, { recursive: true })
-      .then(async () => writeFile(file, await identityOf(pid)))
-      .catch(() => undefined);
+    try {
+      mkdirSync(this.#directory, { recursive: true });
+      writeFileSync(file, identityOf(pid));
+    } catch {
+      // A full disk must not keep anyone from running the command that frees it.
+    }
     try {
       if (!(await hasExited)) await family.end(this.#graceMs);
     } finally {
@@ -34,8 +40,7 @@ export class RunningCommands {
   async endLeftovers(): Promise<{ ended: Promise<unknown> }> {
     const end = async (name: string): Promise<void> => {
       const [pid, file] = [Number(name), join(this.#directory, name)];
-      if ((await readFile(file, 'utf8')) === (await identityOf(pid)))
-        await new ProcessFamily(pid).end(this.#graceMs);
+      if ((await readFile(file, 'utf8')) === identityOf(pid)) await new ProcessFamily(pid).end(this.#graceMs);
       await rm(file, { force: true });
     };
     const names = await readdir(this.#directory).catch(() => []);
@@ -44,6 +49,6 @@ export class RunningCommands {
 }
 
 /** Tells a process from a later one with the same ID, also after a reboot. */
-async function identityOf(pid: number): Promise<string> {
-  return `${await readFile('/proc/sys/kernel/random/boot_id', 'utf8')}${await startTimeOf(pid)}`;
+function identityOf(pid: number): string {
+  return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8')}${startTimeOf(pid)}`;
 }
