@@ -62,6 +62,13 @@ export function awaitsPlacement(task: Readonly<Task>): boolean {
   return isWanted(task) && task.status.state === 'pending';
 }
 
+/** Resources of a node that only tasks with data there may use. */
+interface KeptRoom {
+  nodeId: NodeId;
+  nanoCpus: number;
+  memoryBytes: number;
+}
+
 export interface ScheduleOptions {
   nowMs: number;
   /** The loads that match the view. If absent, they are measured. */
@@ -70,9 +77,10 @@ export interface ScheduleOptions {
   dataOf?(task: Readonly<Task>): DataPlacement | undefined;
   /** Called for each placement right away, because it may change what `dataOf` says about the next task. */
   onPlaced?(task: Readonly<Task>, nodeId: NodeId): void;
+  keptRoom?(): readonly KeptRoom[];
 }
 
-export function schedule(view: ClusterView, { nowMs, loads, ...data }: ScheduleOptions): Schedule {
+export function schedule(view: ClusterView, { nowMs, loads, keptRoom, ...data }: ScheduleOptions): Schedule {
   const result: Schedule = { placements: [], unplaced: [] };
   const preassigned: Readonly<Task>[] = [];
   const groups = new Map<string, Group>();
@@ -106,6 +114,7 @@ export function schedule(view: ClusterView, { nowMs, loads, ...data }: ScheduleO
         return !placeWithData(run, group.demand, task, placement);
       });
     }
+    for (const room of keptRoom?.() ?? []) keep(run, room);
     for (const group of ordered) {
       // If a task's data is on no node yet, place such tasks one by one: the first one's node gets the data, and the
       // others must follow it.
@@ -180,6 +189,15 @@ function countForRun({ loads, undo }: Run, load: NodeLoad, count: (by: 1 | -1) =
   undo.push(() => {
     count(-1);
     loads.changed(load);
+  });
+}
+
+function keep(run: Run, { nodeId, nanoCpus, memoryBytes }: KeptRoom): void {
+  const load = run.loads.byNode.get(nodeId);
+  if (load === undefined) return;
+  countForRun(run, load, (by) => {
+    load.freeNanoCpus -= by * nanoCpus;
+    load.freeMemoryBytes -= by * memoryBytes;
   });
 }
 

@@ -113,6 +113,7 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   if (divergedVolumes.length > 0)
     console.log(`${from} will keep its data as ${divergedVolumes.join(', ')}, if it still has it.`);
 
+  const shownErrors = new Set<string>();
   for (
     const untilMs = performance.now() + startWaitMs;
     promotion.waitingTasks.length > 0;
@@ -125,5 +126,9 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
       throw new UserError(
         `the standby was promoted, but task ${task!.name} is not running: ${task!.error ?? `it is ${task!.state}`}`,
       );
+    if (task!.error !== undefined && !shownErrors.has(task!.error)) {
+      shownErrors.add(task!.error);
+      console.log(`Waiting for task ${task!.name}: ${printable(task!.error)}`);
+    }
   }
 }

@@ -11,6 +11,7 @@ export { planVolumeHomes } from './record-homes.js';
 export { servicesAffectedBy, servicesMounting } from './volume-users.js';
 export { dataMountsOf, fixedVolumesOf, hasTemplatedMounts } from '../task-data.js';
 export { restoreWarnings } from './restore-warnings.js';
+export * from './kept-room.js';
 export * from './locks.js';
 export * from './standby-groups.js';
 export * from './backup-doubts.js';

@@ -23,6 +23,7 @@ import {
   planReplicaNodes,
   planVolumeHomes,
   planVolumeLocations,
+  roomForPromotions,
   type PlanningInput,
   type StoppingWriters,
   type Term,
@@ -128,6 +129,7 @@ export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): Lo
     loads,
     dataOf: data.dataOf,
     onPlaced: data.onPlaced,
+    keptRoom: () => roomForPromotions(view),
   });
   const addresses = allocateTaskAddresses(view, placements);
   const changes: Change[] = [...data.changes(), ...addresses.changes];

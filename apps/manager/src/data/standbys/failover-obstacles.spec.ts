@@ -340,6 +340,43 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     });
   });
 
+  describe('reservations', () => {
+    const reserving = (share: number) => ({
+      Resources: {
+        Reservations: { NanoCPUs: share * view().nodes.get('n2')!.description.resources.nanoCpus },
+      },
+    });
+    const addTenant = (share: number): void =>
+      void cluster.world.createService({
+        Name: 'tenant',
+        Mode: { Replicated: { Replicas: 1 } },
+        TaskTemplate: {
+          ContainerSpec: { Image: 'demo:1' },
+          Placement: { Constraints: ['node.hostname==n2'] },
+          ...reserving(share),
+        },
+      });
+
+    beforeEach(async () => {
+      for (const name of ['db', 'web'])
+        update(name, ({ TaskTemplate }) => ({ TaskTemplate: { ...TaskTemplate, ...reserving(0.25) } }));
+      await cluster.runFor(60_000);
+    });
+
+    it('of a task that needs a node during the takeover do not', async () => {
+      cluster.kill('n1');
+      addTenant(1);
+      await cluster.runFor(90_000);
+      expect(cluster.places.toSorted().join()).to.match(/^n2,n2,no suitable node/);
+    });
+
+    it('that leave room for only one service do not, if the lease stops both anyway', async () => {
+      addTenant(0.75);
+      cluster.world.runFor(1_000);
+      expect(await homeAfterLoss()).to.equal('n2');
+    });
+  });
+
   it("the host port of the service's own task does not", () => {
     const Ports = [{ Protocol: 'tcp', TargetPort: 1, PublishedPort: 5432, PublishMode: 'host' } as const];
     update('db', () => ({ EndpointSpec: { Ports } }));

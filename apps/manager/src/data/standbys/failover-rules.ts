@@ -32,7 +32,7 @@ import {
 } from '#libs/orchestrator';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
-import { obstacleOf, whyUnsuitable } from './standby-nodes.js';
+import { obstacleOf, whyNotTogether, whyOneCannotRun } from './standby-nodes.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 export const managersMin = 3;
@@ -65,13 +65,20 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.startFault) return `containers cannot start on node ${hostname}`;
   const [missing] = missingImagesOf(row, group.services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
-  const unsuitable = whyUnsuitable(view, group.services, node);
+  const unsuitable = whyOneCannotRun(view, group.services, node);
   return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
 }
 
 /** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
-const whyNoRoom = ({ failure, node }: Readonly<Standby>): string | undefined =>
-  failure?.isFull ? `the disk of node ${node!.hostname} is full` : obstacleOf({ failure });
+function whyNoRoom(
+  view: ClusterView,
+  group: VolumeGroup,
+  { failure, node }: Readonly<Standby>,
+): string | undefined {
+  if (failure?.isFull) return `the disk of node ${node!.hostname} is full`;
+  const crowded = whyNotTogether(view, group.services, resolveNode(view, node!)!);
+  return obstacleOf({ failure }) ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
+}
 
 /** `waitMs` is how long it will be until the standby can take over. */
 function whyTooStale(
@@ -101,7 +108,7 @@ export function chooseSuccessor(
     whyClusterCannot(view) ??
     whyNoLeases(home) ??
     whyStandbyCannot(view, group, row) ??
-    whyNoRoom(row) ??
+    whyNoRoom(view, group, row) ??
     whyTooStale(view, group, row, { nowMs, waitMs: failoverMsMin });
   return reason === undefined ? { standbyId: row.id } : { reason };
 }
@@ -202,7 +209,7 @@ function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, 
   );
   return (
     whyStandbyCannot(view, group, newest) ??
-    whyNoRoom(newest) ??
+    whyNoRoom(view, group, newest) ??
     whyTooStale(view, group, newest, { nowMs, waitMs: isOffered ? 0 : failoverMsMin }) ??
     (isOffered
       ? `node ${home.hostname} has not confirmed its lease since the failover last became possible`

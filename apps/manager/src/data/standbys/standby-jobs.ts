@@ -38,7 +38,7 @@ import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, timeInName, type Promoted } from './promotion-rules.js';
-import { candidatesOf, cannotStart } from './standby-nodes.js';
+import { candidatesOf, cannotStart, obstacleOf } from './standby-nodes.js';
 import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
 export interface JobDependencies {
@@ -191,7 +191,9 @@ export class StandbyJobs {
       const facts = await nodes.facts(node, job.standbyId, signal).catch(() => undefined);
       // A copy on a node where the services cannot start is better than none.
       const obstacle =
-        facts && others.some(({ copy }) => copy) && (await this.#obstacleTo({ ...job, to: node }, signal));
+        facts &&
+        others.some(({ copy }) => copy) &&
+        (await this.#obstacleTo({ ...job, to: node }, signal).catch(describeError));
       if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
       else if (obstacle) refusals.unshift(obstacle);
       else if (facts.freeBytes <= neededBytes)
@@ -218,7 +220,7 @@ export class StandbyJobs {
     const { clock, nodes } = this.#deps;
     if (job.dueAtMs <= clock.nowMs()) {
       const copy = await this.#sendRound(job, 'usual', signal);
-      const error = await this.#obstacleTo(job, signal);
+      const error = await this.#obstacleTo(job, signal).catch(() => obstacleOf(this.#rowOf(job)));
       const failure =
         error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'conflict' as const };
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
@@ -262,7 +264,7 @@ export class StandbyJobs {
     // Nodes up to 0.9.0 lack the route.
     const obstacle = await this.#deps.nodes
       .ask<string | null>({ node: to, method: 'POST', path, body: { ports, paths }, signal })
-      .catch(() => null);
+      .catch((error: unknown) => (errorCodeOf(error) === 'not-found' ? null : Promise.reject(error)));
     return obstacle ? `${cannotStart} ${to.hostname}: ${obstacle}` : undefined;
   }
 

@@ -1,25 +1,16 @@
 /** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
-import {
-  features,
-  isTerminal,
-  isWanted,
-  standbysFeature,
-  wantedReplicas,
-  type ClusterView,
-  type Node,
-  type TaskSpec,
-} from '#libs/model';
+import { features, isTerminal, isWanted, standbysFeature, type ClusterView, type Node } from '#libs/model';
 import {
   hasTemplatedMounts,
   hostPathClaimsOf,
   isNode,
-  isPerNode,
-  isScheduled,
+  movesWithVolumes,
   needsSeveralNodes,
+  reservationOfGroup,
   resolveNode,
   type Standby,
 } from '#libs/orchestrator';
-import { whyNodeRefuses } from '#libs/scheduler';
+import { NodeLoads, whyNodeRefuses } from '#libs/scheduler';
 import { isUp, type VolumeGroup } from './volume-groups.js';
 
 /** A node that reboots is back within this time, and then needs only the changes. */
@@ -40,7 +31,13 @@ export const obstacleOf = ({ failure }: Pick<Standby, 'failure'>): string | unde
   failure?.error.startsWith(cannotStart) ? failure.error : undefined;
 
 /** Why the services could not run on the node even if it were up and active. */
-export function whyUnsuitable(
+export const whyUnsuitable = (
+  view: ClusterView,
+  services: VolumeGroup['services'],
+  node: Readonly<Node>,
+): string | undefined => whyOneCannotRun(view, services, node) ?? whyNotTogether(view, services, node);
+
+export function whyOneCannotRun(
   view: ClusterView,
   services: VolumeGroup['services'],
   node: Readonly<Node>,
@@ -75,38 +72,24 @@ export function whyUnsuitable(
     if (claim !== undefined)
       return `it lacks the host path ${claim.path}, to which service ${spec.Name} writes`;
   }
-  return whyNotTogether(view, services, node) ?? whyTooOld(node);
+  return whyTooOld(node);
 }
 
 /** The scheduler judges one task at a time, but all replicas of a group go to the same node. */
-function whyNotTogether(
+export function whyNotTogether(
   view: ClusterView,
   services: VolumeGroup['services'],
   node: Readonly<Node>,
 ): string | undefined {
-  const moving = services.filter(
-    (each) => !needsSeveralNodes(each.spec) && !isPerNode(each.spec) && !isScheduled(view, each),
+  const { nanoCpus, memoryBytes } = reservationOfGroup(view, services);
+  if (nanoCpus + memoryBytes === 0) return undefined;
+  const load = NodeLoads.measureWithout(view, node, ({ serviceId }) =>
+    services.some((each) => each.id === serviceId && movesWithVolumes(view, each)),
   );
-  const { nanoCpus, memoryBytes } = node.description.resources;
-  for (const [key, what, capacity] of [
-    ['NanoCPUs', 'CPU', nanoCpus],
-    ['MemoryBytes', 'memory', memoryBytes],
-  ] as const) {
-    const reservedBy = (template?: TaskSpec): number => template?.Resources?.Reservations?.[key] ?? 0;
-    const needed = moving.reduce(
-      (sum, each) => sum + (wantedReplicas(each) ?? 0) * reservedBy(each.spec.TaskTemplate),
-      0,
-    );
-    if (needed === 0) continue;
-    const taken = view
-      .tasksOfNode(node.id)
-      .filter(
-        ({ status, serviceId }) => !isTerminal(status.state) && !moving.some(({ id }) => id === serviceId),
-      )
-      .reduce((sum, { revisionId }) => sum + reservedBy(view.revisions.get(revisionId)?.taskTemplate), 0);
-    if (needed + taken > capacity) return `together, the services reserve more ${what} than is free`;
-  }
-  return undefined;
+  const lacksCpu = nanoCpus > Math.max(0, load.freeNanoCpus);
+  return lacksCpu || memoryBytes > Math.max(0, load.freeMemoryBytes)
+    ? `together, the services reserve more ${lacksCpu ? 'CPU' : 'memory'} than is free`
+    : undefined;
 }
 
 /**

@@ -16,6 +16,7 @@ import {
 } from '#libs/model';
 import {
   completeStandbysOf,
+  dataMountsOf,
   homeOf,
   leases,
   promotions,
@@ -314,7 +315,10 @@ export class StandbyWorld {
     this.#renewLeases();
     const strays = [...world.view.tasks.all()].filter(
       (task) =>
-        isWanted(task) && task.status.state === 'running' && task.nodeId !== (this.home || task.nodeId),
+        isWanted(task) &&
+        dataMountsOf(world.view, task).length > 0 &&
+        task.status.state === 'running' &&
+        task.nodeId !== (this.home || task.nodeId),
     );
     if (strays.length > 0)
       this.#violations.push(new Error(`a task runs on ${strays[0]!.nodeId}, away from its data`));

@@ -1,0 +1,54 @@
+/**
+ * A lost node's other tasks are replaced at once, while its database waits for the lease to end. They must not take the
+ * room that it needs on the standby's node.
+ */
+import { wantedReplicas, type ClusterView, type NodeId, type Service } from '#libs/model';
+import { isScheduled } from '../cron/labels.js';
+import { volumeLocks } from './locks.js';
+import { isPerNode, needsSeveralNodes } from './pins.js';
+import { usersOf } from './standby-groups.js';
+import { leases, promotions, standbys } from './standbys.js';
+import { resolveNode, type NodeReference } from './tables.js';
+import { dataNodesOf } from './volume-data.js';
+
+interface Reservation {
+  nanoCpus: number;
+  memoryBytes: number;
+}
+
+export const movesWithVolumes = (view: ClusterView, service: Readonly<Service>): boolean =>
+  !needsSeveralNodes(service.spec) && !isPerNode(service.spec) && !isScheduled(view, service);
+
+/** What the replicas that move with the volumes reserve in all. */
+export function reservationOfGroup(view: ClusterView, services: readonly Readonly<Service>[]): Reservation {
+  const sum = { nanoCpus: 0, memoryBytes: 0 };
+  for (const service of services.filter((each) => movesWithVolumes(view, each))) {
+    const { NanoCPUs = 0, MemoryBytes = 0 } = service.spec.TaskTemplate.Resources?.Reservations ?? {};
+    const replicas = wantedReplicas(service) ?? 0;
+    sum.nanoCpus += replicas * NanoCPUs;
+    sum.memoryBytes += replicas * MemoryBytes;
+  }
+  return sum;
+}
+
+export function roomForPromotions(view: ClusterView): (Reservation & { nodeId: NodeId })[] {
+  const targets = new Map<string, NodeId>();
+  const expect = (volumes: readonly string[], to: NodeReference | undefined): void => {
+    const node = to && resolveNode(view, to);
+    if (node !== undefined) for (const name of volumes) targets.set(name, node.id);
+  };
+  // The tasks wait for the lock a moment longer than the promotion runs.
+  for (const { id, operation } of volumeLocks.rows(view).all())
+    if (operation === 'promotion') expect([id], dataNodesOf(view, id)[0]);
+  for (const { volumes, holderId, standbyId, isConfirmed } of leases.rows(view).all()) {
+    const standby = standbys.rows(view).get(standbyId);
+    if (isConfirmed && !standby?.isDiscarded && view.nodes.get(holderId)?.status.state === 'down')
+      expect(volumes, standby?.node);
+  }
+  for (const { state, volumes, to } of promotions.rows(view).all())
+    if (state === 'running') expect(volumes, to);
+  return [...new Set(targets.values())].map((nodeId) => {
+    const volumes = [...targets.keys()].filter((name) => targets.get(name) === nodeId);
+    return { nodeId, ...reservationOfGroup(view, usersOf(view, volumes)) };
+  });
+}
