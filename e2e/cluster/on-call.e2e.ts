@@ -176,7 +176,7 @@ describe('a cluster with many faults', function () {
       suggested.set(service, [...problems.find((each) => each.key === key)!.commands, ...commands]);
     }
     expect(await paste('enxame why port', 1)).to.contain('the task listens on port 8080');
-    expect(await paste('enxame why fine')).to.contain('Nothing is wrong');
+    expect(await paste('enxame why fine')).to.contain('No problem was found');
     await untilMetricsAgree();
     expect(await metrics())
       .to.match(/^traefik_tls_certs_not_after\{.*sans="expiry.localhost",serial="\d+"\} \d{10}$/m)

@@ -14,7 +14,7 @@ export async function why(service: string, { json }: { json: boolean }): Promise
 }
 
 export function whyLines({ summary, asDeclared, causes }: Explanation): string[] {
-  if (asDeclared) return [`${summary} Nothing is wrong.`];
+  if (asDeclared) return [`${summary} No problem was found.`];
   const lines = causes.flatMap(({ message, details, logLines, suggestions }) => [
     '',
     message,
