@@ -95,10 +95,16 @@ export class RequestMonitor {
   }
 
   async #countRetries(): Promise<void> {
-    const { haproxy, backends, endpointsOf } = this.#options;
+    const { haproxy, backends, endpointsOf, traffic } = this.#options;
     for (const { serviceId, taskId, count } of await this.#retried.read(haproxy, backends() ?? new Map())) {
       const service = endpointsOf(serviceId);
-      if (service !== undefined) this.#failed(service, taskId, count);
+      if (service === undefined) continue;
+      this.#failed(service, taskId, count);
+      const { endpoints, name: serviceName } = service;
+      const revisionId = endpoints.find((each) => each.taskId === taskId)?.revisionId;
+      // Otherwise the old tasks would hide a version that drops every connection. The log names a canary's failures.
+      if (revisionId && !service.traffic && endpoints.some((each) => each.revisionId !== revisionId))
+        traffic.recordRetry({ serviceId, serviceName, revisionId, latencyMs: 0 }, count);
     }
   }
 

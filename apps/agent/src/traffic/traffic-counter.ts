@@ -130,9 +130,14 @@ export class TrafficCounter {
   }
 
   /** Counts against the revision, but not against the route: the client saw no error. */
-  recordRetry(request: RetriedRequest): void {
-    this.#options.observer?.retried(request);
-    count(entryOf(this.#countsOf(request.serviceId).revisions, request.revisionId), true, request.latencyMs);
+  recordRetry(request: RetriedRequest, times = 1): void {
+    for (let done = 0; done < times; done++) this.#options.observer?.retried(request);
+    count(
+      entryOf(this.#countsOf(request.serviceId).revisions, request.revisionId),
+      true,
+      request.latencyMs,
+      times,
+    );
   }
 
   /** The first held request is reported at once, because it waits for the leader to start a task. */

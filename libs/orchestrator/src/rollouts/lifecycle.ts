@@ -8,7 +8,7 @@
 import { isWanted, wantedReplicas, type Rollout, type Task } from '#libs/model';
 import { isHalted } from '../job.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
-import { isLive } from '../task-predicates.js';
+import { endedByItself, isLive } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf, withdrawUnproven } from './failure.js';
@@ -95,6 +95,8 @@ function planReplacing(board: ServiceBoard): void {
   const evidence = gatherEvidence(board);
   // Only failures of the rollout's own tasks stop it early. A replica that died before it makes it fail at the end.
   const crashed = evidence.failed.filter((task) => hasFailedEarly(board, task, proofMsOf(rules)));
+  const hold = board.input.holdOnRollout?.(board.input.view, board.service);
+  if (hold !== undefined && crashed.length === 0) crashed.push(...crashesBesideOldTasks(board));
   const total = evidence.proven + evidence.waiting + evidence.failed.length;
   const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
   const hasRun = isComplete(evidence) && !evidence.hasFailed && dirtySlots(board).length === 0;
@@ -109,7 +111,6 @@ function planReplacing(board: ServiceBoard): void {
     if (latestOf(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
     return;
   }
-  const hold = board.input.holdOnRollout?.(board.input.view, board.service);
   if (hold === 'failing') withdrawUnproven(board);
   if (ports?.is === 'waiting') return;
   replaceSlots(board, rules, hold);
@@ -128,6 +129,15 @@ function planReplacing(board: ServiceBoard): void {
       ...endingWithoutNode(board.service),
       stage: latestOf(board.service).kind === 'rollback' ? 'replaced' : 'watching',
     });
+}
+
+/** While a deployment keeps old tasks in reserve, a crash counts even after the monitor time. One task for each slot. */
+function crashesBesideOldTasks(board: ServiceBoard): Readonly<Task>[] {
+  if (!board.tasks().some((task) => isWanted(task) && board.isRunning(task) && !board.isCurrent(task)))
+    return [];
+  const hasCrashed = (task: Readonly<Task>): boolean =>
+    isOfRollout(board, task) && endedByItself(task) && task.status.state === 'failed';
+  return board.sortedSlots().flatMap(({ tasks }) => tasks.findLast(hasCrashed) ?? []);
 }
 
 function endingWithoutReplicas({ kind }: Readonly<Rollout>): Partial<Rollout> {

@@ -92,6 +92,23 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state()]).to.deep.equal([1, 'failed']);
   });
 
+  it('keeps the old task if the new one crashes in its trial, after the monitor time', () => {
+    release('web:V,site,start-first', new Visitors(1, (web) => (web === '1' ? 'ok' : 'avoided')));
+    stage.run('run 9');
+    stage.run('crash web newest');
+    finish();
+    expect([state(), countOf(1), countOf(2)]).to.deep.equal(['failed', 1, 0]);
+  });
+
+  it('fails if it stops a back end that the site needs', () => {
+    release('api:1 web:1,site', new Visitors(1, (_, api) => (api === '' && draws > 0 ? 'error' : 'ok')));
+    finish();
+    draws++;
+    stage.run('deploy api:1,replicas=0 web:1,site');
+    finish();
+    expect(state()).to.equal('failed');
+  });
+
   it('is not released by a short run of successes', () => {
     release(
       'web:V,site,replicas=2,one-by-one',

@@ -184,7 +184,7 @@ const hasStartedSince = (view: ClusterView, steps: readonly Step[], { atMs, star
 
 /**
  * A new leader has counted no requests yet, which does not show that none fails. Nor has a service that gets another's
- * route only at the end, as after a rename. And no monitor time follows a job or the removal of a service, although
+ * route only at the end, as after a rename. And no monitor time follows a job or the stop or removal of a service, although
  * either can break a site. A few clients that all wait for an answer send no more requests. `sinceMs` is when the deployment began to wait.
  */
 export function uncountedRequests(
@@ -202,7 +202,10 @@ export function uncountedRequests(
   const isSite = (service: Readonly<Service>): boolean => isRouted(view, service);
   const hasMoreVisitors = (service: Readonly<Service>): boolean =>
     countAfter(service, sinceMs - waitsMs.usual) > 0 && countAfter(service, sinceMs + roundMs) < 2 * countMin;
-  const mayHaveBroken = !isUndo && steps.some((step) => (step.hasWritten && step.isJob) || hasPruned(step));
+  const isStopped = (step: Step): boolean =>
+    servicesOf(view, [step]).some((each) => wantedReplicas(each) === 0);
+  const mayHaveBroken =
+    !isUndo && steps.some((step) => (step.hasWritten && (step.isJob || isStopped(step))) || hasPruned(step));
   const awaitsAnswer = (service: Readonly<Service>): boolean => {
     const { waiting, recent } = requests.of(view, service, nowMs);
     return waiting > 0 && !hasSuccess(recent.filter(({ atMs }) => atMs > sinceMs - roundMs));
