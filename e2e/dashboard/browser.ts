@@ -55,6 +55,8 @@ export async function visit(page: Page, path: string): Promise<void> {
   await page.evaluate(
     `history.pushState(null, '', ${JSON.stringify(`/dashboard/${path}`)}); dispatchEvent(new PopStateEvent('popstate'))`,
   );
+  // The earlier page has a heading too, and perhaps the same buttons, until the next render.
+  await page.evaluate('new Promise((done) => requestAnimationFrame(() => setTimeout(done)))');
   await page.locator('h1').waitFor();
   await page.locator('.loading').first().waitFor({ state: 'detached' });
 }
