@@ -145,7 +145,8 @@ describe('a database with an automatic failover on a stock server', function () 
     await untilDiverged(1);
   });
 
-  it('loses no row in an announced reboot', async () => {
+  it('loses no row in an announced reboot, even while the daemon is still starting', async () => {
+    await server.sh('systemctl restart enxame');
     await server.reboot();
     expect([await untilProtected(), await newlyLost()]).to.deep.equal(['machine-3', []]);
     expect(await promotion())

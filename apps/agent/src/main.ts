@@ -97,7 +97,7 @@ async function main(): Promise<void> {
     log('info', 'received a stop signal', { signal });
     const stopping = readMachineStop().then((reason) => {
       // No exit timeout here: containers have their own timeouts, and systemd enforces the final one.
-      if (reason !== undefined) return agent.shutDownWithMachine(reason);
+      if (reason !== undefined) return started.then(() => agent.shutDownWithMachine(reason));
       return agent.stop(() => setTimeout(() => process.exit(1), exitWaitMs).unref());
     });
     stopping.catch((error: unknown) => {
@@ -107,6 +107,7 @@ async function main(): Promise<void> {
   };
   process.once('SIGTERM', () => stop('SIGTERM'));
   process.once('SIGINT', () => stop('SIGINT'));
+  // The unit's ExecStop waits for this handler, so it must be the last.
   process.on('SIGHUP', () => {
     try {
       const next = readNodeConfig(values.config, (words) => log('warn', words));
@@ -115,7 +116,8 @@ async function main(): Promise<void> {
       log('error', 'cannot reload the configuration; keeping the current settings', { error });
     }
   });
-  await agent.start();
+  const started = agent.start();
+  await started;
 }
 
 main().catch((error: unknown) => {

@@ -43,7 +43,7 @@ import { SelfTest } from './self-test/self-test.js';
 import { LinkCheck } from './node/link-check.js';
 import type { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { ContainerHealth } from './node/container-health.js';
-import { shutdownRoute, stopAllContainers } from './node/shutdown.js';
+import { shutdownRoute, stopAllContainers, stopPlainUsersOf } from './node/shutdown.js';
 import { TaskRecords } from './tasks/task-records.js';
 import { FollowedCluster } from './session/followed-cluster.js';
 import { leaderRoute } from './session/leader-route.js';
@@ -347,15 +347,18 @@ export class NodeAgent {
    * still available.
    */
   async shutDownWithMachine(reason: MachineStop): Promise<void> {
-    const { log } = this.#options;
+    const { runtime, log } = this.#options;
     log('info', 'the machine is shutting down; stopping all containers', { reason });
+    await this.#leases.untilOffered();
     const { member } = this.#swarm;
     // Stop the containers without waiting for the load balancer. A cloud may cut the power soon, and their data matters
     // more.
     const announced = this.#gateway.announceShutdown();
+    const unmounted = stopPlainUsersOf(this.#leases.volumes, runtime, log);
     await member
       ?.evacuate(reason)
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
+    await unmounted;
     await this.#stopContainers(Infinity);
     await this.#leases.untilHandedOver();
     await announced;

@@ -35,6 +35,22 @@ export async function stopAllContainers(
   return stopped;
 }
 
+/** A standby cannot take over while a container that is not a task mounts its volumes. */
+export async function stopPlainUsersOf(
+  volumes: readonly string[],
+  runtime: Pick<ContainerRuntime, 'list' | 'stop'>,
+  log: Log,
+): Promise<void> {
+  const isUser = ({ config: { labels, mounts } }: ContainerState): boolean =>
+    labels['com.docker.swarm.task.id'] === undefined &&
+    mounts.some((mount) => mount.type === 'volume' && volumes.includes(mount.name));
+  await stopAllContainers(
+    { list: () => runtime.list().filter(isUser), stop: runtime.stop.bind(runtime) },
+    log,
+    Infinity,
+  );
+}
+
 /** `POST /_enxame/shutdown?containers=stop|keep`. Only local clients may call it, never another node. */
 export function shutdownRoute(shutDown: (options: { stopContainers: boolean }) => Promise<void>): Route {
   return {

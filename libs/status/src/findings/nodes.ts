@@ -77,9 +77,9 @@ function stateOf(node: NodeFacts, mustStay: boolean): Found[] {
     return [
       critical(
         problem(
-          `Node ${name} is ${state}${because(node.silence === undefined ? message : silences[node.silence])}`,
+          `Node ${name} is ${state}${because(node.silence === undefined || node.isRebooting ? message : silences[node.silence])}`,
           revive(node),
-          ...(mustStay
+          ...(mustStay || node.isRebooting
             ? []
             : [`${demote}docker node rm --force ${id}   # if the machine is permanently lost`]),
         ),

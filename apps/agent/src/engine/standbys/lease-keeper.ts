@@ -96,6 +96,20 @@ export class LeaseKeeper {
     throw new Error('no leader has answered');
   }
 
+  get volumes(): string[] {
+    return this.#holder.leases.flatMap((lease) => lease.volumes);
+  }
+
+  /** An agent that has just started has its leases from the disk, but no session in which to announce a shutdown. */
+  async untilOffered(): Promise<void> {
+    for (
+      let waitedMs = 0;
+      waitedMs < leaseMs && !this.#isOffered && this.volumes.length > 0;
+      waitedMs += pollMs
+    )
+      await sleep(pollMs);
+  }
+
   /** Keeps a machine that shuts down running until its standbys have the last changes, and have taken over. */
   async untilHandedOver(): Promise<void> {
     let leaderlessMs = 0;
@@ -104,8 +118,7 @@ export class LeaseKeeper {
       await sleep(pollMs);
       leaderlessMs = this.#options.cluster.session?.connected ? 0 : leaderlessMs + pollMs;
     }
-    const volumes = this.#holder.leases.flatMap((lease) => lease.volumes);
-    this.#options.log('warn', 'shutting down before the standbys have taken over', { volumes });
+    this.#options.log('warn', 'shutting down before the standbys have taken over', { volumes: this.volumes });
   }
 
   /** For a node that has left its cluster and removed its tasks. */
