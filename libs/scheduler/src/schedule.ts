@@ -77,7 +77,7 @@ export interface ScheduleOptions {
   dataOf?(task: Readonly<Task>): DataPlacement | undefined;
   /** Called for each placement right away, because it may change what `dataOf` says about the next task. */
   onPlaced?(task: Readonly<Task>, nodeId: NodeId): void;
-  keptRoom?(): readonly KeptRoom[];
+  keptRoom?: readonly KeptRoom[];
 }
 
 export function schedule(view: ClusterView, { nowMs, loads, keptRoom, ...data }: ScheduleOptions): Schedule {
@@ -114,7 +114,7 @@ export function schedule(view: ClusterView, { nowMs, loads, keptRoom, ...data }:
         return !placeWithData(run, group.demand, task, placement);
       });
     }
-    for (const room of keptRoom?.() ?? []) keep(run, room);
+    for (const room of keptRoom ?? []) keep(run, room);
     for (const group of ordered) {
       // If a task's data is on no node yet, place such tasks one by one: the first one's node gets the data, and the
       // others must follow it.

@@ -31,7 +31,15 @@ export function reservationOfGroup(view: ClusterView, services: readonly Readonl
   return sum;
 }
 
-export function roomForPromotions(view: ClusterView): (Reservation & { nodeId: NodeId })[] {
+/** An automatic failover that has not begun this long after its home went down has been refused. */
+const failoverBeginsMs = 5_000;
+
+/** `untilMs` is when the answer changes without any change in the store. */
+export function roomForPromotions(
+  view: ClusterView,
+  nowMs: number,
+): { rooms: (Reservation & { nodeId: NodeId })[]; untilMs: number } {
+  let untilMs = Infinity;
   const targets = new Map<string, NodeId>();
   const expect = (volumes: readonly string[], to: NodeReference | undefined): void => {
     const node = to && resolveNode(view, to);
@@ -42,13 +50,18 @@ export function roomForPromotions(view: ClusterView): (Reservation & { nodeId: N
     if (operation === 'promotion') expect([id], dataNodesOf(view, id)[0]);
   for (const { volumes, holderId, standbyId, isConfirmed } of leases.rows(view).all()) {
     const standby = standbys.rows(view).get(standbyId);
-    if (isConfirmed && !standby?.isDiscarded && view.nodes.get(holderId)?.status.state === 'down')
-      expect(volumes, standby?.node);
+    const home = view.nodes.get(holderId);
+    if (!isConfirmed || home === undefined || standby?.isDiscarded) continue;
+    const isDown = home.status.state === 'down';
+    const isJustLost = isDown && Math.abs(nowMs - home.updatedAtMs) < failoverBeginsMs;
+    if (isJustLost) untilMs = Math.min(untilMs, home.updatedAtMs + failoverBeginsMs);
+    if (isJustLost || (!isDown && home.status.stopping !== undefined)) expect(volumes, standby?.node);
   }
   for (const { state, volumes, to } of promotions.rows(view).all())
     if (state === 'running') expect(volumes, to);
-  return [...new Set(targets.values())].map((nodeId) => {
+  const rooms = [...new Set(targets.values())].map((nodeId) => {
     const volumes = [...targets.keys()].filter((name) => targets.get(name) === nodeId);
     return { nodeId, ...reservationOfGroup(view, usersOf(view, volumes)) };
   });
+  return { rooms, untilMs };
 }

@@ -152,7 +152,7 @@ export class Agenda {
       this.#pressing.delete(id);
       this.#wakes.delete(id);
     }
-    for (const [id, atMs] of wakes) this.#wakes.set(id, atMs);
+    for (const [id, atMs] of wakes) this.wake(id, atMs);
     this.#refused = refused;
     this.#nodesHaveLeft = false;
   }

@@ -124,12 +124,13 @@ const mayTakePlaceOf: typeof fitsInPlaceOf = (view, tasks) => {
  */
 export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): LoopPlan {
   const data = new DataPlanner(view, () => comingSpecs(view));
+  const { rooms, untilMs } = roomForPromotions(view, nowMs);
   const { placements, unplaced } = schedule(view, {
     nowMs,
     loads,
     dataOf: data.dataOf,
     onPlaced: data.onPlaced,
-    keptRoom: () => roomForPromotions(view),
+    keptRoom: rooms,
   });
   const addresses = allocateTaskAddresses(view, placements);
   const changes: Change[] = [...data.changes(), ...addresses.changes];
@@ -148,7 +149,8 @@ export function planPlacements({ view, nowMs, scope: { loads } }: LoopInput): Lo
     const status: TaskStatus = { state: 'pending', atMs: nowMs, message: 'pending task scheduling', error };
     changes.push({ op: 'patch', table: 'tasks', id, fields: { status } });
   }
-  return { changes };
+  const wakes = new Map(untilMs < Infinity ? unplaced.map(({ task }) => [task.serviceId, untilMs]) : []);
+  return { changes, wakes };
 }
 
 function placedFields(

@@ -35,7 +35,8 @@ export function planPass(
       }
       try {
         const part = loop.plan({ ...input, view, scope });
-        for (const [id, atMs] of part.wakes ?? []) plan.wakes.set(id, atMs);
+        for (const [id, atMs] of part.wakes ?? [])
+          plan.wakes.set(id, Math.min(atMs, plan.wakes.get(id) ?? Infinity));
         plan.refused.push(...(part.refused ?? []));
         wanted = part.changes;
         for (const change of wanted) plan.changes.push(change);

@@ -370,6 +370,21 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       expect(cluster.places.toSorted().join()).to.match(/^n2,n2,no suitable node/);
     });
 
+    it('are kept free for a reboot too', () => {
+      const { status: up } = view().nodes.get('n1')!;
+      cluster.world.patchNode('n1' as NodeId, { status: { ...up, stopping: 'reboot' } });
+      addTenant(1);
+      cluster.world.runFor(2_000);
+      expect(cluster.places.join()).to.contain('no suitable node');
+    });
+
+    it('are not kept free for a takeover that does not begin', () => {
+      cluster.kill('n1');
+      addTenant(1);
+      cluster.world.runFor(7_000);
+      expect(cluster.places).to.include('n2');
+    });
+
     it('that leave room for only one service do not, if the lease stops both anyway', async () => {
       addTenant(0.75);
       cluster.world.runFor(1_000);

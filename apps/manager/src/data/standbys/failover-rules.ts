@@ -5,7 +5,6 @@ import {
   formatDuration,
   formatSpan,
   managersWithout,
-  memoized,
   serviceLabels,
   type Change,
   type ClusterView,
@@ -32,8 +31,8 @@ import {
 } from '#libs/orchestrator';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
-import { obstacleOf, whyNotTogether, whyOneCannotRun } from './standby-nodes.js';
-import { groupsOf, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+import { obstacleOf, whyCrowded, whyOneCannotRun } from './standby-nodes.js';
+import { groupsIn, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 export const managersMin = 3;
 /** A copy ages by about this much between the loss of its home and the failover. */
@@ -76,7 +75,7 @@ function whyNoRoom(
   { failure, node }: Readonly<Standby>,
 ): string | undefined {
   if (failure?.isFull) return `the disk of node ${node!.hostname} is full`;
-  const crowded = whyNotTogether(view, group.services, resolveNode(view, node!)!);
+  const crowded = whyCrowded(view, group, resolveNode(view, node!)!);
   return obstacleOf({ failure }) ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
 }
 
@@ -148,8 +147,6 @@ export function witnessOf(view: ClusterView, { standbyId }: Readonly<Lease>): Re
   const reference = standbys.rows(view).get(standbyId)?.node;
   return reference && resolveNode(view, reference);
 }
-
-const groupsIn = memoized(groupsOf);
 
 /** A lease is needed only while a failover is possible. Otherwise its end would stop a database for nothing. */
 export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: number): boolean {
@@ -230,9 +227,9 @@ export function judgeFailover(
   // Demoting the lost home must not end its takeover. A forced or restored cluster has one manager, which does end it.
   const cluster = whyClusterCannot(view, lease && isRevoked(view, lease) ? managersMin - 1 : managersMin);
   if (cluster !== undefined) return { reason: cluster };
+  if (isRebooting(view, home)) return { reason: `node ${home.hostname} is rebooting, and has newer data` };
   const row = lease && standbys.rows(view).get(lease.standbyId);
   if (row === undefined) return { reason: whyNoLease(view, group, home, nowMs) };
-  if (isRebooting(view, home)) return { reason: `node ${home.hostname} is rebooting, and has newer data` };
   const reason = whyStandbyCannot(view, group, row);
   if (reason !== undefined) return { reason };
   const node = resolveNode(view, row.node!);

@@ -211,13 +211,17 @@ function planRunning(
   const unsuitable = whyUnsuitable(view, group.services, node);
   if (unsuitable !== undefined)
     return fail(`the services cannot run on ${promotion.to.hostname}: ${unsuitable}`);
-  if (!awaitsTurn(view, promotion, groups)) plan.jobs.push({ ...job, kind: 'handover', group });
+  plan.jobs.push(
+    awaitsTurn(view, { promotion, node }, groups)
+      ? { ...job, kind: 'round', group, dueAtMs: nextRoundAtMs(row, group, nowMs) }
+      : { ...job, kind: 'handover', group },
+  );
 }
 
-/** Services with reservations go to a node one group at a time, because it may have room for each but not for all. */
+/** Groups go to a node one at a time if it has room for each, but not for all. */
 function awaitsTurn(
   view: ClusterView,
-  promotion: Readonly<Promotion>,
+  { promotion, node }: { promotion: Readonly<Promotion>; node: Readonly<Node> },
   groups: readonly VolumeGroup[],
 ): boolean {
   const reserving = groups.filter(({ services }) =>
@@ -231,7 +235,11 @@ function awaitsTurn(
         reserving.some((group) => overlap(group, each)),
     )
     .sort((a, b) => a.version - b.version || a.id.localeCompare(b.id));
-  return queue.findIndex(({ id }) => id === promotion.id) > 0;
+  const arriving = queue.slice(0, queue.findIndex(({ id }) => id === promotion.id) + 1);
+  const services = reserving.flatMap((group) =>
+    arriving.some((each) => overlap(group, each)) ? group.services : [],
+  );
+  return arriving.length > 1 && whyUnsuitable(view, services, node) !== undefined;
 }
 
 /**

@@ -41,7 +41,7 @@ import type { CopyAges } from './copy-ages.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
-import { takesTasks, whyUnsuitable } from './standby-nodes.js';
+import { obstacleOf, takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
 import { groupsOf, isRebooting, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
 
@@ -143,7 +143,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
         ? [`${source.home.hostname} is rebooting. If you wait for it, nothing is lost`]
         : []),
       ...leftBehind,
-      ...(stranded === undefined ? [] : [stranded]),
+      ...[stranded, obstacleOf(row)].filter((warning) => warning !== undefined),
       ...waits,
       ...volumes.flatMap((name) => {
         const { backup } = volumeDataOf(view, name);

@@ -6,8 +6,10 @@ import { planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromoted, planPromotion, planRequest } from './promotion-rules.js';
-import { whyUnsuitable } from './standby-nodes.js';
+import { whyCrowded, whyUnsuitable } from './standby-nodes.js';
 import { standbyFindings } from './standby-states.js';
+import { Transaction } from '../../releases/deployments/transaction.js';
+import { groupsOf } from './volume-groups.js';
 
 describe('a database whose volumes are connected to those of services without a label', () => {
   let world: World;
@@ -134,8 +136,26 @@ describe('a database whose volumes are connected to those of services without a 
     }
     const both = ['a', 'b'].map((name) => world.view.serviceByName(name)!);
     expect(whyUnsuitable(world.view, both, world.view.nodes.get('n3')!)).to.contain('together');
+    const crowded = (view = world.view) =>
+      groupsOf(view).flatMap((group) =>
+        whyCrowded(view, group, view.nodes.get('n3')!) ? group.volumes : [],
+      );
+    expect(crowded(), 'with different homes').to.deep.equal([]);
+    const moved = new Transaction({ view: world.view, nowMs: world.nowMs } as never);
+    moved.add(planNewHome(world.view, 'b', node('n1')));
+    expect(crowded(moved.view), 'with one home').to.deep.equal(['b']);
     const plan = () => planStandbys({ view: world.view, nowMs: world.nowMs, newId: world.newId });
-    expect(plan().jobs.map(({ kind, standbyId }) => `${kind} ${standbyId}`)).to.deep.equal(['handover a']);
+    expect(plan().jobs.map(({ kind, standbyId }) => `${kind} ${standbyId}`)).to.deep.equal([
+      'handover a',
+      'round b',
+    ]);
+    const roomy = new Transaction({ view: world.view, nowMs: world.nowMs } as never);
+    roomy.add(world.view.tasksOfNode(node('n3').id).map(({ id }) => ({ op: 'delete', table: 'tasks', id })));
+    const { jobs } = planStandbys({ view: roomy.view, nowMs: world.nowMs, newId: world.newId });
+    expect(
+      jobs.map(({ kind }) => kind),
+      'with room for both',
+    ).to.deep.equal(['handover', 'handover']);
     commit(planNewHome(world.view, 'a', node('n3')));
     commit(plan().changes);
     expect(promotions.rows(world.view).get('b')!.error).to.match(/cannot run on n3: .*CPU/);

@@ -155,6 +155,9 @@ export class StandbyJobs {
     // The old node's volumes are gone or in use, and cannot become the copy. The first round then copies everything.
     if (kind === 'take-over' && code !== 'unavailable')
       return [standbys.patch(row, { handedOver: undefined })];
+    // A silent home must not hide what its standby lacks, just when that matters.
+    if (code === 'unavailable' && obstacleOf(row) !== undefined)
+      return [...changes, standbys.patch(row, { failure: { ...row.failure!, atMs: clock.nowMs() } })];
     const isFull =
       kind !== 'place' && (code === 'resource-exhausted' || error.includes('No space left on device'));
     const failure = {

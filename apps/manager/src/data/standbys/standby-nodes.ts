@@ -1,6 +1,7 @@
 /** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
 import { features, isTerminal, isWanted, standbysFeature, type ClusterView, type Node } from '#libs/model';
 import {
+  dataNodesOf,
   hasTemplatedMounts,
   hostPathClaimsOf,
   isNode,
@@ -8,10 +9,11 @@ import {
   needsSeveralNodes,
   reservationOfGroup,
   resolveNode,
+  standbys,
   type Standby,
 } from '#libs/orchestrator';
 import { NodeLoads, whyNodeRefuses } from '#libs/scheduler';
-import { isUp, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, isUp, overlap, type VolumeGroup } from './volume-groups.js';
 
 /** A node that reboots is back within this time, and then needs only the changes. */
 export const absenceMsMax = 300_000;
@@ -76,7 +78,7 @@ export function whyOneCannotRun(
 }
 
 /** The scheduler judges one task at a time, but all replicas of a group go to the same node. */
-export function whyNotTogether(
+function whyNotTogether(
   view: ClusterView,
   services: VolumeGroup['services'],
   node: Readonly<Node>,
@@ -90,6 +92,31 @@ export function whyNotTogether(
   return lacksCpu || memoryBytes > Math.max(0, load.freeMemoryBytes)
     ? `together, the services reserve more ${lacksCpu ? 'CPU' : 'memory'} than is free`
     : undefined;
+}
+
+/**
+ * The groups of one home need their standbys at the same time. Where a node lacks room for all of them, those with an
+ * automatic failover come first, and then the older standbys.
+ */
+export function whyCrowded(view: ClusterView, group: VolumeGroup, node: Readonly<Node>): string | undefined {
+  if (!Object.values(reservationOfGroup(view, group.services)).some(Boolean)) return undefined;
+  const rows = [...standbys.rows(view).all()]
+    .filter((row) => !row.isDiscarded && isNode(view, row.node, node.id))
+    .sort((a, b) => a.createdAtMs - b.createdAtMs || a.id.localeCompare(b.id));
+  const homeOf = ({ volumes }: VolumeGroup) => dataNodesOf(view, volumes[0]!)[0]?.id;
+  const queue = [...rows.flatMap((row) => groupsIn(view).find((each) => overlap(each, row)) ?? []), group]
+    .filter((each) => homeOf(each) === homeOf(group))
+    .sort((a, b) => Number(a.maxLossMs === undefined) - Number(b.maxLossMs === undefined));
+  const ahead: VolumeGroup['services'] = [];
+  for (const { services } of new Set(
+    queue.slice(
+      0,
+      queue.findIndex((each) => overlap(each, group)),
+    ),
+  ))
+    if (whyNotTogether(view, [...ahead, ...services], node) === undefined) ahead.push(...services);
+  const reason = whyNotTogether(view, [...ahead, ...group.services], node);
+  return reason && ahead.length > 0 ? `${reason} beside the other standbys of their home` : reason;
 }
 
 /**
@@ -111,7 +138,9 @@ export function whyUnfit(
   if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
   return failure?.isFull
     ? 'its disk is full'
-    : (obstacleOf({ failure }) ?? whyUnsuitable(view, group.services, node));
+    : (obstacleOf({ failure }) ??
+        whyUnsuitable(view, group.services, node) ??
+        (copy && whyCrowded(view, group, node)));
 }
 
 /** True for a node that is drained or paused. Unlike a reboot, that does not end by itself. */
@@ -142,9 +171,15 @@ export function candidatesOf(
     if (!takesTasks(node)) return 'it takes no tasks';
     const unsuitable = whyUnsuitable(view, group.services, node);
     const own = others.find((row) => isNode(view, row.node, node.id));
-    return unsuitable ?? (own && (obstacleOf(own) ?? 'its disk is full'));
+    return unsuitable ?? (own && (obstacleOf(own) ?? whyCrowded(view, group, node) ?? 'its disk is full'));
   };
-  return [...view.nodes.all()]
+  const candidates = [...view.nodes.all()]
     .filter(({ id }) => id !== home.id)
     .map((node) => ({ node, refusal: refusalOf(node) }));
+  const roomy = candidates.map(({ node, refusal }) => ({
+    node,
+    refusal: refusal ?? whyCrowded(view, group, node),
+  }));
+  // A copy on a crowded node is better than none.
+  return others.some(({ copy }) => copy) || roomy.some(({ refusal }) => !refusal) ? roomy : candidates;
 }

@@ -97,7 +97,11 @@ export class StandbysController {
   ): Promise<PromotionDto> {
     const loss = await this.#askHome(checkName(name));
     const plan = () => planRequest(this.store.view(), name, consent, loss);
-    if (plan().length > 0) await proposeInSequence(this.store, plan);
+    if (plan().length > 0)
+      await proposeInSequence(this.store, plan).catch((error: unknown) => {
+        // Another request may have started the same promotion a moment earlier.
+        if (latestPromotionOf(this.store.view(), name)?.state !== 'running') throw error;
+      });
     return presentPromotion(this.store.view(), name);
   }
 

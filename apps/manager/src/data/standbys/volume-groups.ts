@@ -1,6 +1,7 @@
 /** Which volumes get a standby together, and whether their node can send them now. Pure. */
 import {
   isWanted,
+  memoized,
   serviceLabels,
   settingsOf,
   type ClusterView,
@@ -78,6 +79,8 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
   }
   return groups;
 }
+
+export const groupsIn = memoized(groupsOf);
 
 export const overlap = (a: { volumes: readonly string[] }, b: { volumes: readonly string[] }): boolean =>
   a.volumes.some((name) => b.volumes.includes(name));
