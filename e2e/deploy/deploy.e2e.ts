@@ -167,7 +167,7 @@ services:
     expect([code, stderr]).to.deep.equal([1, 'enxame: the deployment of app failed\n']);
     expect(stdout)
       .to.include('| cannot find the catalogue')
-      .and.include('Rolled back to the previous version: web\n');
+      .and.match(/(Being r|R)olled back to the previous version: web\n/);
     expect(await inside('app_web', 'cat /scripts/start.sh')).to.equal('sleep 1d');
   });
 
@@ -280,7 +280,9 @@ secrets: {key: {file: key.txt}}
     project.write(compose(db, a, service('b', 'ports: ["18442:80"]', `[sh, -c, 'echo no licence; exit 3']`)));
     const { code, stdout } = await project.tryDeploy('--yes');
     expect(code).to.equal(1);
-    expect(stdout, stdout).to.include('| no licence').and.include('Rolled back to the previous version: b\n');
+    expect(stdout, stdout)
+      .to.include('| no licence')
+      .and.match(/(Being r|R)olled back to the previous version: b\n/);
     expect(await inside('pass_b', 'echo up')).to.equal('up');
   });
 
@@ -314,7 +316,7 @@ secrets: {key: {file: key.txt}}
     const { code, stdout, stderr } = await enxame('stack', 'undo', 'lost', '--yes');
     expect(code, stdout).to.equal(1);
     expect(stderr).to.include('which no connected node has');
-    expect(stdout).to.include('Back at the version from before the undo: web');
+    expect(stdout).to.include('back to the version from before the undo: web');
     expect(await runningIn('lost')).to.deep.equal(serving);
     const format = '{{.Spec.TaskTemplate.ContainerSpec.Image}}';
     expect(await cluster.docker(['service', 'inspect', '-f', format, 'lost_web'])).to.equal(busyboxImage);

@@ -1,5 +1,5 @@
 /** A replicated service has as many slots as its spec or its autoscaler says. Source: SwarmKit `orchestrator/replicated`. */
-import { canScaleToZero, isWanted, wantedReplicas, type NodeId } from '#libs/model';
+import { canScaleToZero, isWanted, wantedReplicas, type NodeId, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isLive } from './task-predicates.js';
 
@@ -30,11 +30,21 @@ export function planReplicas(board: ServiceBoard): void {
   const cause = board.slots.size === 0 ? 'create' : 'scale';
   const taken = new Set([...kept].map((slot) => slot.order));
   const goal = Math.min(replicas, taken.size + Math.max(slotsPerPass, taken.size / 8));
+  const { revisionId } = (taken.size < goal && taskInReserve(board)) || board.service;
   for (let slot = 1; taken.size < goal; slot++) {
     if (taken.has(slot)) continue;
     taken.add(slot);
-    board.create({ slot, cause, revisionId: board.service.revisionId });
+    board.create({ slot, cause, revisionId });
   }
+}
+
+/** While a deployment doubts the new tasks, further replicas get the version of an old one that serves. */
+function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
+  if (board.input.holdOnRollout?.(board.input.view, board.service) === undefined) return undefined;
+  const serving = board.tasks().filter((task) => isWanted(task) && board.isRunning(task));
+  return serving.some((task) => board.isCurrent(task))
+    ? serving.find((task) => !board.isCurrent(task))
+    : undefined;
 }
 
 /**

@@ -222,15 +222,16 @@ export class ServiceBoard {
 
   /**
    * True if the task's node is up but the task must move: the node is drained or no longer satisfies the constraints,
-   * the task is cut off, or it must follow a volume. On a drained node, it stays while a standby catches up or
-   * a job needs it.
+   * the task is cut off, or it must follow a volume. On a drained node, it stays while a standby catches up,
+   * a job needs it, or its successor is on trial.
    */
   mustLeave(task: Readonly<Task>): boolean {
     if (task.nodeId === undefined) return false;
     const availability = nodeAvailability(this.input.view, task.nodeId);
     if (availability === 'drained')
       return (
-        !(this.#staysForHandover(task) || this.staysForJob(task)) || mustFollowVolume(this.input.view, task)
+        !(this.#staysForHandover(task) || this.staysForJob(task) || this.#staysInReserve(task)) ||
+        mustFollowVolume(this.input.view, task)
       );
     if (availability !== 'usable') return false;
     if (this.isCutOff(task) || mustFollowVolume(this.input.view, task)) return true;
@@ -245,6 +246,17 @@ export class ServiceBoard {
     const stays = awaitsHandover(this.input.view, task);
     this.waitsForOtherService ||= stays;
     return stays;
+  }
+
+  /** The slot's other task has a version that a deployment doubts, so nothing could take this one's place. */
+  #staysInReserve(task: Readonly<Task>): boolean {
+    const { view, holdOnRollout } = this.input;
+    if (this.isGlobal || !this.isRunning(task) || this.isCurrent(task)) return false;
+    return (
+      holdOnRollout?.(view, this.#service) !== undefined &&
+      view.nodes.get(task.nodeId ?? '')?.status.stopping === undefined &&
+      this.tasks().some((other) => other.slot === task.slot && isWanted(other) && this.isCurrent(other))
+    );
   }
 
   /** True while a drain must spare the task, as a database under its migration. A machine that shuts down cannot wait. */

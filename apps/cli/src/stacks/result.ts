@@ -117,6 +117,14 @@ export async function printFailure(
     return names.length === 0 ? [] : [`${title}: ${names.join(', ')}`];
   };
   const { items } = await retryDuringOutage(() => api.call('listDeployments', { params: { stack } }));
+  const hasReturned = ({ name: id }: Step): Promise<boolean> =>
+    api.call('explainService', { params: { id } }).then(
+      ({ causes }) => !causes.some(({ message }) => /being rolled back|rollback is paused/.test(message)),
+      () => false,
+    );
+  const isBack = (
+    await Promise.all(steps.filter(({ state }) => state === 'rolled-back').map(hasReturned))
+  ).every(Boolean);
   const canUndo =
     deployment.kind === 'deploy' &&
     deployment.state !== 'running' &&
@@ -126,9 +134,10 @@ export async function printFailure(
   terminal.print(
     '',
     ...group('Failed', ['failing', 'failed', 'refused']),
-    ...group(isUndo ? 'Back at the version from before the undo' : 'Rolled back to the previous version', [
-      'rolled-back',
-    ]),
+    ...group(
+      `${isBack ? 'Rolled' : 'Being rolled'} back to the ${isUndo ? 'version from before the undo' : 'previous version'}`,
+      ['rolled-back'],
+    ),
     ...group('Cancelled', ['cancelled']),
     ...group('Still in progress when --timeout expired', ['running', 'ready']),
     ...group('Still waiting for promotion', ['waiting']),

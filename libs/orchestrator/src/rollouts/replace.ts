@@ -71,9 +71,16 @@ function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
-/** A hold never spares a slot that does not serve. */
+/** A hold never spares a slot that does not serve, unless it was just added. */
 export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: RolloutHold | undefined): void {
-  const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
+  const isAddedInReserve = ({ tasks }: Slot): boolean =>
+    hold !== undefined &&
+    tasks.some(
+      (task) => task.cause === 'scale' && isLive(task) && !board.isRunning(task) && !isUnplaceable(task),
+    );
+  const dirty = dirtySlots(board).filter(
+    (slot) => !isWakingStableVersion(board, slot) && !isAddedInReserve(slot),
+  );
   if (dirty.length === 0) return;
   const busy = board.tasks().filter((task) => isBusy(board, task, rules));
   // Slots without a running task go first, because replacing them costs nothing and may fix them. Next come slots whose
@@ -90,7 +97,14 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
     board.sortedSlots().filter(serves).length === 1 &&
     board.tasks().some((task) => isStartingReplica(board, task));
   const successors = board.tasks().filter((task) => takesTurn(board, task));
-  const heldRoom = { failing: 0, trial: rules.parallelism - successors.filter(isWanted).length };
+  // Replicas that the update adds are enough for a trial, and cost no old task.
+  const hasAdded = board
+    .tasks()
+    .some((task) => task.cause === 'scale' && isLive(task) && board.isCurrent(task) && !isUnplaceable(task));
+  const heldRoom = {
+    failing: 0,
+    trial: hasAdded ? 0 : rules.parallelism - successors.filter(isWanted).length,
+  };
   const servingRoom = sparesLast ? 0 : hold ? heldRoom[hold] : roomAmongServing(board, rules, successors);
   for (const [index, slot] of ordered.slice(0, room).entries())
     if (index < servingRoom || !serves(slot)) beginSlot(board, slot, rules);

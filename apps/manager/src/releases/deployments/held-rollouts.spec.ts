@@ -1,4 +1,4 @@
-import { emptyTraffic, type NodeId } from '#libs/model';
+import { emptyTraffic, isWanted, type NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { createHash } from 'node:crypto';
 import { historyOf } from './deployment-table.js';
@@ -107,6 +107,42 @@ describe('a release of a site with visitors', () => {
     stage.run('deploy api:1,replicas=0 web:1,site');
     finish();
     expect(state()).to.equal('failed');
+  });
+
+  it('goes back to its trial when one success ends the hold of a task that hangs', () => {
+    const answers: Answer[] = ['none', 'none'];
+    release(
+      'web:V,site,replicas=4,one-by-one',
+      new Visitors(1, (web) => (web === '1' ? 'ok' : (answers.shift() ?? 'avoided'))),
+    );
+    stage.run('run 16');
+    answers.push('ok');
+    expect([finish(), state()]).to.deep.equal([1, 'failed']);
+  });
+
+  it('keeps the only old task on a node that is drained during the hold', () => {
+    release('web:V,site,start-first', new Visitors(2, (web) => (web === '2' ? 'error' : 'ok')));
+    for (const command of ['run 8', 'node n2', 'drain n1', 'run 10']) stage.run(command);
+    expect(countOf(1)).to.equal(1);
+    finish();
+    const left = stage.world.view.tasksOfNode('n1' as NodeId).filter(isWanted);
+    expect([state(), countOf(1), left]).to.deep.equal(['failed', 1, []]);
+  });
+
+  for (const [answer, outcome] of [
+    ['error', ['failed', 1, 0]],
+    ['ok', ['succeeded', 0, 2]],
+  ] as const)
+    it(`tries a replica that it adds before it stops the only old one, and has ${outcome[0]}`, () => {
+      release('web:V,site,in-turn,replicas=V', new Visitors(2, (web) => (web === '2' ? answer : 'ok')));
+      finish();
+      expect([state(), countOf(1), countOf(2)]).to.deep.equal(outcome);
+    });
+
+  it('adds replicas of the old version when it is scaled up during a hold', () => {
+    release('web:V,site,replicas=2,one-by-one', new Visitors(2, (web) => (web === '2' ? 'error' : 'ok')));
+    for (const command of ['run 8', 'scale web 4']) stage.run(command);
+    expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 4]);
   });
 
   it('is not released by a short run of successes', () => {

@@ -28,8 +28,11 @@ import { servedBefore } from './served-before.js';
 
 /** Visitors see errors for as long as a hold lasts, and more of them once a gateway cannot avoid the new tasks. */
 const holdsMs = { usual: 30_000, exposed: 10_000, recovering: 90_000 };
-/** How long a trial waits for enough requests, and how long if some of them have failed. */
-const trialsMs = { usual: 10_000, suspect: 60_000 };
+/**
+ * How long a trial waits for enough requests, and how long if some have failed or wait. Only the gateway's timeout of a
+ * minute tells a request that hangs from a long poll.
+ */
+const trialsMs = { usual: 10_000, suspect: 80_000 };
 /** What ends a hold: so many requests with few errors, or so long without any. */
 const calm = { requests: 15, ms: 20_000 };
 /** A service whose answers take longer on average may use long polls. */
@@ -94,7 +97,9 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
     !olderServe ||
     !(fails || (wasHeld && !isCalm(batches, nowMs)))
   ) {
-    const isOnTrial = step.text.endsWith(trialNote) && !isTrialOver(evidence, tasks, ageMs);
+    // The end of a hold only shows that the fault is no longer certain, so the trial goes on.
+    const isOnTrial =
+      (step.text.endsWith(trialNote) || (wasHeld && !isUndo)) && !isTrialOver(evidence, tasks, ageMs);
     return { step: released, sinceMs, isOnTrial };
   }
   const isExposed = fault !== 'hangs' && tasks.current > tasks.older;

@@ -85,7 +85,8 @@ function failureOf(
   const what = silence ?? whyBroken(service, counted, failingShare(input));
   if (what === undefined) {
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
-    if (hang !== undefined) return failure(hang, waitsMs.long, false);
+    const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
+    if (hang !== undefined && !(isUndo && answers)) return failure(hang, waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     return isStored && !hasSuccess(counted.recent)

@@ -123,6 +123,7 @@ function serviceOf(text: string): ServiceRequestDto {
         ? { Global: {} }
         : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
+    ...(has('in-turn') && { UpdateConfig: { Order: 'stop-first', Parallelism: 1 } }),
     ...(has('one-by-one') && { UpdateConfig: { Order: 'start-first', Parallelism: 1 } }),
     ...(has('continue') && { UpdateConfig: { FailureAction: 'continue' } }),
     ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
