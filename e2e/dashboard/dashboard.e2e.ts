@@ -91,7 +91,9 @@ describe('the dashboard', function () {
       await button('Review', dialog).click();
     }
     await button(confirm, dialog).click();
-    await dialog.waitFor({ state: 'detached' });
+    await dialog.waitFor({ state: 'detached' }).catch(async (cause: unknown) => {
+      throw new Error(`the dialog stays open: ${await dialog.innerText()}`, { cause });
+    });
   }
 
   async function checkAccessibility(of = page): Promise<void> {

@@ -251,7 +251,7 @@ describe('realistic machines', function () {
 
   it('shows on the leader what its loops did last', async () => {
     const loops = await Promise.all(
-      [1, 2, 3].map((number) => cluster.machine(number).sh('enxame debug loops')),
+      [1, 2, 3].map((number) => cluster.machine(number).until('enxame debug loops', 60_000)),
     );
     expect(
       loops.filter((shown) => /^services and tasks +(idle|running|resting) /m.test(shown)),
