@@ -24,11 +24,12 @@ import {
   replacedVolumesOf,
   resolveNode,
   standbys,
+  volumeLocks,
   type NodeReference,
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
-import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
+import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
@@ -207,6 +208,9 @@ function planRunning(
   if (group === undefined) return fail('no service asks for a standby any longer');
   if (cause === 'drain' && !mustHandOver(view, source.node, volumes))
     return fail(`node ${source.home.hostname} is no longer drained`);
+  const [migration] = source.node.status.stopping ? [] : jobsCutShortBy(view, group.services);
+  if (migration !== undefined && volumeLocks.rows(view).get(volumes[0]!)?.stopsTasksOn === undefined)
+    return fail(`that would cut job ${migration.spec.Name} short`);
   if (!takesTasks(node)) return fail(`node ${promotion.to.hostname} takes no tasks`);
   const unsuitable = whyUnsuitable(view, group.services, node);
   if (unsuitable !== undefined)
@@ -325,7 +329,11 @@ function planGroup(
     }
     if (afterFailure(active, nowMs) > nowMs) return;
     // A handover stops the volumes' tasks, and a migration on this node may be using them.
-    if (home.status.stopping === undefined && jobsAwaitedBy(view, home).length > 0) return;
+    if (
+      home.status.stopping === undefined &&
+      [...jobsAwaitedBy(view, home), ...jobsCutShortBy(view, group.services)].length > 0
+    )
+      return;
     const request = { id: active.id, volumes, from, to: referenceTo(target), cause: 'drain' } as const;
     return void plan.changes.push(storePromotion(view, request));
   }

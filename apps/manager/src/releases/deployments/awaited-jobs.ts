@@ -1,7 +1,7 @@
-/** Keeps a deployment from running a job beside an earlier run. Pure. */
-import { EnxameError, type ClusterView, type Service, type Task } from '#libs/model';
-import { mayRunUnseen } from '#libs/orchestrator';
-import type { Step } from './deployment-table.js';
+/** Keeps a deployment from running a job beside an earlier run, or beside a promotion. Pure. */
+import { EnxameError, stackLabel, type ClusterView, type Service, type Task } from '#libs/model';
+import { mayRunUnseen, promotions, usersOf } from '#libs/orchestrator';
+import type { Deployment, Step } from './deployment-table.js';
 import { isRunningJob, needsAnotherTry } from './judge-service.js';
 import { runsOnce } from './stack-content.js';
 
@@ -38,4 +38,17 @@ function jobWrittenBy(view: ClusterView, { kind, name, action }: Step): Readonly
 /** A global job is meant to run on several nodes at once. */
 function unseenTaskOf(view: ClusterView, { id, spec }: Readonly<Service>): Readonly<Task> | undefined {
   return spec.Mode?.GlobalJob ? undefined : view.tasksOfService(id).find((task) => mayRunUnseen(view, task));
+}
+
+/** True for a job that must not start yet, because a promotion is about to stop one of the stack's services. */
+export function awaitsStandby(
+  view: ClusterView,
+  { stack }: Readonly<Deployment>,
+  { isJob, action }: Step,
+): boolean {
+  if (!isJob || action === 'keep' || action === 'remove') return false;
+  return [...promotions.rows(view).all()].some(
+    ({ state, volumes }) =>
+      state === 'running' && usersOf(view, volumes).some(({ spec }) => spec.Labels?.[stackLabel] === stack),
+  );
 }

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
-import { awaitsEarlierRun } from './awaited-jobs.js';
+import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
 import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand, planHolds } from './data-undo.js';
 import {
@@ -75,6 +75,7 @@ const progressMs = 200;
 const logsKeptMs = 5_000;
 /** The key in `Watches` for the wait for a gateway. */
 const routesKey = 'routes';
+const standbyWait = 'a standby to take over';
 const jobWait = 'its running task to end';
 
 type Fields = Partial<
@@ -351,6 +352,7 @@ function awaitedBy(
   if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
     return ['the gateway'];
   if (awaitsEarlierRun(view, step)) return [jobWait];
+  if (awaitsStandby(view, deployment, step)) return [standbyWait];
   const giver = portGiver(deployment, step, before, view);
   if (giver !== undefined) return [`${giver.name} to release its port`];
   const unpromoted = awaitedPromotions(deployment, step, steps);
@@ -404,7 +406,7 @@ function isUnderWay(deployment: Readonly<Deployment>, steps: readonly Step[], vi
   if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
   return steps.some((step) => {
     const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
-    return awaited?.length === 0 || awaited?.[0] === jobWait;
+    return awaited?.length === 0 || awaited?.[0] === jobWait || awaited?.[0] === standbyWait;
   });
 }
 
