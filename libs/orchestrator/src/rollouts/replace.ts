@@ -7,6 +7,7 @@ import { isWanted, wantedReplicas, type Task } from '#libs/model';
 import type { RolloutHold } from '../planning.js';
 import type { UpdateRules } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
+import { isWriter } from '../task-data.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
 import { holdsExclusiveVolumes } from '../volumes/pins.js';
 import { roomAmongServing } from './careful-undo.js';
@@ -100,7 +101,11 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
   // Replicas that the update adds are enough for a trial, and cost no old task.
   const hasAdded = board
     .tasks()
-    .some((task) => task.cause === 'scale' && isLive(task) && board.isCurrent(task) && !isUnplaceable(task));
+    .some(
+      (task) =>
+        board.isCurrent(task) &&
+        (board.isRunning(task) ? task.cause === 'scale' && isWanted(task) : isStartingReplica(board, task)),
+    );
   const heldRoom = {
     failing: 0,
     trial: hasAdded ? 0 : rules.parallelism - successors.filter(isWanted).length,
@@ -115,7 +120,10 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
  * outage.
  */
 function isStartingReplica(board: ServiceBoard, task: Readonly<Task>): boolean {
-  if (task.cause !== 'scale' || task.desiredState !== 'running') return false;
+  if (task.cause !== 'scale') return false;
+  // A writer may be waiting for the old task to stop. Other tasks wait only for their dependencies.
+  if (task.desiredState !== 'running' && (board.isSingleWriter(task) || isWriter(board.input.view, task)))
+    return false;
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 

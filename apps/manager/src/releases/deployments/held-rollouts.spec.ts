@@ -145,6 +145,16 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 4]);
   });
 
+  it('takes back a task whose only requests hung before the leader changed', () => {
+    release(
+      'web:V,site,start-first',
+      new Visitors(1, (web) => (web === '1' ? 'ok' : draws++ < 2 ? 'none' : 'avoided')),
+    );
+    for (const command of ['run 8', 'new-leader']) stage.run(command);
+    stage.visitors!.requests = new RecentRequests(stage.world.leaderMs);
+    expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 1]);
+  });
+
   it('is not released by a short run of successes', () => {
     release(
       'web:V,site,replicas=2,one-by-one',

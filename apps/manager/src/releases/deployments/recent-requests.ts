@@ -14,7 +14,7 @@ import {
   type TrafficReport,
 } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
-import { historyOf, isOpen } from './deployment-table.js';
+import { historyOf, holdOnRollout, isOpen } from './deployment-table.js';
 import {
   countMin,
   hasRecovered,
@@ -58,6 +58,9 @@ export class RecentRequests {
         ...batchOf(traffic, service.revisionId, nowMs),
         stuck: ofCurrent.stuck + ofOlder.stuck,
       };
+      // Gateways avoid a task that hangs, so the requests that it already has may be all that a new leader learns of it.
+      if (last === services && holdOnRollout(view, service) !== undefined)
+        ofCurrent.stuck += traffic.revisions[service.revisionId]?.waiting ?? 0;
       const { recent, current, older, before } = this.#listsOf(view, service, nowMs);
       if (batch.errors > 0) {
         const starting = startingBeside(view, service);
