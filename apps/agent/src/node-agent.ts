@@ -349,6 +349,7 @@ export class NodeAgent {
   async shutDownWithMachine(reason: MachineStop): Promise<void> {
     const { runtime, log } = this.#options;
     log('info', 'the machine is shutting down; stopping all containers', { reason });
+    if (reason === 'reboot') this.#leases.announceReboot();
     await this.#leases.untilOffered();
     const { member } = this.#swarm;
     // Stop the containers without waiting for the load balancer. A cloud may cut the power soon, and their data matters

@@ -1,10 +1,13 @@
 import { EnxameError } from '#libs/model';
 import type { Grants } from './grants.js';
 
+const rebootMsMax = 5 * 60_000;
+
 /** The standby's node renews leases too, so that a lost quorum stops no database. Everything is keyed by the standby's ID. */
 export class Witness {
   readonly #grants: Grants;
   readonly #revoked = new Set<string>();
+  readonly #rebootsAtMs = new Map<string, number>();
 
   constructor(grants: Grants) {
     this.#grants = grants;
@@ -15,6 +18,17 @@ export class Witness {
     if (this.#revoked.has(standbyId)) return false;
     this.#grants.record(standbyId, nowMs);
     return true;
+  }
+
+  /** Without a quorum, only this node can hear that the home will be back with newer data. */
+  expectReboot(standbyId: string, nowMs: number): void {
+    this.#rebootsAtMs.set(standbyId, nowMs);
+  }
+
+  /** Call it before an automatic failover. */
+  requireNoReboot(standbyId: string, nowMs: number): void {
+    if (nowMs - (this.#rebootsAtMs.get(standbyId) ?? -Infinity) < rebootMsMax)
+      throw new EnxameError('conflict', 'the home has announced a reboot, and is awaited for five minutes');
   }
 
   /** Refuses all further renewals. Returns how long the last one may still last. */
@@ -32,5 +46,6 @@ export class Witness {
   /** Call it when a round has been committed, which shows that the failover was given up. */
   resume(standbyId: string): void {
     this.#revoked.delete(standbyId);
+    this.#rebootsAtMs.delete(standbyId);
   }
 }

@@ -37,6 +37,7 @@ export class LeaseKeeper {
   #holder!: LeaseHolder;
   #isOffered = false;
   #isStopped = false;
+  #isRebooting = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: KeeperOptions) {
@@ -98,6 +99,12 @@ export class LeaseKeeper {
 
   get volumes(): string[] {
     return this.#holder.leases.flatMap((lease) => lease.volumes);
+  }
+
+  /** Tells the standbys' nodes with every renewal from now on, because there may be no leader to tell. */
+  announceReboot(): void {
+    this.#isRebooting = true;
+    this.renewNow();
   }
 
   /** An agent that has just started has its leases from the disk, but no session in which to announce a shutdown. */
@@ -179,7 +186,8 @@ export class LeaseKeeper {
     const sentAtMs = fences.nowMs();
     const connection = await connectToSource(cluster, { sourceId: nodeId, host, port });
     try {
-      const [path, signal] = [`${volumeCopies}/${standbyId}/lease`, AbortSignal.timeout(witnessWaitMs)];
+      const path = `${volumeCopies}/${standbyId}/lease${this.#isRebooting ? '?rebooting=1' : ''}`;
+      const signal = AbortSignal.timeout(witnessWaitMs);
       const { statusCode } = (await send({ connection, method: 'POST', path, signal })).resume();
       if (statusCode !== 204) throw new Error(`the standby's node answered with status ${statusCode}`);
       this.#holder.witnessGranted(id, sentAtMs);

@@ -112,12 +112,14 @@ export function standbyRoutes({ source, store, cluster, network }: StandbyDepend
         if (await access(path).then(() => false, isMissing)) return `the host path ${path} does not exist`;
       return network.requireFreePorts(ports).then(() => null, describeError);
     }),
-    slowRoute('POST', '/:name/standby/revoke', async (id) => store.revokeLease(id)),
+    slowRoute('POST', '/:name/standby/revoke', async (id, { query }) =>
+      store.revokeLease(id, { isAutomatic: query.has('automatic') }),
+    ),
     {
       method: 'POST',
       path: `${volumeCopies}/:standby/lease`,
-      async handler({ params: { standby = '' } }, response) {
-        await store.renewLease(standby);
+      async handler({ params: { standby = '' }, query }, response) {
+        await store.renewLease(standby, { isRebooting: query.has('rebooting') });
         response.empty(204);
       },
     },

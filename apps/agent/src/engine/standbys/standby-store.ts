@@ -128,14 +128,16 @@ export class StandbyStore {
   }
 
   /** Lets the source go on writing. It takes no turn, because a round may run for longer than a lease. */
-  async renewLease(id: string): Promise<void> {
+  async renewLease(id: string, { isRebooting = false } = {}): Promise<void> {
     const { volumes, isPromoted } = await readState(this.#folderOf(id));
     if (volumes === undefined || isPromoted || !this.#witness.renew(id, performance.now()))
       throw new EnxameError('conflict', 'the standby is gone, or is taking over');
+    if (isRebooting) this.#witness.expectReboot(id, performance.now());
   }
 
   /** Renews the source's lease no more. Returns how long the source may still write. */
-  revokeLease(id: string): number {
+  revokeLease(id: string, { isAutomatic = false } = {}): number {
+    if (isAutomatic) this.#witness.requireNoReboot(id, performance.now());
     return Math.ceil(this.#witness.revoke(id, performance.now()));
   }
 

@@ -340,6 +340,14 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     });
   });
 
+  it('a reboot that only its own node has heard of does, for five minutes', async () => {
+    update('db', () => ({ Labels: { ...labels, 'enxame.failover.max-loss': '1h' } }));
+    cluster.machines.get('n2')!.witness.expectReboot(row().id, cluster.world.nowMs);
+    expect(await homeAfterLoss()).to.equal('n1');
+    await cluster.runFor(300_000);
+    expect(cluster.home).to.equal('n2');
+  });
+
   describe('reservations', () => {
     const reserving = (share: number) => ({
       Resources: {

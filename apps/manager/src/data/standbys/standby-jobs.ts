@@ -417,9 +417,10 @@ export class StandbyJobs {
     lease: Readonly<Lease>,
     signal: AbortSignal,
   ): Promise<void> {
-    const { nodes, remainingMs, sleep } = this.#deps;
+    const { store, nodes, remainingMs, sleep } = this.#deps;
+    const query = promotions.rows(store.view()).get(standbyId)?.isAutomatic ? '?automatic=1' : '';
     for (;;) {
-      const path = `/${standbyId}/standby/revoke`;
+      const path = `/${standbyId}/standby/revoke${query}`;
       const waitMs = Math.max(
         await nodes.ask<number>({ node: to, method: 'POST', path, signal }),
         remainingMs(lease),

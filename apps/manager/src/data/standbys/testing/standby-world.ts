@@ -380,7 +380,7 @@ export class StandbyWorld {
   }
 
   async #call<T>(node: NodeReference, path: string, signal: AbortSignal, work: () => T): Promise<T> {
-    const step = path.split('/').at(-1);
+    const step = path.split('?')[0]!.split('/').at(-1);
     this.#step(`before ${step}`);
     signal.throwIfAborted();
     if (this.world.agents.isDead(node.id))
@@ -392,7 +392,7 @@ export class StandbyWorld {
   }
 
   #answer(node: NodeReference, path: string, body: unknown): unknown {
-    const [, id = '', , step = 'discard'] = path.split('/');
+    const [, id = '', , step = 'discard', query] = path.split(/[/?]/);
     if (id === 'standby') return null;
     if (step === 'obstacle') return this.nodesWithoutPorts.has(node.id) ? 'the port is in use' : null;
     const { volumes, copies, freeBytes, witness } = this.machines.get(node.id)!;
@@ -403,6 +403,7 @@ export class StandbyWorld {
         ticket: '',
         volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
       };
+    if (query === 'automatic=1') witness.requireNoReboot(id, this.world.nowMs);
     if (step === 'revoke') return witness.revoke(id, this.world.nowMs);
     if (request?.afterLease) witness.requireEnded(id, this.world.nowMs);
     if (step === 'discard') return copies.delete(id);
