@@ -68,7 +68,8 @@ describe('a database with an automatic failover on a stock server', function () 
     await check?.();
     await nextRow();
     const [sinceMs, lost] = [Date.parse(lostSince!), await newlyLost()];
-    const untilMs = sinceMs + lostSeconds! * 1_000;
+    // The report is rounded up, so its last second may already have rows from the new home.
+    const untilMs = sinceMs + (lostSeconds! - 1) * 1_000;
     const before = [...client.times].flatMap(([id, atMs]) =>
       atMs <= untilMs && !reported.has(id) ? id : [],
     );
