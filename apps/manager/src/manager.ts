@@ -62,7 +62,7 @@ import { LeaderDuties } from './cluster/leader-duties.js';
 import { LeaderLoops } from './cluster/leader/index.js';
 import { RaftSettingsReconciler, unlockKeysOf, type OpenedKeys } from './cluster/lock/index.js';
 import { certificateService, Membership } from './cluster/membership/index.js';
-import type { Clock } from './timing/clock.js';
+import { wallClock } from './timing/clock.js';
 import { Latencies } from './timing/latencies.js';
 import { idSource, type Random } from './cluster/random.js';
 import { readOrMakeRaftId } from './cluster/raft-id.js';
@@ -71,7 +71,7 @@ import { LeaderCall, NodeReports, SessionServer, steadyClock } from './cluster/s
 import { StatsCollector } from './inspection/stats/stats-collector.js';
 import { TrafficFeed } from './inspection/stats/traffic-feed.js';
 
-const clock: Clock = { nowMs: () => Date.now() };
+const clock = wallClock(() => Date.now(), steadyClock.nowMs);
 const random: Random = { bytes: (length) => randomBytes(length), fraction: () => Math.random() };
 const newId = idSource(random);
 

@@ -2,4 +2,21 @@
 export interface Clock {
   /** Milliseconds since the epoch. */
   nowMs(): number;
+  /** How often the clock has been set. Times from before a step say nothing about how long a wait has lasted. */
+  countSteps?(): number;
+}
+
+const stepMsMin = 5_000;
+
+export function wallClock(nowMs: () => number, steadyMs: () => number): Required<Clock> {
+  let [offsetMs, steps] = [nowMs() - steadyMs(), 0];
+  return {
+    nowMs,
+    countSteps() {
+      const earlierMs = offsetMs;
+      offsetMs = nowMs() - steadyMs();
+      if (Math.abs(offsetMs - earlierMs) >= stepMsMin) steps++;
+      return steps;
+    },
+  };
 }

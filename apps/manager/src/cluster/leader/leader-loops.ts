@@ -56,6 +56,7 @@ export class LeaderLoops {
   #agenda: Agenda | undefined;
   #wakeTimer: NodeJS.Timeout | undefined;
   #term: Term | undefined;
+  #clockSteps = 0;
   #staleInRow = 0;
   #loggedErrors = new Set<string>();
 
@@ -124,6 +125,13 @@ export class LeaderLoops {
     if (agenda === undefined) return 0;
     const startedAtMs = clock.nowMs();
     const view = store.view();
+    const steps = clock.countSteps?.() ?? 0;
+    // A clock that was set is like another leader's, so all waits begin again.
+    if (steps !== this.#clockSteps) {
+      this.#clockSteps = steps;
+      this.#term = beginTerm(view, startedAtMs);
+      for (const id of view.serviceIds()) agenda.wake(id, startedAtMs);
+    }
     const scope = agenda.due(view, startedAtMs, tasksPerPassMax);
     const plan = this.#plan(view, startedAtMs, scope);
     // Planning a large cluster takes a while, so leave the event loop to other work for as long again. The wait for the

@@ -34,6 +34,7 @@ export class DeploymentLoop extends LeaderLoop {
   #watches = new Map<string, Watches>();
   #requests = new RecentRequests(0);
   #sweptAtMs = 0;
+  #clockSteps = 0;
 
   get requests(): Requests {
     return this.#requests;
@@ -59,13 +60,25 @@ export class DeploymentLoop extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
-    this.#watches = new Map();
-    this.#requests = new RecentRequests(this.clock.nowMs());
+    this.#forgetTimes();
     return [
-      this.traffic.subscribe((nodeId, report) =>
-        this.#requests.add(this.store.view(), nodeId, report, this.clock.nowMs()),
-      ),
+      this.traffic.subscribe((nodeId, report) => {
+        this.#followClock();
+        this.#requests.add(this.store.view(), nodeId, report, this.clock.nowMs());
+      }),
     ];
+  }
+
+  #forgetTimes(): void {
+    for (const id of this.#watches.keys()) this.#watches.set(id, new Map());
+    this.#requests = new RecentRequests(this.clock.nowMs());
+  }
+
+  /** A clock that was set is like another leader's. */
+  #followClock(): void {
+    const steps = this.clock.countSteps?.() ?? 0;
+    if (steps !== this.#clockSteps) this.#forgetTimes();
+    this.#clockSteps = steps;
   }
 
   protected override isIdle(): boolean {
@@ -87,11 +100,12 @@ export class DeploymentLoop extends LeaderLoop {
     const view = this.store.view();
     const deployment = deployments.rows(view).get(id);
     if (deployment === undefined || !isOpen(deployment)) return;
+    this.#followClock();
     const input = { view, nowMs: this.clock.nowMs(), newId: this.newId, requests: this.#requests };
     const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
     try {
       if (changes.length > 0) await this.store.propose(changes);
-      this.#watches.set(id, watches);
+      if (input.requests === this.#requests) this.#watches.set(id, watches);
     } catch (error) {
       // Another write changed the service first. That change triggers the loop's next run.
       if (errorCodeOf(error) !== 'version-mismatch') throw error;
