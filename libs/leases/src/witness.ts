@@ -2,6 +2,7 @@ import { EnxameError } from '#libs/model';
 import type { Grants } from './grants.js';
 
 const rebootMsMax = 5 * 60_000;
+export const awaitedReboot = 'the home has announced a reboot. If you wait for it, nothing is lost';
 
 /** The standby's node renews leases too, so that a lost quorum stops no database. Everything is keyed by the standby's ID. */
 export class Witness {
@@ -15,12 +16,13 @@ export class Witness {
 
   /** The caller must first check on its disk that the standby exists and has not been promoted. */
   renew(standbyId: string, nowMs: number): boolean {
+    this.#rebootsAtMs.delete(standbyId);
     if (this.#revoked.has(standbyId)) return false;
     this.#grants.record(standbyId, nowMs);
     return true;
   }
 
-  /** Without a quorum, only this node can hear that the home will be back with newer data. */
+  /** Without a quorum, only this node can hear that the home will be back with newer data. Its next renewal ends the wait. */
   expectReboot(standbyId: string, nowMs: number): void {
     this.#rebootsAtMs.set(standbyId, nowMs);
   }
@@ -28,7 +30,7 @@ export class Witness {
   /** Call it before an automatic failover. */
   requireNoReboot(standbyId: string, nowMs: number): void {
     if (nowMs - (this.#rebootsAtMs.get(standbyId) ?? -Infinity) < rebootMsMax)
-      throw new EnxameError('conflict', 'the home has announced a reboot, and is awaited for five minutes');
+      throw new EnxameError('conflict', awaitedReboot);
   }
 
   /** Refuses all further renewals. Returns how long the last one may still last. */
@@ -46,6 +48,5 @@ export class Witness {
   /** Call it when a round has been committed, which shows that the failover was given up. */
   resume(standbyId: string): void {
     this.#revoked.delete(standbyId);
-    this.#rebootsAtMs.delete(standbyId);
   }
 }

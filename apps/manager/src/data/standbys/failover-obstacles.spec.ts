@@ -344,8 +344,15 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     update('db', () => ({ Labels: { ...labels, 'enxame.failover.max-loss': '1h' } }));
     cluster.machines.get('n2')!.witness.expectReboot(row().id, cluster.world.nowMs);
     expect(await homeAfterLoss()).to.equal('n1');
+    expect(warnings()).to.contain('If you wait for it');
     await cluster.runFor(300_000);
     expect(cluster.home).to.equal('n2');
+  });
+
+  it('a reboot that is over does not, even before the next round', async () => {
+    cluster.machines.get('n2')!.witness.expectReboot(row().id, cluster.world.nowMs);
+    cluster.commit([]);
+    expect(await homeAfterLoss()).to.equal('n2');
   });
 
   describe('reservations', () => {

@@ -1,4 +1,5 @@
 /** Decides whether a standby can be promoted and what that loses, and what is stored when it has been. Pure. */
+import { awaitedReboot } from '#libs/leases';
 import {
   EnxameError,
   formatSpan,
@@ -139,7 +140,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     lossReason: source.reason,
     needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
     warnings: [
-      ...(isRebooting(view, source.home)
+      ...(isRebooting(view, source.home) || promotions.rows(view).get(row.id)?.error?.endsWith(awaitedReboot)
         ? [`${source.home.hostname} is rebooting. If you wait for it, nothing is lost`]
         : []),
       ...leftBehind,
