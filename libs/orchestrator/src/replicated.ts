@@ -39,7 +39,7 @@ export function planReplicas(board: ServiceBoard): void {
 }
 
 /** While a deployment doubts the new tasks, further replicas get the version of an old one that serves. */
-function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
+export function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
   if (board.input.holdOnRollout?.(board.input.view, board.service) === undefined) return undefined;
   const serving = board.tasks().filter((task) => isWanted(task) && board.isRunning(task));
   return serving.some((task) => board.isCurrent(task))

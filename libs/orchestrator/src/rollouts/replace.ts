@@ -6,6 +6,7 @@
 import { isWanted, wantedReplicas, type Task } from '#libs/model';
 import type { RolloutHold } from '../planning.js';
 import type { UpdateRules } from '../policy.js';
+import { taskInReserve } from '../replicated.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { isWriter } from '../task-data.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
@@ -72,16 +73,9 @@ function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
-/** A hold never spares a slot that does not serve, unless it was just added. */
+/** A hold spares a slot that does not serve only while both versions run elsewhere. It then restarts in the old one. */
 export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: RolloutHold | undefined): void {
-  const isAddedInReserve = ({ tasks }: Slot): boolean =>
-    hold !== undefined &&
-    tasks.some(
-      (task) => task.cause === 'scale' && isLive(task) && !board.isRunning(task) && !isUnplaceable(task),
-    );
-  const dirty = dirtySlots(board).filter(
-    (slot) => !isWakingStableVersion(board, slot) && !isAddedInReserve(slot),
-  );
+  const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
   const busy = board.tasks().filter((task) => isBusy(board, task, rules));
   // Slots without a running task go first, because replacing them costs nothing and may fix them. Next come slots whose
@@ -111,8 +105,9 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
     trial: hasAdded ? 0 : rules.parallelism - successors.filter(isWanted).length,
   };
   const servingRoom = sparesLast ? 0 : hold ? heldRoom[hold] : roomAmongServing(board, rules, successors);
+  const sparesIdle = taskInReserve(board) !== undefined;
   for (const [index, slot] of ordered.slice(0, room).entries())
-    if (index < servingRoom || !serves(slot)) beginSlot(board, slot, rules);
+    if (index < servingRoom || !(sparesIdle || serves(slot))) beginSlot(board, slot, rules);
 }
 
 /**

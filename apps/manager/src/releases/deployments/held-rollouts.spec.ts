@@ -155,6 +155,21 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 1]);
   });
 
+  it('keeps the old task until a silent node would count as down, if only that task answers', () => {
+    release('web:V,site,start-first', new Visitors(1, (web) => (web === '1' ? 'ok' : 'avoided')));
+    stage.run('run 25');
+    expect(countOf(1)).to.equal(1);
+    finish();
+    expect(state()).to.equal('succeeded');
+  });
+
+  it('restarts an old replica in its own version during a hold', () => {
+    release('web:V,site,replicas=3,one-by-one', new Visitors(2, (web) => (web === '2' ? 'error' : 'ok')));
+    stage.run('run 8');
+    stage.world.failTask([...stage.world.view.tasks.all()].find(({ slot }) => slot === 3)!);
+    expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 3]);
+  });
+
   it('is not released by a short run of successes', () => {
     release(
       'web:V,site,replicas=2,one-by-one',

@@ -32,7 +32,7 @@ const holdsMs = { usual: 30_000, exposed: 10_000, recovering: 90_000 };
  * How long a trial waits for enough requests, and how long if some have failed or wait. Only the gateway's timeout of a
  * minute tells a request that hangs from a long poll.
  */
-const trialsMs = { usual: 10_000, suspect: 80_000 };
+const trialsMs = { usual: 10_000, bypassed: 30_000, suspect: 80_000 };
 /** What ends a hold: so many requests with few errors, or so long without any. */
 const calm = { requests: 15, ms: 20_000 };
 /** A service whose answers take longer on average may use long polls. */
@@ -55,6 +55,8 @@ interface Evidence {
   fault: 'errors' | 'hangs' | undefined;
   /** Undefined if that is not known. */
   olderServe: boolean | undefined;
+  /** Visitors reach the old tasks but not the new ones, whose node may be lost without the leader knowing yet. */
+  isBypassed: boolean;
 }
 
 type Input = RequestInput & { requests: Requests };
@@ -129,14 +131,21 @@ function isCalm(batches: readonly Batch[], nowMs: number): boolean {
   return successesIn(newest) > (1 - shares.problem) * total(newest, 'requests');
 }
 
-function isTrialOver({ batches, olderServe }: Evidence, { older }: Tasks, ageMs: number): boolean {
+function isTrialOver(
+  { batches, olderServe, isBypassed }: Evidence,
+  { older }: Tasks,
+  ageMs: number,
+): boolean {
   // If the old tasks fail too, as after a migration, the new ones cannot come soon enough.
   if (olderServe === false) return true;
   const [good, bad] = [successesIn(batches), total(batches, 'errors') + total(batches, 'stuck')];
   if (good >= (bad > 0 ? calm.requests : countMin) && bad <= shares.problem * good) return true;
   // With no old task left to keep, the deployment's last check judges these requests.
   if (older === 0 && bad >= countMin) return true;
-  return ageMs >= (bad > shares.problem * good ? trialsMs.suspect : trialsMs.usual);
+  return (
+    ageMs >=
+    (bad > shares.problem * good ? trialsMs.suspect : isBypassed ? trialsMs.bypassed : trialsMs.usual)
+  );
 }
 
 function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Evidence {
@@ -165,8 +174,10 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
     isAbandoned ||
     whyHanging(service, isPrompt ? { ...counted, recent: current } : counted, current) !== undefined ||
     (isPrompt && total(current, 'stuck') > stuckMax);
+  const answeredAtMs = current.find((batch) => hasSuccess([batch]))?.atMs ?? nowMs - ageMs;
   return {
     batches: current,
+    isBypassed: successesIn(older.filter(({ atMs }) => atMs > answeredAtMs)) >= countMin,
     fault:
       isBroken || (neverServed && wasClean && total(current, 'errors') > 1)
         ? 'errors'

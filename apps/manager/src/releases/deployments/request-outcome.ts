@@ -209,7 +209,10 @@ export function uncountedRequests(
     !isUndo && steps.some((step) => (step.hasWritten && (step.isJob || isStopped(step))) || hasPruned(step));
   const awaitsAnswer = (service: Readonly<Service>): boolean => {
     const { waiting, recent } = requests.of(view, service, nowMs);
-    return waiting > 0 && !hasSuccess(recent.filter(({ atMs }) => atMs > sinceMs - roundMs));
+    return (
+      waiting > 0 &&
+      !hasSuccess(recent.filter(({ atMs }) => atMs > Math.max(sinceMs - roundMs, nowMs - lateMs)))
+    );
   };
   const suspects = servicesOf(
     view,
