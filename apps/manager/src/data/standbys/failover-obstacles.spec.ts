@@ -355,6 +355,15 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(await homeAfterLoss()).to.equal('n2');
   });
 
+  it('a refused handover in a shutdown does not keep the copy from being updated', async () => {
+    failAt('before image');
+    const { status: up } = view().nodes.get('n1')!;
+    cluster.world.patchNode('n1' as NodeId, { status: { ...up, stopping: 'poweroff' } });
+    const sinceMs = cluster.world.nowMs;
+    await cluster.runFor(20_000);
+    expect([cluster.home, row().copy!.atMs >= sinceMs]).to.deep.equal(['n1', true]);
+  });
+
   describe('reservations', () => {
     const reserving = (share: number) => ({
       Resources: {

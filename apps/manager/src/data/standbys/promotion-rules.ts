@@ -140,7 +140,13 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     lossReason: source.reason,
     needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
     warnings: [
-      ...(isRebooting(view, source.home) || promotions.rows(view).get(row.id)?.error?.endsWith(awaitedReboot)
+      ...(isRebooting(view, source.home) ||
+      [...promotions.rows(view).all()].some(
+        ({ from, error, version }) =>
+          from.id === source.home.id &&
+          version > (view.nodes.get(from.id)?.version ?? Infinity) &&
+          error?.endsWith(awaitedReboot),
+      )
         ? [`${source.home.hostname} is rebooting. If you wait for it, nothing is lost`]
         : []),
       ...leftBehind,

@@ -15,7 +15,6 @@ import {
 } from '#libs/model';
 import {
   abandonedVolumesOf,
-  isPerNode,
   leases,
   promotions,
   referenceTo,
@@ -38,7 +37,8 @@ import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, timeInName, type Promoted } from './promotion-rules.js';
-import { candidatesOf, cannotStart, obstacleOf } from './standby-nodes.js';
+import { candidatesOf, obstacleOf } from './standby-nodes.js';
+import { findObstacle } from './start-obstacles.js';
 import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
 export interface JobDependencies {
@@ -196,7 +196,7 @@ export class StandbyJobs {
       const obstacle =
         facts &&
         others.some(({ copy }) => copy) &&
-        (await this.#obstacleTo({ ...job, to: node }, signal).catch(describeError));
+        (await findObstacle(nodes, { ...job, to: node }, signal).catch(describeError));
       if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
       else if (obstacle) refusals.unshift(obstacle);
       else if (facts.freeBytes <= neededBytes)
@@ -223,7 +223,7 @@ export class StandbyJobs {
     const { clock, nodes } = this.#deps;
     if (job.dueAtMs <= clock.nowMs()) {
       const copy = await this.#sendRound(job, 'usual', signal);
-      const error = await this.#obstacleTo(job, signal).catch(() => obstacleOf(this.#rowOf(job)));
+      const error = await findObstacle(nodes, job, signal).catch(() => obstacleOf(this.#rowOf(job)));
       const failure =
         error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'conflict' as const };
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
@@ -239,36 +239,6 @@ export class StandbyJobs {
       revisions: revisionsOf(job.group),
       untilMs: clock.nowMs() + (isSilent ? silentRetryMs : imageError ? imageRetryMs : imageCheckMs),
     });
-  }
-
-  /** The scheduler knows neither host paths nor the ports of other programs, and a pinned task cannot try another node. */
-  async #obstacleTo(
-    { standbyId, group, to }: Pick<Round, 'standbyId' | 'group' | 'to'>,
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
-    const specs = group.services.flatMap(({ spec }) => (isPerNode(spec) ? [] : spec));
-    // The node maps templates, sockets and Docker's own directories to other paths.
-    const paths = specs
-      .flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? [])
-      .flatMap(({ Type, Source = '', BindOptions }) =>
-        Type === 'bind' &&
-        !BindOptions?.CreateMountpoint &&
-        !/\{\{|^\/var\/lib\/docker(\/|$)|\.sock$/.test(Source)
-          ? Source
-          : [],
-      );
-    const ports = specs
-      .flatMap(({ EndpointSpec }) => EndpointSpec?.Ports ?? [])
-      .flatMap(({ PublishMode, PublishedPort: port, Protocol: protocol = 'tcp' }) =>
-        PublishMode === 'host' && port ? { port, protocol } : [],
-      );
-    if (ports.length + paths.length === 0) return undefined;
-    const path = `/${standbyId}/standby/obstacle`;
-    // Nodes up to 0.9.0 lack the route.
-    const obstacle = await this.#deps.nodes
-      .ask<string | null>({ node: to, method: 'POST', path, body: { ports, paths }, signal })
-      .catch((error: unknown) => (errorCodeOf(error) === 'not-found' ? null : Promise.reject(error)));
-    return obstacle ? `${cannotStart} ${to.hostname}: ${obstacle}` : undefined;
   }
 
   #hasPulled({ standbyId, group }: Round): boolean {
@@ -366,22 +336,26 @@ export class StandbyJobs {
     const { group, from, to } = job;
     return this.#hold(group.volumes, cancelled, async (lock) => {
       const { signal } = lock;
-      for (const node of [from, to])
-        for (const name of group.volumes)
-          checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
-      const imageError = await this.#pullImages(group, to, signal);
-      if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
-      const obstacle = await this.#obstacleTo(job, signal);
-      if (obstacle !== undefined) throw new EnxameError('conflict', obstacle);
       let sentAtMs = 0;
       const catchUp = async (kind: RoundKind = 'usual'): Promise<void> => {
         const copy = await this.#sendRound(job, kind, signal);
         await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
         sentAtMs = steadyClock.nowMs();
       };
+      const isShuttingDown = (): boolean => store.view().nodes.get(from.id)?.status.stopping !== undefined;
+      // Even if the handover is refused, this copy may be all that is left of a machine that shuts down.
+      const sendsFirst = isShuttingDown();
+      if (sendsFirst) await catchUp();
+      for (const node of [from, to])
+        for (const name of group.volumes)
+          checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
+      const imageError = await this.#pullImages(group, to, signal);
+      if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
+      const obstacle = await findObstacle(nodes, job, signal);
+      if (obstacle !== undefined) throw new EnxameError('conflict', obstacle);
       // The original is overwritten afterwards, so the copy must be proven equal. A shutdown leaves no time for that.
-      if (store.view().nodes.get(from.id)?.status.stopping === undefined) await catchUp('thorough');
-      await catchUp();
+      if (!isShuttingDown()) await catchUp('thorough');
+      if (!sendsFirst) await catchUp();
       // A task may write for minutes before it stops, and the home can be lost meanwhile.
       await lock.stopTasks([from, to], async () => {
         if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
