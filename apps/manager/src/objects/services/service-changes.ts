@@ -143,7 +143,7 @@ export function planRestore(
 export function planAutomaticRollback(
   context: Omit<WriteContext, 'access' | 'author'>,
   service: Readonly<Service>,
-  failure: Failure,
+  failure: Failure & Pick<Rollout, 'order'>,
 ): ServiceWrite {
   const { spec } = rollbackTarget(context.view, service);
   return writeSpec({ ...context, access: rootAccess(), author: 'enxame' }, service, spec, {

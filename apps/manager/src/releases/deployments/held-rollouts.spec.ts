@@ -170,6 +170,24 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 3]);
   });
 
+  it('keeps the old task if both versions fail at first, and only the old one recovers', () => {
+    let untilMs = 0;
+    release(
+      'web:V,site,start-first',
+      new Visitors(4, (web) => (web === '2' || stage.world.nowMs < untilMs ? 'error' : 'ok')),
+    );
+    untilMs = stage.world.nowMs + 6_000;
+    expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 1]);
+  });
+
+  it('is rolled back start-first, like its update, after a crash has paused it', () => {
+    release('web:V,site,replicas=2,one-by-one', new Visitors(1, () => 'ok'));
+    for (const command of ['run 3', 'crash web newest']) stage.run(command);
+    finish();
+    const { rollouts } = stage.world.view.serviceByName('shop_web')!;
+    expect(rollouts!.at(-1)).to.include({ kind: 'rollback', order: 'start-first' });
+  });
+
   it('is not released by a short run of successes', () => {
     release(
       'web:V,site,replicas=2,one-by-one',

@@ -136,8 +136,8 @@ function isTrialOver(
   { older }: Tasks,
   ageMs: number,
 ): boolean {
-  // If the old tasks fail too, as after a migration, the new ones cannot come soon enough.
-  if (olderServe === false) return true;
+  // If the old tasks fail too, as after a migration, new ones that work cannot come soon enough.
+  if (olderServe === false && hasSuccess(batches)) return true;
   const [good, bad] = [successesIn(batches), total(batches, 'errors') + total(batches, 'stuck')];
   if (good >= (bad > 0 ? calm.requests : countMin) && bad <= shares.problem * good) return true;
   // With no old task left to keep, the deployment's last check judges these requests.
