@@ -2,7 +2,8 @@ import { EnxameError } from '#libs/model';
 import type { Grants } from './grants.js';
 
 const rebootMsMax = 5 * 60_000;
-export const awaitedReboot = 'the home has announced a reboot. If you wait for it, nothing is lost';
+export const awaitedReboot =
+  'the home has announced a reboot. If it is back within five minutes, nothing is lost';
 
 /** The standby's node renews leases too, so that a lost quorum stops no database. Everything is keyed by the standby's ID. */
 export class Witness {
