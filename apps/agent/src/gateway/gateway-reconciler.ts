@@ -6,7 +6,7 @@ import { Reconciler } from '#libs/concurrency';
 import type { DesiredState } from '#libs/gateway';
 import { throttled, type Log } from '#libs/log';
 import { describeError, type NodeConfig, type NodeDescription, type ServiceId } from '#libs/model';
-import type { NodeNetwork } from '#libs/network';
+import type { GatewayPort, NodeNetwork } from '#libs/network';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { GatewayAssignment } from './assignment.js';
@@ -188,16 +188,25 @@ export class GatewayReconciler {
     const pauseMs = this.#updater.pauseMsBefore(wanted);
     if (pauseMs > 0) return sleep(pauseMs, 'again');
     let hasFailed = false;
+    const recorded = folder.listeners;
+    // Record new ports before HAProxy binds them. If this agent is killed in between, the next one would otherwise take
+    // its own HAProxy for another program, and stop it.
+    const added = wanted.listeners.filter(
+      (each) => !recorded.some((known) => isDeepStrictEqual(known, each)),
+    );
+    if (added.length > 0) folder.listeners = [...recorded, ...added];
     try {
       if (!isRestored || !haproxy.isRunning || node.isShuttingDown) await this.#update(wanted);
     } catch (error) {
-      if (error instanceof RefusedConfiguration && this.#quarantine.blame(error.alert, wanted, assignment))
+      if (error instanceof RefusedConfiguration && this.#quarantine.blame(error.alert, wanted, assignment)) {
+        await this.#recordListeners(recorded);
         return 'again';
+      }
       hasFailed = true;
       errors.push(describeError(error));
     }
     this.#applied = assignment;
-    await this.#recordListeners();
+    await this.#recordListeners(recorded);
     this.#publish([...errors, ...refusals]);
     if (!isRestored) await this.#busy.follow(assignment.endpoints);
     if (haproxy.isRunning) await this.#updater.deleteRetired(this.#busy.taskIds);
@@ -212,12 +221,12 @@ export class GatewayReconciler {
     return wanted.listeners.length === 0 ? this.#updater.stop() : this.#updater.update(wanted);
   }
 
-  async #recordListeners(): Promise<void> {
+  /** `before` is the record from before this run, which the firewall has. */
+  async #recordListeners(before: readonly GatewayPort[]): Promise<void> {
     const { haproxy, folder, network } = this.#options;
-    const listeners = haproxy.isRunning ? (this.#updater.loaded?.listeners ?? folder.listeners) : [];
-    if (isDeepStrictEqual(listeners, folder.listeners)) return;
-    folder.listeners = listeners;
-    await network.updateFirewall();
+    const listeners = haproxy.isRunning ? (this.#updater.loaded?.listeners ?? before) : [];
+    if (!isDeepStrictEqual(listeners, folder.listeners)) folder.listeners = listeners;
+    if (!isDeepStrictEqual(listeners, before)) await network.updateFirewall();
   }
 
   async #turnOff(): Promise<void> {

@@ -108,6 +108,14 @@ describe("a node's gateway", function () {
     rmSync(runDir, { recursive: true });
   });
 
+  it('records its ports for the next agent before it starts HAProxy', async () => {
+    await gateway.apply(undefined);
+    const applied = gateway.apply(assignment);
+    while (new GatewayFolder(runDir).read('master.pid') === undefined) await nextTurn();
+    expect(new GatewayFolder(runDir).listeners).to.deep.equal([{ address, port: 80 }]);
+    await applied;
+  });
+
   it('reports exactly the requests and errors that it served', async () => {
     for (let round = 0; round < 10; round++)
       await Promise.all([...Array(19).fill('/'), '/sick', healthPath].map(statusOf));
