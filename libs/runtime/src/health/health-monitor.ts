@@ -39,8 +39,10 @@ export class HealthMonitor {
     const { clock, health, startedAtMs } = this.#options;
     const nowMs = clock.nowMs();
     const last = this.#state.log.at(-1)?.endMs ?? startedAtMs;
-    const dueMs = last + probeDelayMs(this.#state, health, { nowMs: last, startedAtMs });
-    this.#cancelTimer = clock.setTimeout(() => void this.#probe(), Math.max(0, dueMs - nowMs));
+    const delayMs = probeDelayMs(this.#state, health, { nowMs: last, startedAtMs });
+    // The last probe is in the future if the clock has been set back since.
+    const elapsedMs = Math.max(0, nowMs - last);
+    this.#cancelTimer = clock.setTimeout(() => void this.#probe(), Math.max(0, delayMs - elapsedMs));
   }
 
   async #probe(): Promise<void> {
