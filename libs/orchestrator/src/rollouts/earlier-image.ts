@@ -4,16 +4,18 @@
  */
 import {
   imageLabel,
-  type Service,
+  satisfiesConstraints,
   shownTaskSpec,
   stackLabel,
   type ClusterView,
+  type Service,
   type ServiceSpec,
   type Task,
   type TaskImage,
+  type TaskSpec,
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import { withDigest } from '../template.js';
+import { unconstrained, withDigest } from '../template.js';
 import { specHistory } from './history.js';
 
 export function unpinnedImageOf({ TaskTemplate }: ServiceSpec): string | undefined {
@@ -26,13 +28,24 @@ export function tasksOf(view: ClusterView, { Name }: ServiceSpec): readonly Read
   return live === undefined ? [] : view.tasksOfService(live.id);
 }
 
-export function isTaskOf(
+/** True also if only the constraints differ and the task's node meets the spec's, because such a task is kept. */
+export function isTaskOf(view: ClusterView, spec: ServiceSpec, task: Readonly<Task>): boolean {
+  const node = view.nodes.get(task.nodeId ?? '');
+  const fits = node !== undefined && satisfiesConstraints(node, spec.TaskTemplate.Placement?.Constraints);
+  return hasTemplateOf(view, spec, task, fits ? unconstrained : undefined);
+}
+
+function hasTemplateOf(
   view: ClusterView,
   { TaskTemplate }: ServiceSpec,
   { revisionId }: Pick<Task, 'revisionId'>,
+  compared = (template: TaskSpec): TaskSpec => template,
 ): boolean {
   const template = view.revisions.get(revisionId)?.taskTemplate;
-  return template !== undefined && isDeepStrictEqual(shownTaskSpec(template), shownTaskSpec(TaskTemplate));
+  return (
+    template !== undefined &&
+    isDeepStrictEqual(shownTaskSpec(compared(template)), shownTaskSpec(compared(TaskTemplate)))
+  );
 }
 
 /** True if the spec names the task's image, as the task's own template does or with the digest that it runs. */
@@ -76,7 +89,8 @@ export function hasTagMoved(view: ClusterView, spec: ServiceSpec, image: TaskIma
 /** For a service that goes back to `spec`: names the image that this spec ran, if its tag has moved. */
 export function withEarlierImage(view: ClusterView, spec: ServiceSpec): ServiceSpec {
   const live = view.serviceByName(spec.Name);
-  if (live === undefined || unpinnedImageOf(spec) === undefined || isTaskOf(view, spec, live)) return spec;
+  if (live === undefined || unpinnedImageOf(spec) === undefined || hasTemplateOf(view, spec, live))
+    return spec;
   const tasks = tasksOf(view, spec)
     .filter((task) => task.status.container?.image && isTaskOf(view, spec, task))
     .sort((a, b) => a.createdAtMs - b.createdAtMs);
@@ -97,7 +111,7 @@ export function keptDigestWarnings(
 ): string[] {
   const imageOf = ({ TaskTemplate }: ServiceSpec) => TaskTemplate.ContainerSpec?.Image;
   const [name, digest] = imageOf(spec)?.split('@') ?? [];
-  if (digest === undefined || imageOf(spec) !== imageOf(service.spec) || isTaskOf(view, spec, service))
+  if (digest === undefined || imageOf(spec) !== imageOf(service.spec) || hasTemplateOf(view, spec, service))
     return [];
   // A deployment rewrites this label, and has found the digest by looking up the tag.
   if (spec.Labels?.[imageLabel] !== service.spec.Labels?.[imageLabel]) return [];

@@ -6,9 +6,9 @@
  * A service without a route is never held. The errors of a site in front of it do not show whether its new tasks fail or
  * its old ones, as they do when the new version migrates the database at its start. Pure.
  */
-import { isTerminal, isWanted, settingsOf, type ClusterView, type Service } from '#libs/model';
+import { isTerminal, isWanted, settingsOf, stackLabel, type ClusterView, type Service } from '#libs/model';
 import { latestRollout, rolloutRules } from '#libs/orchestrator';
-import { holdWarning, trialNote, type Step } from './deployment-table.js';
+import { historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
 import { failingShare, type RequestInput, type Requests } from './request-outcome.js';
 import {
@@ -69,8 +69,14 @@ export function withTrial(input: RequestInput, after: ClusterView, step: Step): 
   if (isUndo || step.isJob || !requests || !old || !service || !isRouted(view, old)) return step;
   if (old.revisionId === service.revisionId || !mayBeHeld(service)) return step;
   if (settingsOf(service.spec).rollout.strategy !== undefined) return step;
-  const visits = requests.of(view, old, nowMs).recent.filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
-  return successesIn(visits) >= visitsMin ? { ...step, text: step.text + trialNote } : step;
+  const { recent, before } = requests.of(view, old, nowMs);
+  const visits = recent.filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
+  // An earlier step of this deployment may be why the site fails just now.
+  const beganAtMs = historyOf(view, old.spec.Labels?.[stackLabel] ?? '').at(-1)?.createdAtMs ?? nowMs;
+  const hasServed = hasSuccess(before.filter(({ atMs }) => beganAtMs - atMs < trialsMs.usual));
+  return (hasServed ? total(visits, 'requests') : successesIn(visits)) >= visitsMin
+    ? { ...step, text: step.text + trialNote }
+    : step;
 }
 
 export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
