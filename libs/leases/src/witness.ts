@@ -28,8 +28,9 @@ export class Witness {
     this.#rebootsAtMs.set(standbyId, nowMs);
   }
 
-  /** Call it before an automatic failover. */
-  requireNoReboot(standbyId: string, nowMs: number): void {
+  /** Call it before an automatic failover. `isRecorded`: an earlier agent may have heard of the reboot. */
+  requireNoReboot(standbyId: string, nowMs: number, isRecorded = false): void {
+    if (isRecorded && !this.#rebootsAtMs.has(standbyId)) this.expectReboot(standbyId, nowMs);
     if (nowMs - (this.#rebootsAtMs.get(standbyId) ?? -Infinity) < rebootMsMax)
       throw new EnxameError('conflict', awaitedReboot);
   }

@@ -57,6 +57,12 @@ export function roomForPromotions(
     if (isJustLost) untilMs = Math.min(untilMs, home.updatedAtMs + failoverBeginsMs);
     if (isJustLost || (!isDown && home.status.stopping !== undefined)) expect(volumes, standby?.node);
   }
+  // A drain evicts the home's other tasks before its handover begins.
+  for (const { volumes, node, copy, failure, isDiscarded } of standbys.rows(view).all()) {
+    const [reference] = copy && !failure && !isDiscarded ? dataNodesOf(view, volumes[0]!) : [];
+    const home = reference && resolveNode(view, reference);
+    if (home?.spec.Availability === 'drain' && home.status.state === 'ready') expect(volumes, node);
+  }
   for (const { state, volumes, to } of promotions.rows(view).all())
     if (state === 'running') expect(volumes, to);
   const rooms = [...new Set(targets.values())].map((nodeId) => {

@@ -38,6 +38,8 @@ export class LeaseKeeper {
   #isOffered = false;
   #isStopped = false;
   #isRebooting = false;
+  /** An ordinary renewal tells the leader that the restart is over. */
+  #isRestarting = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: KeeperOptions) {
@@ -71,7 +73,7 @@ export class LeaseKeeper {
       this.#isOffered || !holder.isSaved || holder.renewal(() => true, false).volumes.length > 0;
     if (this.#isStopped || !hasWork) return;
     this.#timer = setTimeout(() => this.renewNow(), renewEveryMs).unref();
-    this.#attempt('renew the leases with the leader', () => this.#askLeader(false));
+    this.#attempt('renew the leases with the leader', () => this.#askLeader());
     for (const lease of holder.leases)
       this.#attempt(`renew the lease of volume ${lease.volumes[0]} with its standby`, () =>
         this.#askWitness(lease),
@@ -85,10 +87,11 @@ export class LeaseKeeper {
   async beforeRestart(): Promise<void> {
     if (this.#holder.leases.length === 0) return;
     const startedAtMs = this.#options.fences.nowMs();
+    this.#isRestarting = true;
     let isExtended = false;
     do {
       this.#attempt('extend the leases', async () => {
-        await this.#askLeader(true);
+        await this.#askLeader();
         isExtended = true;
       });
       await sleep(pollMs);
@@ -164,12 +167,12 @@ export class LeaseKeeper {
       .finally(() => this.#busy.delete(what));
   }
 
-  #askLeader(isLong: boolean): Promise<void> {
+  #askLeader(): Promise<void> {
     const { fences, cluster } = this.#options;
     return this.#renewals.take(async () => {
       for (let mustConfirm = true; mustConfirm; ) {
         const unguarded = await fences.guardWriters();
-        const renewal = this.#holder.renewal((volume) => !unguarded.has(volume), isLong);
+        const renewal = this.#holder.renewal((volume) => !unguarded.has(volume), this.#isRestarting);
         const sentAtMs = fences.nowMs();
         const answer = await cluster.session?.renewLeases(renewal);
         if (answer === undefined) throw new Error('no leader has answered');

@@ -133,12 +133,22 @@ export class StandbyStore {
     if (volumes === undefined || isPromoted || !this.#witness.renew(id, performance.now()))
       throw new EnxameError('conflict', 'the standby is gone, or is taking over');
     if (isRebooting) this.#witness.expectReboot(id, performance.now());
+    const marker = this.#rebootMarkerOf(id);
+    // A full disk must not fail the renewal.
+    if (isRebooting !== existsSync(marker))
+      await (isRebooting ? replaceDurably(marker, '') : rm(marker)).catch(() => undefined);
   }
 
   /** Renews the source's lease no more. Returns how long the source may still write. */
   revokeLease(id: string, { isAutomatic = false } = {}): number {
-    if (isAutomatic) this.#witness.requireNoReboot(id, performance.now());
+    if (isAutomatic)
+      this.#witness.requireNoReboot(id, performance.now(), existsSync(this.#rebootMarkerOf(id)));
     return Math.ceil(this.#witness.revoke(id, performance.now()));
+  }
+
+  /** Exists while the source reboots, because this node may reboot too and be back first. */
+  #rebootMarkerOf(id: string): string {
+    return join(this.#folderOf(id), 'source-reboots');
   }
 
   /** Turns the copy into the volumes. It can be repeated after a failure at any step. */

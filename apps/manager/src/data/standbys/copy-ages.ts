@@ -9,9 +9,12 @@ import type { Clock } from '../../timing/clock.js';
 /** Clocks that NTP keeps right differ by less than this. */
 const toleranceMs = 500;
 
+export const ageOf = ({ atMs, skippedMs = 0 }: StandbyCopy, nowMs: number): number =>
+  nowMs - atMs - skippedMs;
+
 export class CopyAges {
-  /** By standby: the stored time of its copy, and that instant on the monotonic clock. */
-  readonly #seen = new Map<string, { atMs: number; steadyAtMs: number }>();
+  /** By standby: the stored time of its copy, and that instant on the monotonic clock. `offsetMs` is `#offsetMs` at first sight. */
+  readonly #seen = new Map<string, { atMs: number; steadyAtMs: number; offsetMs: number }>();
 
   readonly #clock: Clock;
   readonly #steadyClock: Clock;
@@ -31,8 +34,21 @@ export class CopyAges {
       const ageMs = this.#clock.nowMs() - copy.atMs;
       // If the copy's time is in the future, assume that it was made at the start of a round that has just ended.
       const steadyAtMs = this.#steadyClock.nowMs() - (ageMs < 0 ? Math.max(0, copy.durationMs) : ageMs);
-      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs });
+      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs, offsetMs: this.#offsetMs });
     }
+  }
+
+  /**
+   * Call it when this manager becomes the leader. Earlier jumps count as time that has passed, because a follower's
+   * machine may have been suspended. A leader that is suspended is replaced.
+   */
+  beginLeading(): void {
+    for (const seen of this.#seen.values()) seen.offsetMs = this.#offsetMs;
+  }
+
+  /** It changes only when the clock jumps. */
+  get #offsetMs(): number {
+    return this.#clock.nowMs() - this.#steadyClock.nowMs();
   }
 
   /** The copy's time by this manager's clock. It is never later than the stored one. */
@@ -53,7 +69,13 @@ export class CopyAges {
       const copy = row[field];
       if (copy === undefined) return [];
       const atMs = this.timeOf(row.id, copy);
-      return atMs === copy.atMs ? [] : standbys.patch(row, { [field]: { ...copy, atMs } });
+      const seen = this.#seen.get(row.id);
+      const jumpMs = seen?.atMs === atMs ? Math.max(0, Math.floor(this.#offsetMs - seen.offsetMs)) : 0;
+      const { skippedMs = 0, ...rest } = copy;
+      if (atMs === copy.atMs && Math.abs(jumpMs - skippedMs) <= toleranceMs) return [];
+      return standbys.patch(row, {
+        [field]: { ...rest, atMs, ...(jumpMs > toleranceMs && { skippedMs: jumpMs }) },
+      });
     });
   }
 }

@@ -56,6 +56,25 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect([cluster.standby, cluster.findings]).to.deep.equal(['n2', []]);
   });
 
+  it("a jump of the leader's clock does not", async () => {
+    cluster.clockErrorMs = 600_000;
+    expect(await homeAfterLoss()).to.equal('n2');
+  });
+
+  for (const [maxLoss, isKept] of [
+    ['75s', false],
+    ['5m', true],
+  ] as const)
+    it(`the long lease of a restart does not, with a max-loss of ${maxLoss}`, async () => {
+      cluster.deploy({ ...labels, 'enxame.failover.max-loss': maxLoss });
+      const [lease] = leases.rows(view()).all();
+      cluster.world.commit([leases.patch(lease!, { isExtended: true })]);
+      expect(standbyStates(view(), cluster.world.nowMs)[0]!.failover!.isReady).to.equal(isKept);
+      await cluster.runFor(20_000);
+      expect(leases.rows(view()).get(lease!.id) !== undefined).to.equal(isKept);
+      expect(await homeAfterLoss()).to.equal('n2');
+    });
+
   describe('a service that shares the volumes', () => {
     const warningsFor = (Labels: Record<string, string>): unknown[] => {
       const spec = { ...view().serviceByName('web')!.spec, Labels };
@@ -397,6 +416,14 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     it('are kept free for a reboot too', () => {
       const { status: up } = view().nodes.get('n1')!;
       cluster.world.patchNode('n1' as NodeId, { status: { ...up, stopping: 'reboot' } });
+      addTenant(1);
+      cluster.world.runFor(2_000);
+      expect(cluster.places.join()).to.contain('no suitable node');
+    });
+
+    it('are kept free for a drain too', () => {
+      const { spec } = view().nodes.get('n1')!;
+      cluster.world.patchNode('n1' as NodeId, { spec: { ...spec, Availability: 'drain' } });
       addTenant(1);
       cluster.world.runFor(2_000);
       expect(cluster.places.join()).to.contain('no suitable node');

@@ -1,5 +1,5 @@
 /** Decides which homes hold a lease, and when a standby takes over by itself. Pure. */
-import { failoverFeature } from '#libs/leases';
+import { failoverFeature, leaseMs, longLeaseMs } from '#libs/leases';
 import {
   features,
   formatDuration,
@@ -29,6 +29,7 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
+import { ageOf } from './copy-ages.js';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
 import { obstacleOf, whyCrowded, whyOneCannotRun } from './standby-nodes.js';
@@ -37,6 +38,8 @@ import { groupsIn, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from
 export const managersMin = 3;
 /** A copy ages by about this much between the loss of its home and the failover. */
 export const failoverMs = 60_000;
+/** The same, while the home has the long lease for a restart of its daemon. */
+export const slowFailoverMs = failoverMs + longLeaseMs - leaseMs;
 /** No failover ends sooner after the home's last renewal. */
 const failoverMsMin = 35_000;
 
@@ -88,7 +91,7 @@ function whyTooStale(
 ): string | undefined {
   const [replaced] = replacedVolumesOf(view, copy!, nowMs);
   if (replaced !== undefined) return `the copy ${beforeReplacement} ${replaced}`;
-  const ageMs = nowMs - copy!.atMs;
+  const ageMs = ageOf(copy!, nowMs);
   if (ageMs + waitMs <= maxLossMs) return undefined;
   const wait = ageMs > maxLossMs ? '' : ` a takeover needs ${formatSpan(waitMs)} more,`;
   return `the copy is ${formatSpan(ageMs)} old,${wait} and ${serviceLabels.standby.maxLossMs.name} allows ${formatDuration(maxLossMs)}`;
@@ -162,6 +165,13 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
     lease.volumes.join() === group.volumes.join() &&
     chooseSuccessor(view, group, source.node, nowMs).standbyId === lease.standbyId
   );
+}
+
+/** True if the copy would be too old by the end of this lease, because it was extended for a restart. */
+export function isTooLong(view: ClusterView, lease: Readonly<Lease>, nowMs: number): boolean {
+  const copy = lease.isExtended && standbys.rows(view).get(lease.standbyId)?.copy;
+  const maxLossMs = copy && groupsIn(view).find((each) => overlap(each, lease))?.maxLossMs;
+  return maxLossMs !== undefined && ageOf(copy!, nowMs) + slowFailoverMs > maxLossMs;
 }
 
 /** Offers leases. One that is no longer needed, or must be replaced, stays until its holder next renews it. */

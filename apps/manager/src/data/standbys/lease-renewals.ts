@@ -2,8 +2,9 @@
 import { leaseMs, longLeaseMs, type Grants, type Renewal, type RenewalAnswer } from '#libs/leases';
 import type { Change, ClusterView, NodeId } from '#libs/model';
 import { dataNodesOf, isAbandoned, isNode, leases, promotions } from '#libs/orchestrator';
-import { isNeeded, isRevoked, witnessOf } from './failover-rules.js';
+import { isNeeded, isRevoked, isTooLong, witnessOf } from './failover-rules.js';
 import { hasTasksToStop } from './lease-endings.js';
+import { isUp } from './volume-groups.js';
 
 interface Request {
   nodeId: NodeId;
@@ -35,7 +36,10 @@ export function answerRenewal(
   for (const lease of own) {
     const { id, volumes, standbyId } = lease;
     if (isRevoked(view, lease) || isAbandoned(view, lease)) continue;
-    const [node, isSpare] = [witnessOf(view, lease), !isNeeded(view, lease, wallMs)];
+    const [holder, node] = [view.nodes.get(nodeId), witnessOf(view, lease)];
+    // A lease cannot be shortened after the restart, but the one that replaces it is an ordinary one.
+    const isRestartOver = !renewal.isLong && isUp(holder) && holder.status.stopping === undefined;
+    const isSpare = !isNeeded(view, lease, wallMs) || (isRestartOver && isTooLong(view, lease, wallMs));
     // Only a renewal ends a spare lease, because a holder that is cut off goes on writing under it.
     if (isSpare) {
       changes.push(leases.delete(id, lease.version));

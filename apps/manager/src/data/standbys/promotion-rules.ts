@@ -44,7 +44,16 @@ import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
 import { obstacleOf, takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
-import { groupsOf, isRebooting, isUp, overlap, sourceOf, usersOf, type Source } from './volume-groups.js';
+import {
+  groupsOf,
+  isRebooting,
+  isUp,
+  overlap,
+  sourceOf,
+  usersOf,
+  type Source,
+  type VolumeGroup,
+} from './volume-groups.js';
 
 export type PromotionRequest = Pick<
   Promotion,
@@ -140,15 +149,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     lossReason: source.reason,
     needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
     warnings: [
-      ...(isRebooting(view, source.home) ||
-      [...promotions.rows(view).all()].some(
-        ({ from, error, version }) =>
-          from.id === source.home.id &&
-          version > (view.nodes.get(from.id)?.version ?? Infinity) &&
-          error?.endsWith(awaitedReboot),
-      )
-        ? [`${source.home.hostname} is rebooting. If you wait for it, nothing is lost`]
-        : []),
+      ...[rebootWarning(view, source.home, group)].filter((warning) => warning !== undefined),
       ...leftBehind,
       ...[stranded, obstacleOf(row)].filter((warning) => warning !== undefined),
       ...waits,
@@ -166,6 +167,24 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       ),
     ],
   };
+}
+
+/** Without a quorum, only the standbys' nodes hear of a reboot. The leader learns of it when one refuses to take over. */
+export function rebootWarning(
+  view: ClusterView,
+  home: NodeReference,
+  group: VolumeGroup | undefined,
+): string | undefined {
+  const isRefusal = ({ from, error, version }: Readonly<Promotion>): boolean =>
+    from.id === home.id &&
+    version > (view.nodes.get(home.id)?.version ?? Infinity) &&
+    error?.endsWith(awaitedReboot) === true;
+  if (!isRebooting(view, home) && ![...promotions.rows(view).all()].some(isRefusal)) return undefined;
+  const limit =
+    group?.maxLossMs === undefined
+      ? ''
+      : `. After five minutes the standby may take over by itself, unless you set ${serviceLabels.standby.failover.name}=manual`;
+  return `${home.hostname} is rebooting. If you wait for it, nothing is lost${limit}`;
 }
 
 /** A service restarts only if all of its data is then on the standby's node. `waits` has a warning for each that cannot. */

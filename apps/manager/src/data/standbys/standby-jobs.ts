@@ -1,4 +1,5 @@
 /** Carries out the jobs of `plan-standbys.ts` on the nodes. The agent's `standby-routes.ts` describes a round. */
+import { awaitedReboot } from '#libs/leases';
 import {
   describeError,
   EnxameError,
@@ -148,6 +149,8 @@ export class StandbyJobs {
     const promotion = promotions.rows(store.view()).get(standbyId);
     const ends = promotion?.state === 'running' && (kind === 'handover' || kind === 'failover');
     const changes = ends ? [promotions.patch(promotion, { state: 'failed', error })] : [];
+    // Nothing is wrong with the standby, so its next round must not wait when the home is back.
+    if (error.endsWith(awaitedReboot)) return changes;
     // The node has promoted the copy, but the leader could not record that. Discard the standby, because the tasks may
     // have written more to the source since.
     if (error.endsWith(promotedAlready) && (kind === 'round' || kind === 'handover'))

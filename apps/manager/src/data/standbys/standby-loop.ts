@@ -76,6 +76,7 @@ export class StandbyLoop extends LeaderLoop {
   }
 
   protected override begin(): (() => void)[] {
+    this.ages.beginLeading();
     return [() => this.#running.forEach(({ controller }) => controller.abort())];
   }
 

@@ -18,7 +18,7 @@ import {
   resolveNode,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
-import { failoverMs, managersMin, whyNoLeases } from './failover-rules.js';
+import { failoverMs, managersMin, slowFailoverMs, whyNoLeases } from './failover-rules.js';
 import {
   forbidsFailover,
   groupsOf,
@@ -89,6 +89,8 @@ export function* failoverRule({ view, spec }: RuleInput): Objections {
       spec,
       `the copy could be too old by the time of a failover. Set ${limit.name} to at least ${formatDuration(intervalMs + failoverMs)}, or shorten the standby's interval`,
     );
+  else if (maxLossMs < intervalMs + slowFailoverMs)
+    yield `if the daemon on the node of ${spec.Name} is stopped and stays away, the service stops and the copy may be too old to take over. To cover that, set ${limit.name} to at least ${formatDuration(intervalMs + slowFailoverMs)}`;
   if (view.cluster?.unlockKey)
     yield `autolock is on. If service ${spec.Name} runs on a manager that stays locked for a minute after a restart or an upgrade, the standby takes over, and the writes of that time are lost`;
   const [old] = [...view.nodes.all()]

@@ -24,17 +24,18 @@ import {
   chooseSuccessor,
   confirmedLeaseOf,
   failoverMs,
+  isTooLong,
   judgeFailover,
   managersMin,
 } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
+import { rebootWarning } from './promotion-rules.js';
 import { splitOf } from './split-groups.js';
 import { isInactive, takesTasks, whyTooOld } from './standby-nodes.js';
 import { activation, whyStranded } from './stranded-standbys.js';
 import {
   groupsOf,
-  isRebooting,
   isUp,
   labelledServices,
   localVolumeNames,
@@ -127,6 +128,7 @@ function failoverOf(
   if (source.state === 'unclear') return not();
   if (source.state === 'missing') return not(`node ${source.home.hostname} is up`);
   const lease = confirmedLeaseOf(view, group.volumes, source.home);
+  if (source.state !== 'down' && lease !== undefined && isTooLong(view, lease, nowMs)) return not();
   if (source.state !== 'usable') {
     if (source.state === 'busy') return { isReady: lease !== undefined };
     const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
@@ -260,17 +262,17 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   )
     details.push(`It would not take over by itself, because ${failover.reason}.`);
   switch (condition) {
-    case 'needed':
+    case 'needed': {
+      const reboot = source.home && rebootWarning(view, source.home, group);
       if (failover?.isReady && attemptError) details.push(`The last attempt failed: ${attemptError}.`);
-      if (failover?.isReady)
+      if (failover?.isReady && reboot === undefined)
         return {
           ...problem(`The standby of ${subject} ${takingOver}, because ${reason}.`, list),
           details,
           causeNode: downNode,
         };
       if (failover?.reason) details.push(`It does not take over by itself, because ${failover.reason}.`);
-      else if (source.home && isRebooting(view, source.home))
-        details.push(`Node ${source.home.hostname} is rebooting. If you wait for it, nothing is lost.`);
+      else if (reboot !== undefined) details.push(`Node ${reboot}.`);
       return {
         ...problem(
           obstacle === undefined
@@ -289,6 +291,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         details,
         causeNode: downNode,
       };
+    }
     case 'no-node':
       return {
         ...problem(`No node can hold the standby of ${subject}: ${reason}.`, 'docker node ls'),
