@@ -145,6 +145,17 @@ describe('a standby', function () {
     rmSync(root, { recursive: true, force: true });
   });
 
+  it('awaits the reboot of its source even after its own, until the next renewal', async () => {
+    const takeOver = () => store.revokeLease('one', { isAutomatic: true });
+    await round();
+    await store.renewLease('one', { isRebooting: true });
+    connect();
+    expect(takeOver).to.throw('has announced a reboot');
+    await store.renewLease('one');
+    connect();
+    expect(takeOver()).to.be.above(0);
+  });
+
   it('is not listed as a volume until promoted, and then has all volumes as of the pause', async () => {
     sh('ln b link; ln -s /etc absolute; mkfifo pipe; truncate -s 64M sparse; chown 999 . a; chmod 4750 a');
     beforePause = 'echo last >> b; echo last > ../../files/_data/new';

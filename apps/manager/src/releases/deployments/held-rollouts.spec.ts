@@ -297,6 +297,17 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state()]).to.deep.equal([4, 'succeeded']);
   });
 
+  it('gives a site its trial although it has failed since an earlier step', () => {
+    const isReplaced = () => stage.world.view.serviceByName('shop_web')!.previousSpec !== undefined;
+    const isOut = () => historyOf(stage.world.view, 'shop').length > 1 && !isReplaced();
+    release(
+      'api:V,replicas=12,one-by-one web:V,site,start-first,after=api',
+      new Visitors(2, (web) => (web === '2' || isOut() ? 'error' : 'ok')),
+    );
+    finish();
+    expect([state(), countOf(1)]).to.deep.equal(['failed', 1]);
+  });
+
   it('fails its automatic undo if an unchanged front end still fails', () => {
     let isSpoiled = false;
     release(
