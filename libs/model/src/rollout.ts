@@ -64,7 +64,7 @@ export interface Rollout {
   undoes?: string;
   /** Why a rollback was started, or a check that follows a crash. */
   cause?: string;
-  /** Set by a stack's undo or cancel if both versions update start-first and the spec names no order for rollbacks. */
+  /** Set for a rollback if both versions update start-first and the spec names no order for rollbacks. */
   order?: 'start-first';
   startedAtMs: number;
   endedAtMs?: number;

@@ -39,7 +39,7 @@ export interface SpecChange {
   /** The check is started because a task has crashed, so the version has more to prove. */
   followsCrash?: boolean;
   /** Set if the change is a rollback. */
-  rollback?: Failure & Pick<Rollout, 'order'> & { isAutomatic: boolean };
+  rollback?: Failure & { isAutomatic: boolean };
 }
 
 export interface RolloutWrite {
@@ -170,7 +170,11 @@ function recordFields(
     const to = moves ? (held ? latest.to : from) : start.to;
     return appended(service, { ...check, kind: 'retry', from: latest.from, to });
   }
-  const { reason, failedTask, isAutomatic, order } = rollback;
+  const { reason, failedTask, isAutomatic } = rollback;
+  // Swarm's rollbacks default to stop-first, which takes down a service that its updates keep up.
+  const startsFirst =
+    !spec.RollbackConfig?.Order &&
+    [service.spec, spec].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
   const replacing: Partial<Rollout> = {
     stage: 'replacing',
     replacingSinceMs: atMs,
@@ -186,7 +190,7 @@ function recordFields(
       cause: reason,
       failedTask,
       undoes: latest.id,
-      ...(order && { order }),
+      ...(startsFirst && { order: 'start-first' }),
       ...(!isJob(spec) && replacing),
     },
     { state: 'rolled-back', reason, failedTask },

@@ -14,7 +14,6 @@ import {
   type RegistryAuth,
   type Revision,
   type RevisionId,
-  type Rollout,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -53,7 +52,6 @@ export interface Restoration {
   spec: ServiceSpec;
   /** The verb for the history, such as `aborted`. The caller's name is appended. */
   action: string;
-  order?: Rollout['order'];
   auth?: RegistryAuth;
 }
 
@@ -133,17 +131,17 @@ export function rollbackTarget(
 export function planRestore(
   context: WriteContext,
   service: Readonly<Service>,
-  { spec, action, auth, order }: Restoration,
+  { spec, action, auth }: Restoration,
   reason = `${action} by ${stampOf(context).author}`,
 ): ServiceWrite {
-  return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false, order } });
+  return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false } });
 }
 
 /** Plans the leader's automatic rollback of a failed update. */
 export function planAutomaticRollback(
   context: Omit<WriteContext, 'access' | 'author'>,
   service: Readonly<Service>,
-  failure: Failure & Pick<Rollout, 'order'>,
+  failure: Failure,
 ): ServiceWrite {
   const { spec } = rollbackTarget(context.view, service);
   return writeSpec({ ...context, access: rootAccess(), author: 'enxame' }, service, spec, {

@@ -180,13 +180,14 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 1]);
   });
 
-  it('is rolled back start-first, like its update, after a crash has paused it', () => {
-    release('web:V,site,replicas=2,one-by-one', new Visitors(1, () => 'ok'));
-    for (const command of ['run 3', 'crash web newest']) stage.run(command);
-    finish();
-    const { rollouts } = stage.world.view.serviceByName('shop_web')!;
-    expect(rollouts!.at(-1)).to.include({ kind: 'rollback', order: 'start-first' });
-  });
+  for (const options of ['one-by-one', 'start-first,rollback'])
+    it(`is rolled back start-first, like its update, after a crash (${options})`, () => {
+      release(`web:V,site,replicas=2,${options}`, new Visitors(1, () => 'ok'));
+      for (const command of ['run 3', 'crash web newest']) stage.run(command);
+      finish();
+      const { rollouts } = stage.world.view.serviceByName('shop_web')!;
+      expect(rollouts!.at(-1)).to.include({ kind: 'rollback', order: 'start-first' });
+    });
 
   it('is not released by a short run of successes', () => {
     release(

@@ -13,7 +13,6 @@ import {
 } from '#libs/model';
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
-import { undoOrder } from '../rollouts/rollout-commands.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
@@ -62,10 +61,7 @@ export function endPausedUpdate(
     service.previousSpec !== undefined &&
     service.previousRevisionId !== service.revisionId &&
     (oldServes || (proven !== undefined && !risksData));
-  const order = service.previousSpec && undoOrder(service.spec, service.previousSpec);
-  const rollback = canGoBack
-    ? planAutomaticRollback(context, service, { reason, failedTask, order })
-    : undefined;
+  const rollback = canGoBack ? planAutomaticRollback(context, service, { reason, failedTask }) : undefined;
   if (rollback?.refusals.length === 0) {
     transaction.add(rollback.changes.map((change) => withStableVersion(change, proven)));
     return { ...rest, state: 'running', text: `rolling back: ${step.text}` };

@@ -24,7 +24,6 @@ import {
   type WriteContext,
 } from '../../objects/services/service-changes.js';
 import { onFormerService, planParkingAside } from './parked-services.js';
-import { undoOrder } from '../rollouts/rollout-commands.js';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { differencesOf, fingerprintOf, isPartOf, runsOnce, withAutoscaledCount } from './stack-content.js';
 import { Transaction } from './transaction.js';
@@ -82,7 +81,6 @@ export function writeService(
           // On restored data the newer version is no longer proven, so it is neither spared nor returned to.
           action: isDataRestored(context.view, spec.Labels?.[stackLabel] ?? '') ? 'restored' : undoAction,
           auth,
-          order: undoOrder(service.spec, wanted),
         })
       : planUpdate(context, service, wanted, { version: service.version, auth });
   };

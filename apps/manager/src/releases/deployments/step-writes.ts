@@ -19,7 +19,7 @@ import {
 } from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
-import { abortTarget, undoOrder } from '../rollouts/rollout-commands.js';
+import { abortTarget } from '../rollouts/rollout-commands.js';
 import {
   planAutomaticRollback,
   planCheck,
@@ -417,9 +417,8 @@ export function withdraw(
       if (isOpenJob) return haltJob(draft, step);
       if (step.isJob || step.isNew || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
-      const order = undoOrder(service.spec, target.spec);
       const reason = state === 'failed' ? step.text : undefined;
-      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled', order }, reason));
+      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }, reason));
       return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
     },
     (error) => ended(`cannot roll back: ${plainly(error)}`),
@@ -443,9 +442,8 @@ function withdrawUndo(
   if (!step.hasWritten || !isOpen || proven === undefined || isDataRestored(view, stack)) return step;
   const isCancelled = step.state === 'cancelled';
   const target = rollbackTarget(view, service);
-  const order = undoOrder(service.spec, target.spec);
   const { changes, refusals } = isCancelled
-    ? planRestore(context, service, { ...target, action: 'cancelled', order })
+    ? planRestore(context, service, { ...target, action: 'cancelled' })
     : planAutomaticRollback(context, service, { reason: step.text });
   if (refusals.length > 0)
     return { ...step, text: `${step.text}; cannot roll back: ${plainly(refusals[0]!)}` };

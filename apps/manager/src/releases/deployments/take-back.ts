@@ -4,7 +4,6 @@
  */
 import { findRollout, latestRollout } from '#libs/orchestrator';
 import { planRestore, rollbackTarget } from '../../objects/services/service-changes.js';
-import { undoOrder } from '../rollouts/rollout-commands.js';
 import type { Deployment, Step } from './deployment-table.js';
 import { isUnreleased, type TrafficFault } from './failed-versions.js';
 import { doubtAbout } from './final-verdict.js';
@@ -46,8 +45,7 @@ export function takeBack(
   if (!keepsVersion && mayHaveUpgradedData(view, service, view.tasksOfService(service.id)))
     return ended('cannot roll back: its new image may have changed its data');
   const target = rollbackTarget(view, service);
-  const order = undoOrder(service.spec, target.spec);
-  const { changes, refusals } = planRestore(context, service, { ...target, action: 'cancelled', order });
+  const { changes, refusals } = planRestore(context, service, { ...target, action: 'cancelled' });
   if (refusals.length > 0) return ended(`cannot roll back: ${plainly(refusals[0]!)}`);
   transaction.add(changes.map((change) => withStableVersion(change, proven)));
   return ended('the update is rolled back');

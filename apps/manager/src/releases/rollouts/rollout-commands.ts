@@ -79,10 +79,7 @@ function goingBack(
 
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
   const name = service.spec.Name;
-  const undoTo = (earlier: ServiceSpec): Restoration => ({
-    ...goingBack(view, service, earlier, undoAction),
-    order: undoOrder(service.spec, earlier),
-  });
+  const undoTo = (earlier: ServiceSpec): Restoration => goingBack(view, service, earlier, undoAction);
   const stable = stableVersion(view, service);
   // An undo that follows an undo goes further back, even before the first has succeeded, but not if it has failed.
   const { kind, state } = latestRollout(view, service);
@@ -105,15 +102,6 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
       throw refusal(`revision ${entry.number} of service ${name} uses network ${Target}, which was removed`);
   }
   return undoTo(entry.spec);
-}
-
-/**
- * Returns `start-first` if both versions use it for updates and `wanted` sets no rollback order. Docker's rollbacks
- * default to stop-first, but an undo should keep serving as an update would.
- */
-export function undoOrder(live: ServiceSpec, wanted: ServiceSpec): 'start-first' | undefined {
-  const startsFirst = [live, wanted].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
-  return startsFirst && !wanted.RollbackConfig?.Order ? 'start-first' : undefined;
 }
 
 function lastGood(view: ClusterView, name: string, history: readonly HistoryEntry[]): HistoryEntry {

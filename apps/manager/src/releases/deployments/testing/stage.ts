@@ -126,7 +126,9 @@ function serviceOf(text: string): ServiceRequestDto {
     ...(has('in-turn') && { UpdateConfig: { Order: 'stop-first', Parallelism: 1 } }),
     ...(has('one-by-one') && { UpdateConfig: { Order: 'start-first', Parallelism: 1 } }),
     ...(has('continue') && { UpdateConfig: { FailureAction: 'continue' } }),
-    ...(has('rollback') && { UpdateConfig: { FailureAction: 'rollback' } }),
+    ...(has('rollback') && {
+      UpdateConfig: { FailureAction: 'rollback', ...(has('start-first') && { Order: 'start-first' }) },
+    }),
   };
   if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
   if (has('exclusive')) {
