@@ -51,9 +51,9 @@ const spokenUnits = [
 ] as const;
 
 /** `47 hours` or `2 days`: a duration for a sentence, in the largest unit that it has at least two of. Rounds down. */
-export function formatSpan(ms: number): string {
+export function formatSpan(ms: number, round = Math.floor): string {
   const [unitMs, name] = spokenUnits.find(([unit]) => ms >= 2 * unit) ?? spokenUnits[3];
-  const count = Math.floor(ms / unitMs);
+  const count = round(ms / unitMs);
   return `${count} ${name}${count === 1 ? '' : 's'}`;
 }
 

@@ -142,8 +142,8 @@ export function planAutomaticRollback(
   context: Omit<WriteContext, 'access' | 'author'>,
   service: Readonly<Service>,
   failure: Failure,
+  spec = rollbackTarget(context.view, service).spec,
 ): ServiceWrite {
-  const { spec } = rollbackTarget(context.view, service);
   return writeSpec({ ...context, access: rootAccess(), author: 'enxame' }, service, spec, {
     rollback: { ...failure, isAutomatic: true },
   });

@@ -330,7 +330,7 @@ describe('the data of a deployment', () => {
     };
 
     it('reports and keeps the data that it replaces, and does nothing the second time', async () => {
-      nowMs += 7 * 60_000;
+      nowMs += 6.5 * 60_000;
       expectRestoredOnce(await undo());
       expect(latest().notes[0]).to.include('just before deployment 2. That sets aside 7 minutes of writes');
       write('later');

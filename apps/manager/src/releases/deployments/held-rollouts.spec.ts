@@ -189,6 +189,28 @@ describe('a release of a site with visitors', () => {
       expect(rollouts!.at(-1)).to.include({ kind: 'rollback', order: 'start-first' });
     });
 
+  it('keeps the old task if both versions fail at first, and the new one goes on failing often', () => {
+    let untilMs = 0;
+    release(
+      'web:V,site,start-first',
+      new Visitors(2, (web) => (stage.world.nowMs < untilMs ? 'error' : web === '2' ? sometimes(0.6) : 'ok')),
+    );
+    untilMs = stage.world.nowMs + 12_000;
+    expect([finish(), state(), countOf(1)]).to.deep.equal([1, 'failed', 1]);
+  });
+
+  it('is rolled back although another service has taken its port', () => {
+    release('web:1,site,start-first,port=81', new Visitors(2, (web) => (web === '2' ? 'error' : 'ok')));
+    finish();
+    stage.run('deploy web:2,site,start-first admin:3,port=81');
+    expect([finish(), state(), countOf(1), countOf(2)]).to.deep.equal([1, 'failed', 1, 0]);
+    stage.run('undo');
+    finish();
+    expect(stage.world.view.servicesOfPort('81/tcp').map(({ spec }) => spec.Name)).to.deep.equal([
+      'shop_web',
+    ]);
+  });
+
   it('is not released by a short run of successes', () => {
     release(
       'web:V,site,replicas=2,one-by-one',

@@ -143,7 +143,7 @@ function isTrialOver(
   ageMs: number,
 ): boolean {
   // If the old tasks fail too, as after a migration, new ones that work cannot come soon enough.
-  if (olderServe === false && hasSuccess(batches)) return true;
+  if (olderServe === false && hasSuccess(batches) && serves(batches)) return true;
   const [good, bad] = [successesIn(batches), total(batches, 'errors') + total(batches, 'stuck')];
   if (good >= (bad > 0 ? calm.requests : countMin) && bad <= shares.problem * good) return true;
   // With no old task left to keep, the deployment's last check judges these requests.
@@ -194,8 +194,15 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
   };
 }
 
-const serves = (batches: readonly Batch[]): boolean =>
-  total(batches, 'errors') < shares.problem * total(batches, 'requests');
+/** An outage that is over, such as a back end's, does not count. */
+function serves(batches: readonly Batch[]): boolean {
+  if (total(batches, 'errors') < shares.problem * total(batches, 'requests')) return true;
+  const since = batches.slice(
+    0,
+    batches.findIndex(({ errors }) => errors > 0),
+  );
+  return successesIn(since) >= 2 * countMin && hasRecovered(batches);
+}
 
 function tasksOf(view: ClusterView, { id, revisionId }: Readonly<Service>): Tasks {
   const tasks = { current: 0, older: 0, starting: 0 };

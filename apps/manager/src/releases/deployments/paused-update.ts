@@ -12,11 +12,12 @@ import {
   type Task,
 } from '#libs/model';
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
-import { planAutomaticRollback } from '../../objects/services/service-changes.js';
+import { planAutomaticRollback, rollbackTarget } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
 import { halt } from './step-writes.js';
+import { withoutTakenPorts } from './taken-ports.js';
 import type { Transaction } from './transaction.js';
 import { originOf, staysUpInUndo } from './undo-order.js';
 
@@ -61,10 +62,13 @@ export function endPausedUpdate(
     service.previousSpec !== undefined &&
     service.previousRevisionId !== service.revisionId &&
     (oldServes || (proven !== undefined && !risksData));
-  const rollback = canGoBack ? planAutomaticRollback(context, service, { reason, failedTask }) : undefined;
-  if (rollback?.refusals.length === 0) {
+  const back = canGoBack
+    ? withoutTakenPorts(view, service, rollbackTarget(view, service).spec, rest)
+    : undefined;
+  const rollback = back && planAutomaticRollback(context, service, { reason, failedTask }, back.spec);
+  if (back && rollback?.refusals.length === 0) {
     transaction.add(rollback.changes.map((change) => withStableVersion(change, proven)));
-    return { ...rest, state: 'running', text: `rolling back: ${step.text}` };
+    return { ...back.step, state: 'running', text: `rolling back: ${step.text}` };
   }
   if (!isPaused || isLeftToUndo) return undefined;
   if (running.some(({ cause }) => cause !== 'restart') || oldServes) {

@@ -38,6 +38,7 @@ import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored, plainly, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
+import { withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 
 export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
@@ -417,9 +418,19 @@ export function withdraw(
       if (isOpenJob) return haltJob(draft, step);
       if (step.isJob || step.isNew || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
-      const reason = state === 'failed' ? step.text : undefined;
-      accepted(draft, planRestore(draft.context, service, { ...target, action: 'cancelled' }, reason));
-      return { ...ended('the update is rolled back'), ...(state === 'failed' && { state: 'rolled-back' }) };
+      const { spec, step: back } = withoutTakenPorts(
+        view,
+        service,
+        target.spec,
+        ended('the update is rolled back'),
+      );
+      accepted(
+        draft,
+        state === 'failed'
+          ? planAutomaticRollback(draft.context, service, { reason: step.text }, spec)
+          : planRestore(draft.context, service, { ...target, spec, action: 'cancelled' }),
+      );
+      return { ...back, ...(state === 'failed' && { state: 'rolled-back' }) };
     },
     (error) => ended(`cannot roll back: ${plainly(error)}`),
   );

@@ -11,6 +11,7 @@ import { mayHaveUpgradedData } from './paused-update.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { plainly } from './service-steps.js';
 import { fingerprintOf, isSameSpec } from './stack-content.js';
+import { withoutTakenPorts } from './taken-ports.js';
 import type { Transaction } from './transaction.js';
 
 /** Returns undefined if the step is not such a change, or if there is nothing to go back to. */
@@ -45,8 +46,13 @@ export function takeBack(
   if (!keepsVersion && mayHaveUpgradedData(view, service, view.tasksOfService(service.id)))
     return ended('cannot roll back: its new image may have changed its data');
   const target = rollbackTarget(view, service);
-  const { changes, refusals } = planRestore(context, service, { ...target, action: 'cancelled' });
+  const back = withoutTakenPorts(view, service, target.spec, ended('the update is rolled back'));
+  const { changes, refusals } = planRestore(context, service, {
+    ...target,
+    spec: back.spec,
+    action: 'cancelled',
+  });
   if (refusals.length > 0) return ended(`cannot roll back: ${plainly(refusals[0]!)}`);
   transaction.add(changes.map((change) => withStableVersion(change, proven)));
-  return ended('the update is rolled back');
+  return back.step;
 }
