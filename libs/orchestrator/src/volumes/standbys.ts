@@ -75,6 +75,8 @@ export interface Promotion extends ObjectMeta {
    * longer counts once the promotion stops the task.
    */
   isDataMissing?: true | undefined;
+  /** The log's index when it began, which orders promotions whatever the clocks say. Absent if an older manager began it. */
+  startIndex?: number;
   state: (typeof promotionStates)[number];
   error?: string | undefined;
   /** Set if the last changes could not be sent. The writes between the two times are lost. */

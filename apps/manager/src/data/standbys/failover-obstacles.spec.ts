@@ -14,7 +14,7 @@ import { checkRestore } from '../volume-backups/restore-rules.js';
 import { presentPromotable } from '../volumes/volumes.presenter.js';
 import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
-import { planPromotion } from './promotion-rules.js';
+import { latestPromotionOf, planPromotion } from './promotion-rules.js';
 import { whyUnsuitable } from './standby-nodes.js';
 import { sharedFailoverRule, sharedStandbyRule } from './standby-rule.js';
 import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
@@ -56,9 +56,14 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect([cluster.standby, cluster.findings]).to.deep.equal(['n2', []]);
   });
 
-  it("a jump of the leader's clock does not", async () => {
+  it("a jump of the leader's clock does not, nor does it hide the next promotion", async () => {
     cluster.clockErrorMs = 600_000;
     expect(await homeAfterLoss()).to.equal('n2');
+    cluster.clockErrorMs = 0;
+    await cluster.runFor(30_000);
+    cluster.promote();
+    await cluster.runFor(30_000);
+    expect(latestPromotionOf(view(), 'rows')!.from.hostname).to.equal('n2');
   });
 
   for (const [maxLoss, isKept] of [

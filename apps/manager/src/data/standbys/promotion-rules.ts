@@ -289,18 +289,21 @@ export function planCancel(view: ClusterView, volume: string): Change[] {
 }
 
 export function latestPromotionOf(view: ClusterView, volume: string): Readonly<Promotion> | undefined {
-  // Order a failover by the end of its data loss, not by `updatedAtMs`. Its row changes again when the old node
+  const own = [...promotions.rows(view).all()].filter(({ volumes }) => volumes.includes(volume));
+  const byStart = (a: Readonly<Promotion>, b: Readonly<Promotion>): number =>
+    a.startIndex && b.startIndex ? b.startIndex - a.startIndex : 0;
+  // Without an index, order a failover by the end of its data loss, not by `updatedAtMs`. Its row changes again when the old node
   // returns, which may be after later promotions.
-  const endOf = ({ state, loss, updatedAtMs }: Readonly<Promotion>): number =>
-    state === 'running' ? Number.MAX_SAFE_INTEGER : (loss?.untilMs ?? updatedAtMs);
-  return [...promotions.rows(view).all()]
-    .filter(({ volumes }) => volumes.includes(volume))
-    .sort((a, b) => endOf(b) - endOf(a) || b.version - a.version)[0];
+  const endOf = ({ loss, updatedAtMs }: Readonly<Promotion>): number => loss?.untilMs ?? updatedAtMs;
+  return (
+    own.find(({ state }) => state === 'running') ??
+    own.sort((a, b) => byStart(a, b) || endOf(b) - endOf(a) || b.version - a.version)[0]
+  );
 }
 
 export function storePromotion(view: ClusterView, request: PromotionRequest): Change {
   const last = promotions.rows(view).get(request.id);
-  const row = { ...request, state: 'running' } as const;
+  const row = { ...request, state: 'running', startIndex: view.index } as const;
   return last === undefined
     ? promotions.put(row)
     : promotions.patch(last, { isDataMissing: undefined, isAutomatic: undefined, ...row, error: undefined });
