@@ -40,7 +40,7 @@ export async function printSuccess(
         : restores === undefined
           ? unconfirmed.length > 0
             ? 'is running, but not all its ports are confirmed'
-            : upResult(steps)
+            : upResult(steps, notes)
           : undoResult({ restores, notes });
   const held = steps.filter(
     ({ action, state }) => state === 'queued' && action !== 'remove' && action !== 'keep',
@@ -55,7 +55,9 @@ export async function printSuccess(
 }
 
 /** The cluster only warns of some failures, but a stack that has them is not called up. */
-function upResult(steps: readonly Step[]): string {
+function upResult(steps: readonly Step[], notes: readonly string[]): string {
+  if (notes.some((note) => note.startsWith('Not in this deployment')))
+    return 'is deployed, but not all its services are up';
   const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
   if (/got a [45]xx status/.test(warnings)) return 'is running, but recent requests have failed';
   if (warnings.includes('no node has room for the rest')) return 'is running, but not with all its replicas';

@@ -39,6 +39,7 @@ import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../.
 import { admit, type Admission } from './admission/admit.js';
 import { claimChanges } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
+import { secondWriterRefusals } from './exclusive-volumes.js';
 import { inheritedLogin } from './registry-login.js';
 
 /**
@@ -52,6 +53,8 @@ export interface Restoration {
   spec: ServiceSpec;
   /** The verb for the history, such as `aborted`. The caller's name is appended. */
   action: string;
+  /** The whole stack goes back, in an order that has been checked. */
+  isWithStack?: boolean;
   auth?: RegistryAuth;
 }
 
@@ -131,10 +134,10 @@ export function rollbackTarget(
 export function planRestore(
   context: WriteContext,
   service: Readonly<Service>,
-  { spec, action, auth }: Restoration,
+  { spec, action, auth, isWithStack }: Restoration,
   reason = `${action} by ${stampOf(context).author}`,
 ): ServiceWrite {
-  return writeSpec(context, service, spec, { auth, rollback: { reason, isAutomatic: false } });
+  return writeSpec(context, service, spec, { auth, isWithStack, rollback: { reason, isAutomatic: false } });
 }
 
 /** Plans the leader's automatic rollback of a failed update. */
@@ -169,11 +172,12 @@ function writeSpec(
   context: WriteContext,
   service: Readonly<Service>,
   sent: ServiceSpec,
-  intent: Intent,
+  intent: Intent & Pick<Restoration, 'isWithStack'>,
 ): ServiceWrite {
   const { view, access, nowMs } = context;
   const { rollback, version = service.version } = intent;
   const admission = admit(view, access, service, sent, { isRollback: rollback !== undefined });
+  if (rollback && !intent.isWithStack) admission.refusals.push(...secondWriterRefusals(view, service, sent));
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
   let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
   if (rollback === undefined) {

@@ -50,9 +50,11 @@ export function suspectsOf(view: ClusterView, service: Readonly<Service>, nowMs:
   const status = service.updateStatus;
   if (!status?.state.startsWith('rollback')) return tasks;
   const updatedAtMs = view.revisions.get(service.revisionId)?.createdAtMs ?? 0;
+  const abandoned = service.rollouts?.at(-1)?.from?.revisionId;
   const [culprit] = view
     .tasksOfService(service.id)
     .filter((task) => task.revisionId !== service.revisionId && hasExited(task))
+    .filter((task) => task.revisionId === (abandoned ?? task.revisionId))
     .filter((task) => (view.revisions.get(task.revisionId)?.createdAtMs ?? 0) >= updatedAtMs)
     .sort((a, b) => b.createdAtMs - a.createdAtMs);
   if (culprit === undefined) return tasks;

@@ -331,6 +331,27 @@ describe('a release of a site with visitors', () => {
     expect([state(), countOf(1)]).to.deep.equal(['failed', 1]);
   });
 
+  it('tries an undo again after the whole stack has returned from it', () => {
+    let isSpoiled = false;
+    release('api:V web:0,site', new Visitors(2, (_, api) => (isSpoiled && api === '1' ? 'error' : 'ok')));
+    finish();
+    const undo = () => (stage.run('undo'), finish(), [countOf(1), countOf(2)]);
+    isSpoiled = true;
+    expect(undo()).to.deep.equal([0, 1]);
+    isSpoiled = false;
+    expect(undo()).to.deep.equal([1, 0]);
+  });
+
+  it('names a failing site that the deployment leaves out', () => {
+    release('api:V web:0,site', new Visitors(2, (_, api) => (api === '2' ? 'error' : 'ok')));
+    finish();
+    stage.run('deploy worker:1');
+    finish();
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.notes.join()).to.match(
+      /not known to work: .*shop_web/,
+    );
+  });
+
   it('fails its automatic undo if an unchanged front end still fails', () => {
     let isSpoiled = false;
     release(

@@ -177,8 +177,12 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
   const history = historyOf(view, stack);
   const latest = history.at(-1);
   if (latest === undefined) throw noDeployment(stack);
+  // If the stack has returned by itself from an undo that failed, the command tries that undo again.
+  const failed =
+    latest.state === 'succeeded' ? history.find((row) => row.number === latest.causedBy) : undefined;
   const number =
     to ??
+    failed?.restores ??
     latest.restores ??
     (isBrokenSince(view, latest) ? latest : lastOtherSuccess(view, history, latest))?.number;
   const target = history.find((row) => row.number === number);

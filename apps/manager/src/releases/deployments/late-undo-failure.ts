@@ -26,6 +26,8 @@ export function takesUndoBack(
     state === 'done' &&
     hasWritten === true &&
     after.some(({ name, isRequired }) => isRequired && hasReturned(name));
+  // A service that was removed to free its volume or port has no rollout that could bring it back.
+  if (steps.some(({ stage, hasWritten }) => stage === 'make-way' && hasWritten)) return true;
   // If all services are done, their routes or requests have failed the undo.
   return services.every(({ state }) => state === 'done') || services.some(followedTooEarly);
 }

@@ -9,6 +9,7 @@ import {
   withoutExitCode,
   type ClusterView,
   type Service,
+  type ServiceSpec,
   type Task,
 } from '#libs/model';
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
@@ -100,12 +101,23 @@ export function goesToOlder(view: ClusterView, { stack, restores }: Readonly<Dep
 /** A new image, such as a database's, may have converted its files. Running the old one on them is the user's decision. */
 export function mayHaveUpgradedData(
   view: ClusterView,
-  { spec, previousSpec, revisionId }: Readonly<Service>,
+  { spec, previousSpec, revisionId, previousRevisionId }: Readonly<Service>,
   tasks: readonly Readonly<Task>[],
 ): boolean {
+  const imagesOf = (id: string | undefined, of: ServiceSpec | undefined): string[] => {
+    const name = of?.TaskTemplate.ContainerSpec?.Image;
+    if (name?.includes('@')) return [name];
+    return tasks.flatMap(({ revisionId: ran, status: { container } }) =>
+      ran === id && container?.image ? `${name}@${container.image.digest}` : [],
+    );
+  };
+  const [own, earlier] = [imagesOf(revisionId, spec), imagesOf(previousRevisionId, previousSpec)];
+  // The names also differ if an undo has added a digest, and older tasks may have run any image.
+  const isKnownToBeSame = own.length > 0 && earlier.length > 0 && new Set([...own, ...earlier]).size === 1;
   const isOtherImage =
-    spec.TaskTemplate.ContainerSpec?.Image !== previousSpec?.TaskTemplate.ContainerSpec?.Image ||
-    new Set(tasks.flatMap(({ status }) => status.container?.image?.id ?? [])).size > 1;
+    !isKnownToBeSame &&
+    (spec.TaskTemplate.ContainerSpec?.Image !== previousSpec?.TaskTemplate.ContainerSpec?.Image ||
+      new Set(tasks.flatMap(({ status }) => status.container?.image?.id ?? [])).size > 1);
   return (
     isOtherImage &&
     tasks.some(

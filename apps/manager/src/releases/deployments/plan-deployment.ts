@@ -25,7 +25,7 @@ import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, withDisplacedWarning } from './final-verdict.js';
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
-import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { hasCompletedTask, isRunningJob, isUp, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
 import { withLostWork } from './lost-jobs.js';
@@ -43,6 +43,7 @@ import {
 import { failureBeforePruning, routeFailure, type RouteFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
+import { runsOnce } from './stack-content.js';
 import {
   checkAgain,
   dropOldSites,
@@ -164,6 +165,8 @@ export function planDeployment(
       withFailedRuns(input.view, withErrorWarning(input, withDisplacedWarning(input.view, step))),
     );
   const fields: Fields = { steps, state: 'running', ...outcome };
+  if (fields.state === 'succeeded' && !isUndo)
+    fields.notes = [...deployment.notes, ...leftOutNotes(input, deployment)];
   // Once another step has failed, failing requests may be only its consequence.
   if (fields.state === 'failed' || fields.state === 'cancelled')
     refuteVersions(transaction, deployment, steps, steps.some(hasFailed) ? () => undefined : trafficFault);
@@ -188,9 +191,25 @@ export function planDeployment(
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }
 
+/** Services that a deployment leaves out cannot fail it. The CLI recognizes this note, and does not call the stack up. */
+function leftOutNotes(input: DeploymentInput, deployment: Readonly<Deployment>): string[] {
+  const { view } = input;
+  const names = servicesWithoutSteps(view, deployment).flatMap((step) => {
+    const service = view.services.get(step.objectId!)!;
+    return runsOnce(view, service.spec) || (isUp(view, service) && !requestFailure(input, [step]))
+      ? []
+      : step.name;
+  });
+  return names.length === 0
+    ? []
+    : [`Not in this deployment, and not known to work: ${names.join(', ')}. See "enxame status".`];
+}
+
 /** An automatic undo has no steps for unchanged services, but their requests show whether the stack works again. */
-function skippedServices(view: ClusterView, { causedBy, content, steps }: Readonly<Deployment>): Step[] {
-  if (causedBy === undefined) return [];
+const skippedServices = (view: ClusterView, deployment: Readonly<Deployment>): Step[] =>
+  deployment.causedBy === undefined ? [] : servicesWithoutSteps(view, deployment);
+
+function servicesWithoutSteps(view: ClusterView, { content, steps }: Readonly<Deployment>): Step[] {
   return content.services.flatMap(({ spec: { Name: name } }) => {
     const objectId = steps.some((step) => step.name === name) ? undefined : view.serviceByName(name)?.id;
     return objectId

@@ -56,7 +56,7 @@ import {
   servicesOf,
 } from './stack-content.js';
 import { Transaction } from './transaction.js';
-import { withSiteOrder } from './undo-order.js';
+import { requireWritersInTurn, withSiteOrder } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
 
 export interface Submission {
@@ -105,6 +105,7 @@ export function planSubmission(
   // A token's policy adds labels, so only the admitted spec shows whether a service changes.
   const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
   const steps = stepsFor(services);
+  requireWritersInTurn(view, steps, services);
   for (const step of steps) requireNoUnseenRun(view, step);
   const stays = (kind: Step['kind'], name: string): boolean =>
     !steps.some((step) => step.kind === kind && step.name === name);

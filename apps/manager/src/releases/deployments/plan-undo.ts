@@ -50,7 +50,7 @@ import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
-import { leadsForward, withUndoOrder } from './undo-order.js';
+import { leadsForward, requireWritersInTurn, withUndoOrder } from './undo-order.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
 
 export interface UndoRequest extends Origin {
@@ -144,6 +144,7 @@ export function planUndo(
   ];
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
   const steps = stepsFor(services);
+  requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps);
   const ofMounts = mountNotes(view, steps, services, restoredVolumes);
   notes.push(...ofMounts, ...pauseNotes(view, target, services), ...portNotes(view, services));

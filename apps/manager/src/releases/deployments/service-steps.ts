@@ -80,6 +80,7 @@ export function writeService(
           spec: wanted,
           // On restored data the newer version is no longer proven, so it is neither spared nor returned to.
           action: isDataRestored(context.view, spec.Labels?.[stackLabel] ?? '') ? 'restored' : undoAction,
+          isWithStack: true,
           auth,
         })
       : planUpdate(context, service, wanted, { version: service.version, auth });

@@ -1,3 +1,4 @@
+import { isWriter } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { rootAccess } from '../../api/routing/index.js';
 import { historyOf } from './deployment-table.js';
@@ -19,4 +20,56 @@ describe("a deployment's warning of a second writer", () => {
       expect(stage.run('warnings')).to.include('already writes');
       expect(JSON.stringify(steps).includes('already writes')).to.equal(warns);
     });
+});
+
+describe('a volume of service p', () => {
+  let stage: Stage;
+  const run = (...lines: string[]) =>
+    lines.map((line) => `${stage.run(line)}${stage.run('quietly 20')}`).join();
+
+  beforeEach(() => {
+    stage = new Stage();
+    stage.world.checkers.push((_, view) => {
+      const writers = [...view.tasks.all()].filter(
+        (task) => task.status.state === 'running' && isWriter(view, task),
+      );
+      expect(writers.length).to.be.below(2);
+    });
+  });
+
+  it('is not handed to a service that p waits for, unless p is stopped', () => {
+    const handover = 'deploy p:2,after=q q:2,volume';
+    expect(run('deploy p:1,volume,exclusive q:1', handover)).to.include('while p still does');
+    expect(run('deploy p:1,volume,exclusive,replicas=0 q:1', handover)).to.include('3 of shop succeeded');
+  });
+
+  it('is not taken back by p alone', () => {
+    run('deploy p:1,volume,exclusive q:1', 'deploy p:2 q:2,volume,after=p');
+    expect(run('undo-service p')).to.include('service q now writes');
+    expect(run('undo')).to.include('an undo to deployment 1, succeeded');
+  });
+
+  it('stays with its new writer if that crashes in an undo', () => {
+    run('deploy p:1,volume q:1', 'deploy p:2 q:2,volume,after=p');
+    for (const line of ['undo', 'run 4']) stage.run(line);
+    expect(run('crash q', 'show')).to.include('q: demo:2 running');
+  });
+
+  it('returns to the renamed service if the undo of the rename fails', () => {
+    run(
+      'deploy p:1,volume',
+      'deploy q:2,volume prune=service:p:first',
+      'spoil 1 crash',
+      'undo',
+      'quietly 60',
+    );
+    expect(stage.run('show')).to.include('q: demo:2 running');
+  });
+
+  it('is not taken for upgraded if only the digest of an undo was dropped', () => {
+    const unpinned = (key: string) => `deploy p:1,unpinned,volume,secret=key secret=key:${key}`;
+    run('tag 1', unpinned('a'), unpinned('b'), 'undo');
+    for (const line of [unpinned('c'), 'run 3']) stage.run(line);
+    expect(run('crash p')).to.include('p: rolled back');
+  });
 });

@@ -4,8 +4,16 @@
  * order, unless it leads to a newer deployment. Pure.
  */
 import { takesOver, takesSite } from '#libs/compose/changes';
-import { isWanted, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
+import {
+  EnxameError,
+  isWanted,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import { latestRollout, undoesProven } from '#libs/orchestrator';
+import { isExclusive, writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
@@ -169,7 +177,8 @@ export function leadsForward(history: readonly Readonly<Deployment>[], target: n
 
 /**
  * True if `step` must wait for the outcome of `other`, which runs but may still return to the version that it left, or
- * fail to come back after it was pruned. A service that takes over a port or data does not wait, because nobody serves them meanwhile.
+ * fail to come back after it was pruned. A service that takes over a port does not wait, because nobody serves it meanwhile.
+ * One that takes over a volume does, because the other could not return to it.
  */
 export function awaitsProof(
   view: ClusterView,
@@ -181,10 +190,10 @@ export function awaitsProof(
   const comesBack = kind === 'undo' && other.action === 'create';
   if (first === undefined || !(comesBack || undoesProven(first))) return false;
   const after = content.services.find(({ spec }) => spec.Name === step.name)?.spec;
-  return !takesOver(
-    { before: view.serviceByName(step.name)?.spec, after },
-    { before: first.previousSpec, after: first.spec },
-  );
+  const before = view.serviceByName(step.name)?.spec;
+  const given = first.previousSpec ? writtenOnlyBy(first.previousSpec, first.spec) : [];
+  if (after && writtenOnlyBy(after, before).some((volume) => given.includes(volume))) return true;
+  return !takesOver({ before, after }, { before: first.previousSpec, after: first.spec });
 }
 
 /**
@@ -205,6 +214,33 @@ export function withSiteOrder(
         after.get(second)!.push({ name: first, isRequired: true });
     }
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
+}
+
+/** Throws if a service would begin to write to an exclusive volume before its present writer has given it up. */
+export function requireWritersInTurn(
+  view: ClusterView,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+): void {
+  const after = new Map(
+    steps.flatMap((step) => (step.stage === 'services' ? [[step.name, step.after ?? []]] : [])),
+  );
+  for (const { spec: giver } of wanted) {
+    const live = view.serviceByName(giver.Name)?.spec;
+    for (const volume of live && live.Mode?.Replicated?.Replicas !== 0 ? writtenOnlyBy(live, giver) : []) {
+      const taker = wanted.find(
+        ({ spec }) =>
+          writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).includes(volume) &&
+          [live!, spec].some(isExclusive) &&
+          !reachedFrom(spec.Name, after).has(giver.Name),
+      );
+      if (taker !== undefined)
+        throw new EnxameError(
+          'failed-precondition',
+          `service ${taker.spec.Name} would write to the exclusive volume ${volume} while ${giver.Name} still does. Stop that one first: docker service scale ${giver.Name}=0`,
+        );
+    }
+  }
 }
 
 /** Returns the name and all names that are reachable from it. */

@@ -290,6 +290,7 @@ export class World {
   failTask(task: Readonly<Task>): void {
     if (isTerminal(task.status.state)) return;
     const status = {
+      ...(task.status.container && { container: task.status.container }),
       state: 'failed',
       atMs: this.nowMs,
       message: 'failed',

@@ -405,8 +405,11 @@ export class Stage {
       }
       case 'remove':
         return this.#commit(planRemoval(context, service()));
-      case 'undo-service':
-        return this.#commit(planRestore(context, service(), undoTarget(view, service())).changes);
+      case 'undo-service': {
+        const { changes, refusals } = planRestore(context, service(), undoTarget(view, service()));
+        if (refusals.length > 0) throw refusals[0];
+        return this.#commit(changes);
+      }
       case 'rollback':
         return this.#commit(planRestore(context, service(), rollbackTarget(view, service())).changes);
       case 'restart': {
