@@ -14,7 +14,7 @@ import { isNode, type NodeReference } from './tables.js';
 export interface StandbyCopy {
   /** The copy has every write from before this time, by the leader's clock. */
   atMs: number;
-  /** How far the leader has seen its own clock jump forward since. That time did not pass. */
+  /** By how much the leader's clock overstates the copy's age, according to the standby's node. */
   skippedMs?: number | undefined;
   /** By volume: when the original was created, by its node's clock. */
   volumes: Record<string, number>;

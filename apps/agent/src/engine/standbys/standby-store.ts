@@ -50,10 +50,12 @@ const spaceCheckBytes = 8 << 20;
 
 export class StandbyStore {
   readonly #deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> };
-  /** All three maps are keyed by the standby's ID. */
+  /** All maps are keyed by the standby's ID. */
   readonly #turns = new Map<string, Turns>();
   readonly #receiving = new Map<string, AbortController>();
-  readonly #received = new Map<string, State>();
+  readonly #received = new Map<string, State & { beganAtMs: number }>();
+  /** When the last committed round began, on the monotonic clock. */
+  readonly #copiedAtMs = new Map<string, number>();
   readonly #witness = new Witness(new Grants(performance.now()));
 
   constructor(deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> }) {
@@ -78,6 +80,7 @@ export class StandbyStore {
       const goesOn = follows !== undefined && follows === state.roundId && outline === state.outline;
       if (!goesOn) await writeState(folder, { ...state, roundId: undefined });
       const hasJournal = state.volumes !== undefined;
+      const beganAtMs = performance.now();
       try {
         const { input, verdict } = await open(goesOn ? undefined : describe(folder, signal), signal);
         const counted = { bytes: 0 };
@@ -97,6 +100,7 @@ export class StandbyStore {
           throw new EnxameError('data-damaged', 'the copy was interrupted');
         if (hasJournal && counted.bytes > (await spareBytes(folder))) throw noSpace(counted.bytes);
         this.#received.set(id, {
+          beganAtMs,
           volumes,
           roundId,
           ...(hasJournal
@@ -116,15 +120,23 @@ export class StandbyStore {
 
   commit(id: string, roundId: string): Promise<void> {
     return this.#inTurn(id, async (folder) => {
-      const state = this.#received.get(id);
+      const received = this.#received.get(id);
       this.#received.delete(id);
-      if (state?.roundId !== roundId) throw new EnxameError('conflict', 'the copy was interrupted');
+      if (received?.roundId !== roundId) throw new EnxameError('conflict', 'the copy was interrupted');
+      const { beganAtMs, ...state } = received;
       if (await isDamaged(folder, state.outline)) throw new EnxameError('data-damaged', copyDamage);
       await syncFolder(folder);
       await writeState(folder, state);
       await settle(folder, { isFirstTry: true });
       this.#witness.resume(id);
+      this.#copiedAtMs.set(id, beganAtMs);
     });
+  }
+
+  /** The copy is at most this old, whatever the clocks say. Undefined until this agent has committed a round. */
+  ageMsOf(id: string): number | undefined {
+    const atMs = this.#copiedAtMs.get(id);
+    return atMs === undefined ? undefined : Math.ceil(performance.now() - atMs);
   }
 
   /** Lets the source go on writing. It takes no turn, because a round may run for longer than a lease. */
@@ -253,6 +265,7 @@ export class StandbyStore {
 
   async discard(id: string): Promise<void> {
     await this.#inTurn(id, async (folder) => {
+      this.#copiedAtMs.delete(id);
       this.#received.delete(id);
       // A copy that is partly removed must not count as complete.
       if (existsSync(folder)) await writeState(folder, {});

@@ -145,6 +145,15 @@ describe('a standby', function () {
     rmSync(root, { recursive: true, force: true });
   });
 
+  it('counts its age from the last round that was committed', async () => {
+    await round();
+    const committedAtMs = performance.now();
+    await receive();
+    expect(performance.now() - committedAtMs).to.be.below(store.ageMsOf('one')!);
+    connect();
+    expect(store.ageMsOf('one')).to.equal(undefined);
+  });
+
   it('awaits the reboot of its source even after its own, until the next renewal', async () => {
     const takeOver = () => store.revokeLease('one', { isAutomatic: true });
     await round();

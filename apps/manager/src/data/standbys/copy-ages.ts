@@ -13,8 +13,8 @@ export const ageOf = ({ atMs, skippedMs = 0 }: StandbyCopy, nowMs: number): numb
   nowMs - atMs - skippedMs;
 
 export class CopyAges {
-  /** By standby: the stored time of its copy, and that instant on the monotonic clock. `offsetMs` is `#offsetMs` at first sight. */
-  readonly #seen = new Map<string, { atMs: number; steadyAtMs: number; offsetMs: number }>();
+  /** By standby: the stored time of its copy, and that instant on the monotonic clock, by this manager's count and by its node's. */
+  readonly #seen = new Map<string, { atMs: number; steadyAtMs: number; measuredAtMs?: number }>();
 
   readonly #clock: Clock;
   readonly #steadyClock: Clock;
@@ -34,21 +34,23 @@ export class CopyAges {
       const ageMs = this.#clock.nowMs() - copy.atMs;
       // If the copy's time is in the future, assume that it was made at the start of a round that has just ended.
       const steadyAtMs = this.#steadyClock.nowMs() - (ageMs < 0 ? Math.max(0, copy.durationMs) : ageMs);
-      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs, offsetMs: this.#offsetMs });
+      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs });
     }
   }
 
-  /**
-   * Call it when this manager becomes the leader. Earlier jumps count as time that has passed, because a follower's
-   * machine may have been suspended. A leader that is suspended is replaced.
-   */
+  /** Call it when this manager becomes the leader, because its machine may have been suspended since it last was. */
   beginLeading(): void {
-    for (const seen of this.#seen.values()) seen.offsetMs = this.#offsetMs;
+    for (const seen of this.#seen.values()) delete seen.measuredAtMs;
   }
 
-  /** It changes only when the clock jumps. */
-  get #offsetMs(): number {
-    return this.#clock.nowMs() - this.#steadyClock.nowMs();
+  /** Records the copy's age as the standby's node has counted it. Only that can show that the clocks overstate it. */
+  measured(standbyId: string, ageMs: number): void {
+    const seen = this.#seen.get(standbyId);
+    if (seen !== undefined) seen.measuredAtMs = this.#steadyClock.nowMs() - ageMs;
+  }
+
+  isMeasured(standbyId: string): boolean {
+    return this.#seen.get(standbyId)?.measuredAtMs !== undefined;
   }
 
   /** The copy's time by this manager's clock. It is never later than the stored one. */
@@ -69,12 +71,12 @@ export class CopyAges {
       const copy = row[field];
       if (copy === undefined) return [];
       const atMs = this.timeOf(row.id, copy);
-      const seen = this.#seen.get(row.id);
-      const jumpMs = seen?.atMs === atMs ? Math.max(0, Math.floor(this.#offsetMs - seen.offsetMs)) : 0;
+      const ageMs = this.#steadyClock.nowMs() - (this.#seen.get(row.id)?.measuredAtMs ?? -Infinity);
+      const excessMs = Math.max(0, Math.floor(this.#clock.nowMs() - atMs - ageMs));
       const { skippedMs = 0, ...rest } = copy;
-      if (atMs === copy.atMs && Math.abs(jumpMs - skippedMs) <= toleranceMs) return [];
+      if (atMs === copy.atMs && Math.abs(excessMs - skippedMs) <= toleranceMs) return [];
       return standbys.patch(row, {
-        [field]: { ...rest, atMs, ...(jumpMs > toleranceMs && { skippedMs: jumpMs }) },
+        [field]: { ...rest, atMs, ...(excessMs > toleranceMs && { skippedMs: excessMs }) },
       });
     });
   }

@@ -66,6 +66,13 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(latestPromotionOf(view(), 'rows')!.from.hostname).to.equal('n2');
   });
 
+  it("a copy's time from a clock that was behind does not", async () => {
+    cluster.world.commit([
+      standbys.patch(row(), { copy: { ...row().copy!, atMs: row().copy!.atMs - 600_000 } }),
+    ]);
+    expect(await homeAfterLoss()).to.equal('n2');
+  });
+
   for (const [maxLoss, isKept] of [
     ['75s', false],
     ['5m', true],

@@ -53,7 +53,7 @@ export interface JobDependencies {
   sleep(ms: number, signal: AbortSignal): Promise<void>;
   clock: Clock;
   steadyClock: Clock;
-  ages: Pick<CopyAges, 'timeOf'>;
+  ages: Pick<CopyAges, 'timeOf' | 'measured' | 'isMeasured'>;
   newId: IdSource;
 }
 
@@ -100,6 +100,7 @@ export class StandbyJobs {
    */
   isDue(job: Job): boolean {
     const { store, clock } = this.#deps;
+    if (job.kind === 'check-age') return !this.#deps.ages.isMeasured(job.standbyId);
     if (job.dueAtMs <= clock.nowMs()) return true;
     if (job.kind !== 'round' || this.#hasPulled(job)) return false;
     const { copy, imageError } = this.#rowOf(job);
@@ -136,6 +137,8 @@ export class StandbyJobs {
         return this.#endLease(job, signal).catch(() => this.#deps.sleep(endCheckMs, signal));
       case 'check-home':
         return this.#checkHome(job, signal);
+      case 'check-age':
+        return this.#checkAge(job, signal).catch(() => this.#deps.sleep(leaseCheckMs, signal));
       case 'release':
         return this.#release(job, signal).catch(() => this.#deps.sleep(releaseRetryMs, signal));
       case 'discard':
@@ -373,6 +376,8 @@ export class StandbyJobs {
     const { store, isLeaving, sleep } = this.#deps;
     const promotion = promotions.rows(store.view()).get(job.standbyId)!;
     const [{ volumes }, lease] = [promotion, leaseToOutlast(store.view(), promotion)];
+    // An older node cannot answer this, and the clocks then decide alone.
+    if (promotion.isAutomatic) await this.#checkAge(job, cancelled).catch(() => undefined);
     if (lease !== undefined) await this.#outlast(job, lease, cancelled);
     const hasEndpoint = (): boolean =>
       usersOf(store.view(), volumes).some(({ id }) =>
@@ -386,6 +391,13 @@ export class StandbyJobs {
       while (hasEndpoint()) await sleep(pollMs, lock.signal);
       await this.#promote(job, lock, volumes, { endedLeaseId: lease?.id });
     });
+  }
+
+  async #checkAge({ standbyId, to }: Pick<NodeJob, 'standbyId' | 'to'>, signal: AbortSignal): Promise<void> {
+    const { nodes, ages, steadyClock } = this.#deps;
+    const [path, askedAtMs] = [`/${standbyId}/standby/age`, steadyClock.nowMs()];
+    const ageMs = await nodes.ask<number | null>({ node: to, method: 'POST', path, signal });
+    ages.measured(standbyId, (ageMs ?? Infinity) + steadyClock.nowMs() - askedAtMs);
   }
 
   /** Waits until the old node has killed its writers. Both grantors check again as they promote. */

@@ -70,6 +70,7 @@ export class StandbyWorld {
   clockErrorMs = 0;
   readonly #clock = { nowMs: () => this.world.nowMs + this.clockErrorMs };
   readonly #steadyClock = { nowMs: () => this.world.nowMs };
+  readonly #committedAtMs = new Map<string, number>();
   readonly #grants = new Grants(0);
   readonly #ages = new CopyAges(this.#clock, this.#steadyClock);
 
@@ -403,6 +404,7 @@ export class StandbyWorld {
         ticket: '',
         volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
       };
+    if (step === 'age') return this.world.nowMs - (this.#committedAtMs.get(id) ?? -Infinity);
     if (query === 'automatic=1') witness.requireNoReboot(id, this.world.nowMs);
     if (step === 'revoke') return witness.revoke(id, this.world.nowMs);
     if (request?.afterLease) witness.requireEnded(id, this.world.nowMs);
@@ -419,6 +421,7 @@ export class StandbyWorld {
       return { takenAfterMs: 0, pauseMs: this.pauseMs, sentBytes: 1 };
     }
     if (step === 'commit') {
+      this.#committedAtMs.set(id, this.world.nowMs - 300);
       if (copy.received === undefined) throw new EnxameError('conflict', 'the copy was interrupted');
       return (copy.complete = copy.received);
     }
