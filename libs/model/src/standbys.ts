@@ -57,3 +57,10 @@ export const withWarning = (advice: string, standby: { warning?: string | undefi
 
 /** Part of the error with which a standby's node refuses to use its copy. */
 export const copyDamage = "something has changed or removed files of the standby's copy";
+
+/** How long ago a standby's last round began, according to its node. Zero if the node does not know. */
+export interface CopyAge {
+  ageMs: number;
+  /** False if the agent has restarted since, and so relies on a clock that may have been set. */
+  isCounted: boolean;
+}

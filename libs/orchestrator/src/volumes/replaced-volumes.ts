@@ -9,22 +9,22 @@ import { locationsOfVolume } from './tables.js';
  * A restore, an import, an undo and a move all end with `relocate`, which writes the volume's locations again. The home's
  * record would not do, because it also changes when a service pins the volume. A handover relocates the same data.
  */
-function replacementTimesOf(view: ClusterView, volume: string): number[] {
+function isReplaced(view: ClusterView, volume: string, copy: StandbyCopy, nowMs: number): boolean {
   const isPromotion = (version: number): boolean =>
     [...promotions.rows(view).all()].some((each) => each.state === 'done' && each.version === version);
-  return [
-    ...locationsOfVolume(view, volume)
+  // A time after `nowMs` was stored before the clock was set back, and no round could get past it.
+  const isLater = (atMs: number): boolean => copy.atMs < atMs && atMs <= nowMs;
+  const { lastRestore, version = 0 } = backupRecords.rows(view).get(volume) ?? {};
+  return (
+    locationsOfVolume(view, volume)
       .filter((row) => row.updatedAtMs !== row.createdAtMs && !row.standIn && !isPromotion(row.version))
-      .map(({ updatedAtMs }) => updatedAtMs),
-    backupRecords.rows(view).get(volume)?.lastRestore?.atMs ?? 0,
-  ];
+      .some((row) => (copy.index === undefined ? isLater(row.updatedAtMs) : copy.index < row.version)) ||
+    (version > (copy.index ?? 0) && isLater(lastRestore?.atMs ?? 0))
+  );
 }
 
-/** A time after `nowMs` was stored before the clock was set back, and no round could get past it. */
 export const replacedVolumesOf = (view: ClusterView, copy: StandbyCopy, nowMs = Infinity): string[] =>
-  Object.keys(copy.volumes).filter((name) =>
-    replacementTimesOf(view, name).some((atMs) => copy.atMs < atMs && atMs <= nowMs),
-  );
+  Object.keys(copy.volumes).filter((name) => isReplaced(view, name, copy, nowMs));
 
 export const beforeReplacement = 'is from before the last restore, import, undo or move of volume';
 

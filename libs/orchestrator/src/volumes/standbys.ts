@@ -14,6 +14,8 @@ import { isNode, type NodeReference } from './tables.js';
 export interface StandbyCopy {
   /** The copy has every write from before this time, by the leader's clock. */
   atMs: number;
+  /** The log's index when the round began. Absent if an older leader made the copy. */
+  index?: number;
   /** By how much the leader's clock overstates the copy's age, according to the standby's node. */
   skippedMs?: number | undefined;
   /** By volume: when the original was created, by its node's clock. */

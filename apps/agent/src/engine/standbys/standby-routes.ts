@@ -112,7 +112,7 @@ export function standbyRoutes({ source, store, cluster, network }: StandbyDepend
         if (await access(path).then(() => false, isMissing)) return `the host path ${path} does not exist`;
       return network.requireFreePorts(ports).then(() => null, describeError);
     }),
-    slowRoute('POST', '/:name/standby/age', async (id) => store.ageMsOf(id) ?? null),
+    slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),
     slowRoute('POST', '/:name/standby/revoke', async (id, { query }) =>
       store.revokeLease(id, { isAutomatic: query.has('automatic') }),
     ),

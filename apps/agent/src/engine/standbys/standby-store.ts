@@ -8,7 +8,14 @@ import { Turns } from '#libs/concurrency';
 import { isMissing, makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
 import { defaultUnpackProgram } from '#libs/images';
 import { Grants, Witness } from '#libs/leases';
-import { copyDamage, EnxameError, formatBytes, promotedAlready, type CopiedVolume } from '#libs/model';
+import {
+  copyDamage,
+  EnxameError,
+  formatBytes,
+  promotedAlready,
+  type CopiedVolume,
+  type CopyAge,
+} from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { spawn } from 'node:child_process';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
@@ -27,6 +34,8 @@ interface State {
   volumes?: CopiedVolume[];
   /** The last round applied to the copy. Cleared when the source cannot continue from that round. */
   roundId?: string | undefined;
+  /** When that round began, by this node's clock. */
+  copiedAtMs?: number;
   /** Set while a committed journal may not have been fully applied to the copy. */
   hasJournal?: true | undefined;
   /** What the copy looked like after its last round. The source knows only what it has sent, not what is still here. */
@@ -126,17 +135,21 @@ export class StandbyStore {
       const { beganAtMs, ...state } = received;
       if (await isDamaged(folder, state.outline)) throw new EnxameError('data-damaged', copyDamage);
       await syncFolder(folder);
-      await writeState(folder, state);
+      await writeState(folder, {
+        ...state,
+        copiedAtMs: Math.floor(Date.now() - performance.now() + beganAtMs),
+      });
       await settle(folder, { isFirstTry: true });
       this.#witness.resume(id);
       this.#copiedAtMs.set(id, beganAtMs);
     });
   }
 
-  /** The copy is at most this old, whatever the clocks say. Undefined until this agent has committed a round. */
-  ageMsOf(id: string): number | undefined {
+  async ageOf(id: string): Promise<CopyAge> {
     const atMs = this.#copiedAtMs.get(id);
-    return atMs === undefined ? undefined : Math.ceil(performance.now() - atMs);
+    if (atMs !== undefined) return { ageMs: Math.ceil(performance.now() - atMs), isCounted: true };
+    const { copiedAtMs = Infinity } = await readState(this.#folderOf(id));
+    return { ageMs: Math.max(0, Date.now() - copiedAtMs), isCounted: false };
   }
 
   /** Lets the source go on writing. It takes no turn, because a round may run for longer than a lease. */
@@ -258,6 +271,7 @@ export class StandbyStore {
       await syncTree(folder);
       await writeState(folder, {
         volumes: copies.map(({ name, createdAtMs, labels }) => ({ name, createdAtMs, labels })),
+        copiedAtMs: Date.now(),
         outline: await outlineOf(folder),
       });
     });

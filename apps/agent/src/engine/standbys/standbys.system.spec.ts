@@ -149,9 +149,11 @@ describe('a standby', function () {
     await round();
     const committedAtMs = performance.now();
     await receive();
-    expect(performance.now() - committedAtMs).to.be.below(store.ageMsOf('one')!);
-    connect();
-    expect(store.ageMsOf('one')).to.equal(undefined);
+    for (const isCounted of [true, false]) {
+      const [sinceMs, age] = [performance.now() - committedAtMs, await store.ageOf('one')];
+      expect([age.ageMs > sinceMs, age.isCounted]).to.deep.equal([true, isCounted]);
+      connect();
+    }
   });
 
   it('awaits the reboot of its source even after its own, until the next renewal', async () => {

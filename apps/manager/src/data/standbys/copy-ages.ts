@@ -2,7 +2,7 @@
  * The age of each standby's copy, which a wrong clock must not understate. A copy's time is stored by the clock of the
  * leader that made it. Every manager therefore also counts, on a monotonic clock, from when it first saw the copy.
  */
-import type { Change, ClusterView } from '#libs/model';
+import type { Change, ClusterView, CopyAge } from '#libs/model';
 import { standbys, type StandbyCopy } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 
@@ -14,7 +14,10 @@ export const ageOf = ({ atMs, skippedMs = 0 }: StandbyCopy, nowMs: number): numb
 
 export class CopyAges {
   /** By standby: the stored time of its copy, and that instant on the monotonic clock, by this manager's count and by its node's. */
-  readonly #seen = new Map<string, { atMs: number; steadyAtMs: number; measuredAtMs?: number }>();
+  readonly #seen = new Map<
+    string,
+    { atMs: number; steadyAtMs: number; durationMs: number; measuredAtMs?: number }
+  >();
 
   readonly #clock: Clock;
   readonly #steadyClock: Clock;
@@ -34,7 +37,7 @@ export class CopyAges {
       const ageMs = this.#clock.nowMs() - copy.atMs;
       // If the copy's time is in the future, assume that it was made at the start of a round that has just ended.
       const steadyAtMs = this.#steadyClock.nowMs() - (ageMs < 0 ? Math.max(0, copy.durationMs) : ageMs);
-      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs });
+      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs, durationMs: copy.durationMs });
     }
   }
 
@@ -43,10 +46,14 @@ export class CopyAges {
     for (const seen of this.#seen.values()) delete seen.measuredAtMs;
   }
 
-  /** Records the copy's age as the standby's node has counted it. Only that can show that the clocks overstate it. */
-  measured(standbyId: string, ageMs: number): void {
+  /** Takes the word of the standby's node that the copy is older. That it is younger counts only if no clock was involved. */
+  measured(standbyId: string, { ageMs, isCounted }: CopyAge): void {
     const seen = this.#seen.get(standbyId);
-    if (seen !== undefined) seen.measuredAtMs = this.#steadyClock.nowMs() - ageMs;
+    if (seen === undefined) return;
+    const beganAtMs = this.#steadyClock.nowMs() - ageMs;
+    seen.measuredAtMs = isCounted ? beganAtMs : -Infinity;
+    // The copy's instant is somewhere in its round.
+    if (beganAtMs + seen.durationMs + toleranceMs < seen.steadyAtMs) seen.steadyAtMs = beganAtMs;
   }
 
   isMeasured(standbyId: string): boolean {

@@ -73,6 +73,14 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(await homeAfterLoss()).to.equal('n2');
   });
 
+  it('an old copy does, although its time is from a clock that was ahead', async () => {
+    cluster.kill('n1');
+    cluster.world.runFor(400_000);
+    cluster.commit([standbys.patch(row(), { copy: { ...row().copy!, atMs: row().copy!.atMs + 600_000 } })]);
+    await cluster.runFor(60_000);
+    expect([cluster.home, status().includes('7 minutes old')]).to.deep.equal(['n1', true]);
+  });
+
   for (const [maxLoss, isKept] of [
     ['75s', false],
     ['5m', true],

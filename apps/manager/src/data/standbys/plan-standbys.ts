@@ -30,7 +30,7 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
-import { confirmedLeaseOf, judgeFailover, planLeases, witnessOf } from './failover-rules.js';
+import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { storePromotion } from './promotion-rules.js';
@@ -290,11 +290,11 @@ function planGroup(
   }
   if (source.state !== 'usable' || whyTooOld(source.node) !== undefined) {
     if (source.state === 'down') plan.changes.push(...planAutomatic(input, group, source.home));
-    // A wrong clock may be all that keeps the standby from taking over.
-    const lease = source.state === 'down' ? confirmedLeaseOf(view, volumes, source.home) : undefined;
-    const witness = lease && witnessOf(view, lease);
-    if (lease && isUp(witness) && rows.some(({ id, copy }) => id === lease.standbyId && copy))
-      plan.jobs.push({ kind: 'check-age', standbyId: lease.standbyId, to: referenceTo(witness), dueAtMs: 0 });
+    // No round will replace a time that came from a wrong clock, just when the copy's age matters.
+    for (const row of source.state === 'down' ? rows : []) {
+      const to = row.copy && reachable(row);
+      if (to) plan.jobs.push({ kind: 'check-age', standbyId: row.id, to, dueAtMs: 0 });
+    }
     const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home);
     if (lost)
       plan.jobs.push({

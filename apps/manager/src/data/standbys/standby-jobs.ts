@@ -9,6 +9,7 @@ import {
   promotedAlready,
   type Change,
   type ClusterStore,
+  type CopyAge,
   type IdSource,
   type RoundOffer,
   type RoundResult,
@@ -256,7 +257,7 @@ export class StandbyJobs {
     const { store, nodes, clock, steadyClock, newId } = this.#deps;
     const { standbyId, group, from, to } = job;
     const [row, roundId, beganAtMs] = [this.#rowOf(job), newId(), steadyClock.nowMs()];
-    const originals = originalsOf(store.view(), group.volumes);
+    const [{ index }, originals] = [store.view(), originalsOf(store.view(), group.volumes)];
     const refuseLoss = async (): Promise<void> => {
       const loss = await findLoss(nodes, from, originals, signal);
       if (loss !== undefined) throw new EnxameError('not-found', loss);
@@ -306,6 +307,7 @@ export class StandbyJobs {
     const durationMs = steadyClock.nowMs() - beganAtMs;
     return {
       atMs: Math.floor(clock.nowMs() - durationMs + takenAfterMs),
+      index,
       volumes: Object.fromEntries(offer.volumes.map(({ name, createdAtMs }) => [name, createdAtMs])),
       pauseMs,
       durationMs: Math.round(durationMs),
@@ -377,7 +379,7 @@ export class StandbyJobs {
     const promotion = promotions.rows(store.view()).get(job.standbyId)!;
     const [{ volumes }, lease] = [promotion, leaseToOutlast(store.view(), promotion)];
     // An older node cannot answer this, and the clocks then decide alone.
-    if (promotion.isAutomatic) await this.#checkAge(job, cancelled).catch(() => undefined);
+    await this.#checkAge(job, cancelled).catch(() => undefined);
     if (lease !== undefined) await this.#outlast(job, lease, cancelled);
     const hasEndpoint = (): boolean =>
       usersOf(store.view(), volumes).some(({ id }) =>
@@ -396,8 +398,8 @@ export class StandbyJobs {
   async #checkAge({ standbyId, to }: Pick<NodeJob, 'standbyId' | 'to'>, signal: AbortSignal): Promise<void> {
     const { nodes, ages, steadyClock } = this.#deps;
     const [path, askedAtMs] = [`/${standbyId}/standby/age`, steadyClock.nowMs()];
-    const ageMs = await nodes.ask<number | null>({ node: to, method: 'POST', path, signal });
-    ages.measured(standbyId, (ageMs ?? Infinity) + steadyClock.nowMs() - askedAtMs);
+    const age = await nodes.ask<CopyAge>({ node: to, method: 'POST', path, signal });
+    ages.measured(standbyId, { ...age, ageMs: age.ageMs + steadyClock.nowMs() - askedAtMs });
   }
 
   /** Waits until the old node has killed its writers. Both grantors check again as they promote. */

@@ -404,7 +404,11 @@ export class StandbyWorld {
         ticket: '',
         volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
       };
-    if (step === 'age') return this.world.nowMs - (this.#committedAtMs.get(id) ?? -Infinity);
+    if (step === 'age')
+      return {
+        ageMs: this.world.nowMs - (this.#committedAtMs.get(id) ?? this.world.nowMs),
+        isCounted: this.#committedAtMs.has(id),
+      };
     if (query === 'automatic=1') witness.requireNoReboot(id, this.world.nowMs);
     if (step === 'revoke') return witness.revoke(id, this.world.nowMs);
     if (request?.afterLease) witness.requireEnded(id, this.world.nowMs);
