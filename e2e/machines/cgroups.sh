@@ -62,6 +62,10 @@ enter_cgroups() {
 # remove_cgroups NAME: fails while a process that was killed is still on its way out.
 remove_cgroups() {
   mount_hierarchies /mnt
+  # On cgroup v1, a paused container does not die until it is thawed.
+  for folder in $(folders_of /mnt "$1"); do
+    [ ! -e "$folder" ] || find "$folder" -name freezer.state -exec sh -c 'echo THAWED >"$1"' sh {} \;
+  done
   for folder in $(folders_of /mnt "$1"); do
     [ ! -e "$folder" ] || find "$folder" -depth -type d -exec rmdir {} +
   done

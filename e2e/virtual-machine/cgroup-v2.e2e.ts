@@ -54,7 +54,7 @@ const specFolder = 'dist/libs/runtime/src/';
 
 function guestScript(): string {
   const node = realpathSync(process.execPath);
-  const mocha = `${node} node_modules/mocha/bin/mocha.js --no-config --reporter json-stream --timeout 180000`;
+  const mocha = `env PATH=${dirname(node)}:$PATH ${node} node_modules/mocha/bin/mocha.js --no-config --reporter json-stream --timeout 180000`;
   const run = (files: string[]): string => `${mocha} ${files.map((file) => specFolder + file).join(' ')}`;
   return `#!/bin/sh
 exec > /dev/ttyS1 2>&1
