@@ -188,11 +188,19 @@ export function changeLine({ field, change, before, after, overwrites }: Step['c
 }
 
 /** Says what a cancelled deployment leaves behind. */
-export function cancelResult({ stack, steps }: Pick<Deployment, 'stack' | 'steps'>): string {
+export function cancelResult({
+  stack,
+  steps,
+  restores,
+}: Pick<Deployment, 'stack' | 'steps' | 'restores'>): string {
+  const advice =
+    restores === undefined
+      ? `To take them back, run: enxame stack undo ${stack}`
+      : `To finish the undo, repeat it. To take them back, undo with --to and a number from "enxame stack history ${stack}"`;
   const kept = steps.filter(staysChanged).map(({ action, name }) => `${action} ${name}`);
   return kept.length === 0
     ? 'No service stays changed.'
-    : `These changes stay: ${kept.join(', ')}. To take them back, run: enxame stack undo ${stack}`;
+    : `These changes stay: ${kept.join(', ')}. ${advice}`;
 }
 
 /** A step that was cancelled or has failed says so if its change is gone. */

@@ -1,40 +1,62 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
+import { mountedDataOf } from '#libs/compose/changes';
 import {
   EnxameError,
   isJob,
+  isTerminal,
+  isWanted,
   settingsOf,
   type ClusterView,
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { fixedVolumesOf, isHalted, isScheduled, servicesMounting } from '#libs/orchestrator';
+import { isHalted, isScheduled } from '#libs/orchestrator';
 
-const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
-  spec !== undefined && !isJob(spec) && fixedVolumesOf(spec.TaskTemplate).get(volume) === true;
+/** Host paths and remote volumes count as volumes here. */
+const writtenBy = (spec: ServiceSpec | undefined): string[] =>
+  (spec === undefined || isJob(spec) ? [] : mountedDataOf(spec)).flatMap(({ kind, name, isWritable }) =>
+    isWritable && kind !== 'template' ? name : [],
+  );
+
+export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
+  writtenBy(spec).includes(volume);
 
 export const isExclusive = (spec: ServiceSpec): boolean => settingsOf(spec).volumes.isExclusive;
 
 /** The volumes that `spec` writes to, and `other` does not. */
 export const writtenOnlyBy = (spec: ServiceSpec, other: ServiceSpec | undefined): string[] =>
-  [...fixedVolumesOf(spec.TaskTemplate).keys()].filter((name) => writes(spec, name) && !writes(other, name));
+  writtenBy(spec).filter((name) => !writes(other, name));
 
-/** Refuses a rollback to `spec` if that returns to an exclusive volume which another service writes to by now. */
-export function secondWriterRefusals(
-  view: ClusterView,
-  service: Readonly<Service>,
-  spec: ServiceSpec,
-): EnxameError[] {
-  const mayRun = (other: Readonly<Service>): boolean =>
-    other.spec.Mode?.Replicated?.Replicas !== 0 && !isHalted(other) && !isScheduled(view, other);
-  return writtenOnlyBy(spec, service.spec).flatMap((volume) =>
-    servicesMounting(view, volume)
-      .filter((other) => writes(other.spec, volume) && mayRun(other) && [spec, other.spec].some(isExclusive))
-      .map(
-        ({ spec: { Name: name } }) =>
-          new EnxameError(
-            'failed-precondition',
-            `service ${name} now writes to volume ${volume}, which is exclusive. Take that service back first, or undo the whole stack`,
-          ),
-      ),
+export interface Rival {
+  service: Readonly<Service>;
+  volume: string;
+}
+
+/** The other writers of the exclusive volumes that `spec` adds to its service, even if only an old task still writes. */
+export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
+  if (spec.Mode?.Replicated?.Replicas === 0) return [];
+  const isWriter = (other: Readonly<Service>, volume: string): boolean =>
+    writes(other.spec, volume)
+      ? other.spec.Mode?.Replicated?.Replicas !== 0 && !isHalted(other)
+      : view
+          .tasksOfService(other.id)
+          .filter((task) => isWanted(task) && !isTerminal(task.status.state))
+          .flatMap(({ revisionId }) => view.revisions.get(revisionId)?.taskTemplate ?? [])
+          .some((TaskTemplate) => writes({ ...other.spec, TaskTemplate }, volume));
+  return writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).flatMap((volume) =>
+    [...view.services.all()]
+      .filter((other) => other.spec.Name !== spec.Name && !isJob(other.spec))
+      .filter((other) => {
+        const writer = writes(other.spec, volume) ? other.spec : other.previousSpec;
+        return writer !== undefined && [spec, writer].some(isExclusive);
+      })
+      .filter((other) => isWriter(other, volume) && !isScheduled(view, other))
+      .map((service) => ({ service, volume })),
   );
 }
+
+export const secondWriterError = ({ service, volume }: Rival): EnxameError =>
+  new EnxameError(
+    'failed-precondition',
+    `service ${service.spec.Name} now writes to volume ${volume}, which is exclusive. Stop that service or take it back first`,
+  );

@@ -39,7 +39,7 @@ import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../.
 import { admit, type Admission } from './admission/admit.js';
 import { claimChanges } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
-import { secondWriterRefusals } from './exclusive-volumes.js';
+import { rivalsOf, secondWriterError } from './exclusive-volumes.js';
 import { inheritedLogin } from './registry-login.js';
 
 /**
@@ -177,7 +177,8 @@ function writeSpec(
   const { view, access, nowMs } = context;
   const { rollback, version = service.version } = intent;
   const admission = admit(view, access, service, sent, { isRollback: rollback !== undefined });
-  if (rollback && !intent.isWithStack) admission.refusals.push(...secondWriterRefusals(view, service, sent));
+  if (rollback && !intent.isWithStack)
+    admission.refusals.push(...rivalsOf(view, sent).map(secondWriterError));
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
   let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
   if (rollback === undefined) {

@@ -265,6 +265,10 @@ export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Servic
   return steps.some(({ objectId }) => objectId === id);
 }
 
+/** True once a service has been removed early, to free its port or data. */
+export const hasMadeWay = (steps: readonly Step[]): boolean =>
+  steps.some(({ stage, hasWritten }) => stage === 'make-way' && hasWritten);
+
 export const holdWarning = 'requests to its new tasks fail, so no more tasks are replaced until they succeed';
 export const trialNote = ', watching its first requests';
 

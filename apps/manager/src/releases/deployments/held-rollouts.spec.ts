@@ -202,8 +202,10 @@ describe('a release of a site with visitors', () => {
   it('is rolled back although another service has taken its port', () => {
     release('web:1,site,start-first,port=81', new Visitors(2, (web) => (web === '2' ? 'error' : 'ok')));
     finish();
-    stage.run('deploy web:2,site,start-first admin:3,port=81');
-    expect([finish(), state(), countOf(1), countOf(2)]).to.deep.equal([1, 'failed', 1, 0]);
+    for (let tries = 0; tries < 2; tries++) {
+      stage.run('deploy web:2,site,start-first admin:3,port=81');
+      expect([finish(), state(), countOf(1), countOf(2)]).to.deep.equal([1, 'failed', 1, 0]);
+    }
     stage.run('undo');
     finish();
     expect(stage.world.view.servicesOfPort('81/tcp').map(({ spec }) => spec.Name)).to.deep.equal([
@@ -351,6 +353,39 @@ describe('a release of a site with visitors', () => {
       /not known to work: .*shop_web/,
     );
   });
+
+  it('fails if its only job breaks a site that it leaves out', () => {
+    const isMigrated = () =>
+      [...stage.world.view.tasks.all()].some(({ status }) => status.state === 'complete');
+    release('web:1,site', new Visitors(2, () => (isMigrated() ? 'error' : 'ok')));
+    finish();
+    stage.run('deploy migrate:done1,job');
+    finish();
+    expect(state()).to.equal('failed');
+  });
+
+  it('is not brought back by an undo because a deployment has left it out', () => {
+    release('api:V web:0,site', new Visitors(2, (_, api) => (api === '2' ? 'error' : 'ok')));
+    for (const command of ['show', 'deploy worker:4', 'deploy api:3 web:0,site worker:4', 'undo']) {
+      stage.run(command);
+      finish();
+    }
+    expect([state(), countOf(1)]).to.deep.equal(['succeeded', 1]);
+  });
+
+  for (const version of [2, 3])
+    it(`watches version ${version} as a rolling update while version 2 awaits its promotion`, () => {
+      let isLive = false;
+      release(
+        'web:V,site,start-first,manual',
+        new Visitors(2, (web) => (web === '1' ? 'ok' : isLive ? 'error' : 'avoided')),
+      );
+      finish();
+      isLive = true;
+      expect(stage.run(`deploy web:${version},site,start-first`)).not.to.include('rollout promote');
+      finish();
+      expect([state(), countOf(1), countOf(version)]).to.deep.equal(['failed', 1, 0]);
+    });
 
   it('fails its automatic undo if an unchanged front end still fails', () => {
     let isSpoiled = false;

@@ -67,7 +67,8 @@ export function withTrial(input: RequestInput, after: ClusterView, step: Step): 
   const { view, nowMs, requests, isUndo } = input;
   const [[old], [service]] = [servicesOf(view, [step]), servicesOf(after, [step])];
   if (isUndo || step.isJob || !requests || !old || !service || !isRouted(view, old)) return step;
-  if (old.revisionId === service.revisionId || !mayBeHeld(service)) return step;
+  if ((old.revisionId === service.revisionId && old.rollout === undefined) || !mayBeHeld(service))
+    return step;
   if (settingsOf(service.spec).rollout.strategy !== undefined) return step;
   const { recent, before } = requests.of(view, old, nowMs);
   const visits = recent.filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
@@ -124,9 +125,10 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
   };
 }
 
-/** Canary and blue-green rollouts compare their versions themselves. */
+/** Canary and blue-green rollouts compare their versions themselves, unless their label has been removed. */
 const mayBeHeld = (service: Readonly<Service>): boolean =>
-  service.rollout === undefined && rolloutRules(service).failureAction !== 'continue';
+  (service.rollout === undefined || settingsOf(service.spec).rollout.strategy === undefined) &&
+  rolloutRules(service).failureAction !== 'continue';
 
 /** A hold is judged again at every report, so sooner or later a short run of successes would end it by luck. */
 function isCalm(batches: readonly Batch[], nowMs: number): boolean {

@@ -24,10 +24,11 @@ import {
   nodesMeantFor,
   refutationOf,
   rolloutRules,
+  rolloutSettings,
   rolloutWaitOf,
   stableVersion,
-  TemplateComparison,
   takesRequests,
+  TemplateComparison,
 } from '#libs/orchestrator';
 import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { jobsAwaitedBy, type Step } from './deployment-table.js';
@@ -153,7 +154,9 @@ function causeOf({ reason = 'it failed', failedTask }: Rollout): string {
 
 function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Rollout): Verdict {
   const { spec, updateStatus } = service;
-  if (rolloutWaitOf(view, service)?.awaits === 'promotion')
+  const { strategy: chosen, isManual } = rolloutSettings(spec);
+  // Without these labels, the rollout is about to go on by itself.
+  if (rolloutWaitOf(view, service)?.awaits === 'promotion' && chosen !== undefined && isManual)
     return { state: 'waiting', text: `waiting for "enxame rollout promote ${spec.Name}"` };
   // With these labels, the rollout has its own progress messages and time limits.
   const { strategy, deadlineMs } = serviceLabels.rollout;

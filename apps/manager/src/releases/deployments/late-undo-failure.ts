@@ -3,7 +3,7 @@
  * itself, while all that it needs is still in place. Later, its dependencies may be undone or pruned. Pure.
  */
 import type { ClusterView } from '#libs/model';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { hasMadeWay, historyOf, type Deployment, type Step } from './deployment-table.js';
 import { isDataRestored } from './service-steps.js';
 import { originOf } from './undo-order.js';
 
@@ -27,7 +27,7 @@ export function takesUndoBack(
     hasWritten === true &&
     after.some(({ name, isRequired }) => isRequired && hasReturned(name));
   // A service that was removed to free its volume or port has no rollout that could bring it back.
-  if (steps.some(({ stage, hasWritten }) => stage === 'make-way' && hasWritten)) return true;
+  if (hasMadeWay(steps)) return true;
   // If all services are done, their routes or requests have failed the undo.
   return services.every(({ state }) => state === 'done') || services.some(followedTooEarly);
 }

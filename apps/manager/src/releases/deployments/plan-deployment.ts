@@ -25,8 +25,9 @@ import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, withDisplacedWarning } from './final-verdict.js';
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
-import { hasCompletedTask, isRunningJob, isUp, judgeService, mayRunAgain } from './judge-service.js';
+import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
+import { leftOutNotes, skippedServices } from './left-out-services.js';
 import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
 import { withLostWork } from './lost-jobs.js';
 import { removeParked } from './parked-services.js';
@@ -43,7 +44,6 @@ import {
 import { failureBeforePruning, routeFailure, type RouteFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
 import { handsOverSite } from './site-handover.js';
-import { runsOnce } from './stack-content.js';
 import {
   checkAgain,
   dropOldSites,
@@ -56,7 +56,7 @@ import {
 } from './step-writes.js';
 import { takeBack } from './take-back.js';
 import { Transaction } from './transaction.js';
-import { awaitsProof } from './undo-order.js';
+import { awaitsProof, rivalOf } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
 
 /** When each wait of a deployment began. Kept only in the current leader's memory. */
@@ -128,8 +128,12 @@ export function planDeployment(
     return fault?.isDoubt ? undefined : fault?.reason;
   };
   const requestDoubt = (current: readonly Step[]): RouteFailure | undefined =>
-    requestFailure(input, [...current, ...skippedServices(input.view, deployment)], earlier.get(routesKey)) ??
-    uncountedRequests(input, current, earlier.get(routesKey));
+    requestFailure(input, [...current, ...skippedServices(input, deployment)], earlier.get(routesKey)) ??
+    uncountedRequests(
+      input,
+      isUndo ? current : [...current, ...skippedServices(input, deployment)],
+      earlier.get(routesKey),
+    );
   const unanswered = isAboutToPrune(deployment, judged) ? requestDoubt(judged) : undefined;
   const advanced = deployment.cancel
     ? cancel(transaction, deployment, judged, trafficFault)
@@ -189,33 +193,6 @@ export function planDeployment(
   )
     return { changes: withUndo(transaction, deployment, steps, fields), watches };
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
-}
-
-/** Services that a deployment leaves out cannot fail it. The CLI recognizes this note, and does not call the stack up. */
-function leftOutNotes(input: DeploymentInput, deployment: Readonly<Deployment>): string[] {
-  const { view } = input;
-  const names = servicesWithoutSteps(view, deployment).flatMap((step) => {
-    const service = view.services.get(step.objectId!)!;
-    return runsOnce(view, service.spec) || (isUp(view, service) && !requestFailure(input, [step]))
-      ? []
-      : step.name;
-  });
-  return names.length === 0
-    ? []
-    : [`Not in this deployment, and not known to work: ${names.join(', ')}. See "enxame status".`];
-}
-
-/** An automatic undo has no steps for unchanged services, but their requests show whether the stack works again. */
-const skippedServices = (view: ClusterView, deployment: Readonly<Deployment>): Step[] =>
-  deployment.causedBy === undefined ? [] : servicesWithoutSteps(view, deployment);
-
-function servicesWithoutSteps(view: ClusterView, { content, steps }: Readonly<Deployment>): Step[] {
-  return content.services.flatMap(({ spec: { Name: name } }) => {
-    const objectId = steps.some((step) => step.name === name) ? undefined : view.serviceByName(name)?.id;
-    return objectId
-      ? { stage: 'services', kind: 'service', name, objectId, action: 'keep', state: 'done', text: '' }
-      : [];
-  });
 }
 
 /** True for an undo that restores data, or that leaves a deployment which did not succeed. */
@@ -377,6 +354,14 @@ function awaitedBy(
   const unpromoted = awaitedPromotions(deployment, step, steps);
   if (unpromoted.length > 0)
     return unpromoted.map(({ name, state }) => (state === 'waiting' ? `the promotion of ${name}` : name));
+  const rival = rivalOf(view, deployment, step)?.service;
+  const writer = rival && steps.find(({ objectId }) => objectId === rival.id);
+  if (writer?.state === 'waiting') return [`the promotion of ${writer.name}`];
+  if (
+    writer &&
+    (isBusy(writer) || (writer.state === 'queued' && writer.action === 'keep' && !writer.after?.length))
+  )
+    return [writer.name];
   return (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.

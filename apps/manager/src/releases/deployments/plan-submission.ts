@@ -39,6 +39,7 @@ import {
   type ServiceChanges,
   type Step,
 } from './deployment-table.js';
+import { isUnreleased } from './failed-versions.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
@@ -55,6 +56,7 @@ import {
   runsOnce,
   servicesOf,
 } from './stack-content.js';
+import { hasLostPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { requireWritersInTurn, withSiteOrder } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
@@ -128,7 +130,7 @@ export function planSubmission(
       notes: [...unrecorded, ...snapshot.notes, ...rerunNotes(view, steps)],
       steps,
       content: {
-        services: [...services, ...others.map((service) => lastProven(view, service))],
+        services: [...services, ...others.map((service) => lastProven(view, stack, service))],
         networks: present.networks.filter(({ spec }) => stays('network', spec.Name)),
         payloads: present.payloads.filter(({ kind, name }) => stays(kind, name)),
       },
@@ -174,9 +176,14 @@ function inheritedChanges(view: ClusterView, stack: string, service: string): Se
  * Returns the last working version of a service that the deployment does not include. The deployment's success proves
  * nothing about such a service, and a later undo must not bring back a version that failed.
  */
-function lastProven(view: ClusterView, present: DeployedService): DeployedService {
+function lastProven(view: ClusterView, stack: string, present: DeployedService): DeployedService {
   const service = view.serviceByName(present.spec.Name)!;
   if (runsOnce(view, service.spec) || latestRollout(view, service).state === 'untried') return present;
+  // A back end stays stable even if it is why its deployment failed.
+  const { content } = historyOf(view, stack).findLast(({ state }) => state === 'succeeded') ?? {};
+  const released = content?.services.find(({ spec }) => spec.Name === present.spec.Name);
+  const hasFailed = historyOf(view, stack).at(-1)?.state === 'failed';
+  if (released !== undefined && hasFailed && isUnreleased(view, stack, service)) return released;
   const stable = stableVersion(view, service);
   if (stable === undefined) return { ...present, isUnproven: true };
   return { ...present, spec: stable.spec, auth: view.revisions.get(stable.revisionId)?.registryAuth };
@@ -227,16 +234,28 @@ function changedByOthers(
 ): string[] {
   const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
   if (lastSuccess < 0 || history.some(isOpen)) return [];
+  const lastSuccessWith = (name: string): number =>
+    history.findLastIndex(
+      ({ state, kind, steps }) =>
+        state === 'succeeded' && (kind !== 'deploy' || steps.some((step) => step.name === name)),
+    );
   // A failed deployment may itself have left a service with its old routes, or with the digest of its old image.
   const deployedAs = (live: ServiceSpec): ServiceSpec[] =>
-    history.slice(lastSuccess).flatMap(({ content, steps }) => {
+    history.slice(Math.max(0, lastSuccessWith(live.Name))).flatMap(({ content, steps }) => {
       const service = content.services.find(({ spec }) => spec.Name === live.Name);
       if (service === undefined) return [];
       const keepsSites = steps.some((step) => step.name === live.Name && step.keepsSites);
       return [keepsSites ? withSitesOf(live, service.spec) : service.spec, pinnedSpecOf(service)];
     });
+  const portless = new Set(
+    history.slice(lastSuccess).flatMap(({ steps }) => steps.filter(hasLostPorts).map(({ name }) => name)),
+  );
   const isSame = (live: ServiceSpec, spec: ServiceSpec): boolean =>
-    differencesOf(view, live, spec).every(({ field }) => ignoredFields.includes(field));
+    differencesOf(
+      view,
+      live,
+      portless.has(live.Name) ? { ...spec, EndpointSpec: live.EndpointSpec } : spec,
+    ).every(({ field }) => ignoredFields.includes(field));
   return services.flatMap(({ spec: live }) =>
     deployedAs(live).some((spec) => isSame(live, spec)) ? [] : live.Name,
   );

@@ -49,11 +49,12 @@ describe('a volume of service p', () => {
     expect(run('undo')).to.include('an undo to deployment 1, succeeded');
   });
 
-  it('stays with its new writer if that crashes in an undo', () => {
-    run('deploy p:1,volume q:1', 'deploy p:2 q:2,volume,after=p');
-    for (const line of ['undo', 'run 4']) stage.run(line);
-    expect(run('crash q', 'show')).to.include('q: demo:2 running');
-  });
+  for (const mount of ['volume', 'bind'])
+    it(`stays with its new writer if that crashes in an undo (${mount})`, () => {
+      run(`deploy p:1,${mount} q:1`, `deploy p:2 q:2,${mount},after=p`);
+      for (const line of ['undo', 'run 4']) stage.run(line);
+      expect(run('crash q', 'show')).to.include('q: demo:2 running');
+    });
 
   it('returns to the renamed service if the undo of the rename fails', () => {
     run(
@@ -64,6 +65,30 @@ describe('a volume of service p', () => {
       'quietly 60',
     );
     expect(stage.run('show')).to.include('q: demo:2 running');
+  });
+
+  it('is not handed over by a repeated deployment while p awaits its promotion', () => {
+    run(
+      'deploy p:1,volume,exclusive q:1',
+      'deploy p:2,manual q:2,volume,after=p',
+      'deploy q:2,volume p:2,manual',
+    );
+    expect(run('promote p', 'quietly 60', 'show')).to.include('q: demo:2 running');
+  });
+
+  it('is not handed over if p is rolled back onto it meanwhile', () => {
+    run(
+      'deploy p:1,volume,exclusive q:1 r:1',
+      'deploy p:2 r:2,manual q:2,volume,after=p,after=r',
+      'rollback p',
+    );
+    expect(run('promote r', 'quietly 60')).to.include('service p now writes');
+  });
+
+  it('keeps its renamed writer if the rename is cancelled', () => {
+    run('deploy p:1,volume');
+    stage.run('deploy q:2,volume prune=service:p:first');
+    expect(run('cancel', 'show')).to.include('q: demo:2 running');
   });
 
   it('is not taken for upgraded if only the digest of an undo was dropped', () => {

@@ -19,6 +19,7 @@ import {
 } from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import { userOf } from '../../objects/networks/network-users.js';
+import { secondWriterError } from '../../objects/services/exclusive-volumes.js';
 import { abortTarget } from '../rollouts/rollout-commands.js';
 import {
   planAutomaticRollback,
@@ -29,7 +30,7 @@ import {
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
 import { requireNoUnseenRun } from './awaited-jobs.js';
-import type { DeployedService, Deployment, Step } from './deployment-table.js';
+import { hasMadeWay, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { doubtAbout } from './final-verdict.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
@@ -40,6 +41,7 @@ import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
 import { withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
+import { rivalOf } from './undo-order.js';
 
 export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   return attempt(
@@ -104,6 +106,8 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     return { ...step, ...judged, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
   }
   requireNoUnseenRun(transaction.view, step);
+  const rival = rivalOf(transaction.view, deployment, step);
+  if (rival !== undefined) throw secondWriterError(rival);
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
   requireNode(transaction.view, live, service.spec);
   const isNew = live === undefined || step.action === 'recreate' || isHalted(live) || isParked(live);
@@ -320,6 +324,8 @@ export function stopIfGivenUp(
           step.state === 'cancelled' ||
           stableVersion(view, service) !== undefined),
     );
+  if (step.state === 'cancelled' && hasMadeWay(steps))
+    return { ...step, text: `${step.text}; it stays, because a service was removed to make way for it` };
   if (mayBeNeeded && isServing)
     return {
       ...step,
@@ -405,7 +411,10 @@ export function withdraw(
   return attempt(
     transaction,
     (draft) => {
-      const isFirstRun = step.hasWritten && (step.isJob || rollout.kind === 'create');
+      const isFirstRun =
+        step.hasWritten &&
+        (step.isJob ||
+          (rollout.kind === 'create' && !(state === 'cancelled' && hasMadeWay(deployment.steps))));
       const isStopped = cancel?.stopsJobs && isRunningJob(view, service);
       if (
         isStopped ||

@@ -3,6 +3,11 @@ import type { ClusterView, Service, ServiceSpec } from '#libs/model';
 import { findPortConflict } from '#libs/network';
 import type { Step } from './deployment-table.js';
 
+const warningStart = 'it went back without port';
+
+export const hasLostPorts = ({ warnings = [] }: Step): boolean =>
+  warnings.some((each) => each.startsWith(warningStart));
+
 /** For a service that goes back to `spec`: leaves out the ports that it cannot have back, and adds a warning to its step. */
 export function withoutTakenPorts(
   view: ClusterView,
@@ -18,7 +23,7 @@ export function withoutTakenPorts(
   const taken = ports.filter((port) => findPortConflict(view, { id, spec: withPorts([port]) }) !== undefined);
   if (taken.length === 0) return { spec, step };
   const numbers = taken.map(({ PublishedPort }) => PublishedPort).join(', ');
-  const warning = `it went back without port ${numbers}, which another service has taken. An undo returns the port too`;
+  const warning = `${warningStart} ${numbers}, which another service has taken. An undo returns the port too`;
   return {
     spec: withPorts(ports.filter((port) => !taken.includes(port))),
     step: { ...step, warnings: [...(step.warnings ?? []), warning] },

@@ -13,7 +13,13 @@ import {
   type Task,
 } from '#libs/model';
 import { latestRollout, undoesProven } from '#libs/orchestrator';
-import { isExclusive, writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
+import {
+  isExclusive,
+  rivalsOf,
+  writes,
+  writtenOnlyBy,
+  type Rival,
+} from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
@@ -231,6 +237,7 @@ export function requireWritersInTurn(
       const taker = wanted.find(
         ({ spec }) =>
           writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).includes(volume) &&
+          spec.Mode?.Replicated?.Replicas !== 0 &&
           [live!, spec].some(isExclusive) &&
           !reachedFrom(spec.Name, after).has(giver.Name),
       );
@@ -241,6 +248,20 @@ export function requireWritersInTurn(
         );
     }
   }
+}
+
+/** A writer beside which the step must not start. Services that are deployed to share a volume do not count. */
+export function rivalOf(
+  view: ClusterView,
+  { kind, content }: Pick<Deployment, 'kind' | 'content'>,
+  step: Step,
+): Rival | undefined {
+  const specOf = (name: string) => content.services.find(({ spec }) => spec.Name === name)?.spec;
+  const own = step.stage === 'services' ? specOf(step.name) : undefined;
+  return (own ? rivalsOf(view, own) : []).find(({ service, volume }) => {
+    const planned = specOf(service.spec.Name);
+    return planned === undefined ? kind === 'undo' : !writes(planned, volume);
+  });
 }
 
 /** Returns the name and all names that are reachable from it. */

@@ -1,0 +1,50 @@
+/** The services of a stack that a deployment has no step for. Pure. */
+import type { ClusterView } from '#libs/model';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { isUp } from './judge-service.js';
+import { requestFailure, type RequestInput } from './request-outcome.js';
+import { hasSuccess } from './request-shares.js';
+import { runsOnce } from './stack-content.js';
+
+/** Those that were already broken do not fail it. The CLI recognizes this note, and does not call the stack up. */
+export function leftOutNotes(input: RequestInput, deployment: Readonly<Deployment>): string[] {
+  const { view } = input;
+  const names = servicesWithoutSteps(view, deployment).flatMap((step) => {
+    const service = view.services.get(step.objectId!)!;
+    return runsOnce(view, service.spec) || (isUp(view, service) && !requestFailure(input, [step]))
+      ? []
+      : step.name;
+  });
+  return names.length === 0
+    ? []
+    : [`Not in this deployment, and not known to work: ${names.join(', ')}. See "enxame status".`];
+}
+
+/**
+ * Those whose requests count for the outcome. After an automatic undo, they show whether the stack works again. A
+ * deployment answers only for the sites that served when it began.
+ */
+export function skippedServices(
+  { view, nowMs, requests }: RequestInput,
+  deployment: Readonly<Deployment>,
+): Step[] {
+  const steps = servicesWithoutSteps(view, deployment);
+  if (deployment.kind === 'undo') return deployment.causedBy === undefined ? [] : steps;
+  return steps.filter(({ objectId }) => {
+    const { recent = [], before = [] } = requests?.of(view, view.services.get(objectId!)!, nowMs) ?? {};
+    const isSettled = historyOf(view, deployment.stack).at(-2)?.state === 'succeeded';
+    const earlier = [...recent, ...(isSettled ? before : [])].filter(
+      ({ atMs }) => atMs <= deployment.createdAtMs,
+    );
+    return hasSuccess(earlier.slice(0, 1));
+  });
+}
+
+function servicesWithoutSteps(view: ClusterView, { content, steps }: Readonly<Deployment>): Step[] {
+  return content.services.flatMap(({ spec: { Name: name } }) => {
+    const objectId = steps.some((step) => step.name === name) ? undefined : view.serviceByName(name)?.id;
+    return objectId
+      ? { stage: 'services', kind: 'service', name, objectId, action: 'keep', state: 'done', text: '' }
+      : [];
+  });
+}
