@@ -213,6 +213,20 @@ describe('a release of a site with visitors', () => {
     ]);
   });
 
+  for (const [version, command] of [
+    ['2', 'cancel'],
+    ['crash', 'show'],
+  ] as const)
+    it(`gets its port back if the taker goes back too (${version}, ${command})`, () => {
+      release('web:1,site,port=81 admin:1', new Visitors(2, () => 'ok'));
+      finish();
+      for (const line of [`deploy web:${version},site admin:${version},port=81`, 'run 1', command])
+        stage.run(line);
+      finish();
+      const holders = stage.world.view.servicesOfPort('81/tcp').map(({ spec }) => spec.Name);
+      expect([state() === 'running', holders, countOf(1)]).to.deep.equal([false, ['shop_web'], 2]);
+    });
+
   it('is not released by a short run of successes', () => {
     release(
       'web:V,site,replicas=2,one-by-one',

@@ -55,6 +55,7 @@ import {
   withdraw,
 } from './step-writes.js';
 import { takeBack } from './take-back.js';
+import { hasLostPorts, returnPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { awaitsProof, rivalOf } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
@@ -74,6 +75,8 @@ const blockedMsUsual = 60_000;
 const progressMs = 200;
 /** How long an automatic undo leaves a failed service in place, so that clients can still read why it failed. */
 const logsKeptMs = 5_000;
+/** The leader's allocator releases a port a moment after its service has given it up. */
+const portReleaseMs = 2_000;
 /** The key in `Watches` for the wait for a gateway. */
 const routesKey = 'routes';
 const standbyWait = 'a standby to take over';
@@ -150,9 +153,13 @@ export function planDeployment(
             returnToOldMode(transaction, deployment, advanced, step) ??
             endPausedUpdate(transaction, deployment, advanced, step) ??
             stopIfGivenUp(transaction, advanced, step) ??
+            returnPorts(transaction, step) ??
             step,
         );
-  let outcome = transaction.changes.length === 0 ? outcomeOf(deployment, steps, input.view) : {};
+  const awaitsPorts =
+    steps.some(hasLostPorts) && Math.abs(input.nowMs - deployment.updatedAtMs) < portReleaseMs;
+  let outcome =
+    transaction.changes.length === 0 && !awaitsPorts ? outcomeOf(deployment, steps, input.view) : {};
   const unreached =
     outcome.state === 'succeeded'
       ? (routeFailure(input.view, steps) ?? requestDoubt(steps))
