@@ -148,8 +148,11 @@ export class StandbyStore {
   async ageOf(id: string): Promise<CopyAge> {
     const atMs = this.#copiedAtMs.get(id);
     if (atMs !== undefined) return { ageMs: Math.ceil(performance.now() - atMs), isCounted: true };
-    const { copiedAtMs = Infinity } = await readState(this.#folderOf(id));
-    return { ageMs: Math.max(0, Date.now() - copiedAtMs), isCounted: false };
+    const { copiedAtMs = Date.now(), volumes = [] } = await readState(this.#folderOf(id));
+    // A time in the future is from a wrong clock. All that is known then is that the copy is no older than its volumes.
+    const times = [copiedAtMs, ...volumes.map(({ createdAtMs }) => createdAtMs)];
+    const nowMs = Date.now();
+    return { ageMs: nowMs - (times.find((each) => each <= nowMs) ?? 0), isCounted: false };
   }
 
   /** Lets the source go on writing. It takes no turn, because a round may run for longer than a lease. */

@@ -156,6 +156,14 @@ describe('a standby', function () {
     }
   });
 
+  it('counts as old as its volumes if its time is from a clock that was ahead', async () => {
+    await round();
+    patchState({ copiedAtMs: Date.now() + 600_000 });
+    connect();
+    const volumeAgeMs = Date.now() - home.get('data')!.createdAtMs;
+    expect((await store.ageOf('one')).ageMs).to.be.within(volumeAgeMs, volumeAgeMs + 60_000);
+  });
+
   it('awaits the reboot of its source even after its own, until the next renewal', async () => {
     const takeOver = () => store.revokeLease('one', { isAutomatic: true });
     await round();
