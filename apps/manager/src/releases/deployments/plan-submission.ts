@@ -15,7 +15,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { latestRollout, stableVersion } from '#libs/orchestrator';
+import { latestRollout, stableVersion, withImage } from '#libs/orchestrator';
 import { documentOf } from '../../api/edge/body.js';
 import { requireInScope, type Named } from '../../api/routing/index.js';
 import { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
@@ -245,7 +245,11 @@ function changedByOthers(
       const service = content.services.find(({ spec }) => spec.Name === live.Name);
       if (service === undefined) return [];
       const keepsSites = steps.some((step) => step.name === live.Name && step.keepsSites);
-      return [keepsSites ? withSitesOf(live, service.spec) : service.spec, pinnedSpecOf(service)];
+      return [
+        keepsSites ? withSitesOf(live, service.spec) : service.spec,
+        pinnedSpecOf(service),
+        ...(service.image ? [withImage(service.spec, service.image)] : []),
+      ];
     });
   const portless = new Set(
     history.slice(lastSuccess).flatMap(({ steps }) => steps.filter(hasLostPorts).map(({ name }) => name)),
