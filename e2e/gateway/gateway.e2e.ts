@@ -206,9 +206,14 @@ describe('the gateway', function () {
 
   it('is back after kill -9 of its worker or its master', async () => {
     for (const victim of ['worker', 'master']) {
-      const { master, workers } = gateway.processes(2);
-      for (const pid of victim === 'master' ? [master] : workers) process.kill(pid, 'SIGKILL');
-      await eventually('another master', 30_000, async () => gateway.processes(2).master !== master);
+      const { master } = gateway.processes(2);
+      // The kill is repeated, because a master outlives a worker that a reload is just replacing.
+      await eventually('another master', 30_000, async () => {
+        const now = gateway.processes(2);
+        if (now.master !== master) return true;
+        for (const pid of victim === 'master' ? [master] : now.workers) process.kill(pid, 'SIGKILL');
+        return false;
+      });
       await gateway.until(web, 200, { node: 2 });
     }
   });
