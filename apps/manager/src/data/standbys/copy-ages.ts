@@ -8,16 +8,23 @@ import type { Clock } from '../../timing/clock.js';
 
 /** Clocks that NTP keeps right differ by less than this. */
 const toleranceMs = 500;
+/** A running manager learns of a round within this time. */
+const liveMs = 5_000;
 
 export const ageOf = ({ atMs, skippedMs = 0 }: StandbyCopy, nowMs: number): number =>
   nowMs - atMs - skippedMs;
 
+/** What this manager knows of a standby's copy. */
+interface Seen extends StandbyCopy {
+  /** The copy's instant on the monotonic clock, by this manager's count and by that of the standby's node. */
+  steadyAtMs: number;
+  measuredAtMs?: number;
+  /** This manager saw the round end, rather than reading of it after a restart. */
+  wasLive: boolean;
+}
+
 export class CopyAges {
-  /** By standby: the stored time of its copy, and that instant on the monotonic clock, by this manager's count and by its node's. */
-  readonly #seen = new Map<
-    string,
-    { atMs: number; steadyAtMs: number; durationMs: number; measuredAtMs?: number }
-  >();
+  readonly #seen = new Map<string, Seen>();
 
   readonly #clock: Clock;
   readonly #steadyClock: Clock;
@@ -37,7 +44,10 @@ export class CopyAges {
       const ageMs = this.#clock.nowMs() - copy.atMs;
       // If the copy's time is in the future, assume that it was made at the start of a round that has just ended.
       const steadyAtMs = this.#steadyClock.nowMs() - (ageMs < 0 ? Math.max(0, copy.durationMs) : ageMs);
-      this.#seen.set(row.id, { atMs: copy.atMs, steadyAtMs, durationMs: copy.durationMs });
+      const last = this.#seen.get(row.id);
+      const isCorrection = last !== undefined && last.index === copy.index;
+      const wasLive = isCorrection ? last.wasLive : ageMs > -toleranceMs && ageMs < copy.durationMs + liveMs;
+      this.#seen.set(row.id, { ...copy, steadyAtMs, wasLive });
     }
   }
 
@@ -52,6 +62,8 @@ export class CopyAges {
     if (seen === undefined) return;
     const beganAtMs = this.#steadyClock.nowMs() - ageMs;
     seen.measuredAtMs = isCounted ? beganAtMs : -Infinity;
+    // A node may boot with a wrong clock, which must not overrule this manager's own count.
+    if (!isCounted && seen.wasLive) return;
     // The copy's instant is somewhere in its round.
     if (beganAtMs + seen.durationMs + toleranceMs < seen.steadyAtMs) seen.steadyAtMs = beganAtMs;
   }

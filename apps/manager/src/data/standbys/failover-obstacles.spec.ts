@@ -13,6 +13,7 @@ import { expect } from 'chai';
 import { checkRestore } from '../volume-backups/restore-rules.js';
 import { presentPromotable } from '../volumes/volumes.presenter.js';
 import { relocate } from '../volumes/move-rules.js';
+import { CopyAges } from './copy-ages.js';
 import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planPromotion } from './promotion-rules.js';
 import { whyUnsuitable } from './standby-nodes.js';
@@ -79,6 +80,18 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     cluster.commit([standbys.patch(row(), { copy: { ...row().copy!, atMs: row().copy!.atMs + 600_000 } })]);
     await cluster.runFor(60_000);
     expect([cluster.home, status().includes('7 minutes old')]).to.deep.equal(['n1', true]);
+  });
+
+  it("the clock of a standby's node that has rebooted does only if the leader did not see the round", () => {
+    const { id, copy } = row();
+    const shiftsMs = [0, 60_000].map((seenAfterMs) => {
+      const clock = { nowMs: () => copy!.atMs + seenAfterMs };
+      const ages = new CopyAges(clock, clock);
+      ages.observe(view());
+      ages.measured(id, { ageMs: seenAfterMs + 3_600_000, isCounted: false });
+      return copy!.atMs - ages.timeOf(id, copy!);
+    });
+    expect(shiftsMs).to.deep.equal([0, 3_600_000]);
   });
 
   for (const [maxLoss, isKept] of [
