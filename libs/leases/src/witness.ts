@@ -28,7 +28,7 @@ export class Witness {
     this.#rebootsAtMs.set(standbyId, nowMs);
   }
 
-  /** Call it before an automatic failover. `isRecorded`: an earlier agent may have heard of the reboot. */
+  /** Call it before an automatic failover. `isRecorded`: the announcement is on disk, perhaps from an earlier agent. */
   requireNoReboot(standbyId: string, nowMs: number, isRecorded = false): void {
     if (isRecorded && !this.#rebootsAtMs.has(standbyId)) this.expectReboot(standbyId, nowMs);
     if (nowMs - (this.#rebootsAtMs.get(standbyId) ?? -Infinity) < rebootMsMax)

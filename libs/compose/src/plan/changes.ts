@@ -3,11 +3,11 @@
  * load the YAML parser.
  */
 import { settingsOf, type ServiceSpec } from '#libs/model';
-import { mountedDataOf } from '../convert/service-data.js';
+import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
 
-export { mountedDataOf };
+export { mountedDataOf, replicasMaxOf };
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';

@@ -169,7 +169,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
   };
 }
 
-/** Without a quorum, only the standbys' nodes hear of a reboot. The leader learns of it when one refuses to take over. */
+/** Without a quorum, a home announces its reboot only to its standbys' nodes. The leader learns of it when one refuses to take over. */
 export function rebootWarning(
   view: ClusterView,
   home: NodeReference,

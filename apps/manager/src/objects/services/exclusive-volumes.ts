@@ -1,5 +1,5 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
-import { mountedDataOf } from '#libs/compose/changes';
+import { mountedDataOf, replicasMaxOf } from '#libs/compose/changes';
 import {
   EnxameError,
   isJob,
@@ -34,10 +34,10 @@ export interface Rival {
 
 /** The other writers of the exclusive volumes that `spec` adds to its service, even if only an old task still writes. */
 export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
-  if (spec.Mode?.Replicated?.Replicas === 0) return [];
+  if (replicasMaxOf(spec) === 0) return [];
   const isWriter = (other: Readonly<Service>, volume: string): boolean =>
     writes(other.spec, volume)
-      ? other.spec.Mode?.Replicated?.Replicas !== 0 && !isHalted(other)
+      ? replicasMaxOf(other.spec) !== 0 && !isHalted(other)
       : view
           .tasksOfService(other.id)
           .filter((task) => isWanted(task) && !isTerminal(task.status.state))

@@ -43,6 +43,12 @@ describe('a volume of service p', () => {
     expect(run('deploy p:1,volume,exclusive,replicas=0 q:1', handover)).to.include('3 of shop succeeded');
   });
 
+  it('is not handed to a service that p waits for while p only sleeps', () => {
+    expect(
+      run('deploy p:1,volume,exclusive,site,range=0..1,replicas=0 q:1', 'deploy p:2,after=q q:2,volume'),
+    ).to.include('while p still does');
+  });
+
   it('is not taken back by p alone', () => {
     run('deploy p:1,volume,exclusive q:1', 'deploy p:2 q:2,volume,after=p');
     expect(run('undo-service p')).to.include('service q now writes');

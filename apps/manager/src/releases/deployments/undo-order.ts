@@ -3,7 +3,7 @@
  * its new dependencies, but a new service may never have run with the old ones. An undo therefore uses the reverse
  * order, unless it leads to a newer deployment. Pure.
  */
-import { takesOver, takesSite } from '#libs/compose/changes';
+import { replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
 import {
   EnxameError,
   isWanted,
@@ -233,11 +233,11 @@ export function requireWritersInTurn(
   );
   for (const { spec: giver } of wanted) {
     const live = view.serviceByName(giver.Name)?.spec;
-    for (const volume of live && live.Mode?.Replicated?.Replicas !== 0 ? writtenOnlyBy(live, giver) : []) {
+    for (const volume of live && replicasMaxOf(live) !== 0 ? writtenOnlyBy(live, giver) : []) {
       const taker = wanted.find(
         ({ spec }) =>
           writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).includes(volume) &&
-          spec.Mode?.Replicated?.Replicas !== 0 &&
+          replicasMaxOf(spec) !== 0 &&
           [live!, spec].some(isExclusive) &&
           !reachedFrom(spec.Name, after).has(giver.Name),
       );
