@@ -12,6 +12,7 @@ import {
 import { expect } from 'chai';
 import { checkRestore } from '../volume-backups/restore-rules.js';
 import { presentPromotable } from '../volumes/volumes.presenter.js';
+import { planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import { CopyAges } from './copy-ages.js';
 import { planStandbys } from './plan-standbys.js';
@@ -165,6 +166,11 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     });
   });
 
+  it('choosing the present home with "volume use" does not', async () => {
+    cluster.world.commit(planNewHome(view(), 'rows', { id: 'n1' as NodeId, hostname: 'n1' }));
+    expect(await homeAfterLoss()).to.equal('n2');
+  });
+
   describe('a restore, an import or an undo', () => {
     const why = 'because the copy is from before the last restore, import, undo or move of volume uploads';
     const replace = () => {
@@ -286,7 +292,7 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     await cluster.runFor(row().copy!.atMs + 275_000 - cluster.world.nowMs);
     expect(leases.rows(view()).size).to.equal(0);
     cluster.kill('n1');
-    expect(status()).to.contain('a takeover needs 35 seconds more, and enxame.failover.max-loss allows 5m');
+    expect(status()).to.contain('a takeover needs 45 seconds more, and enxame.failover.max-loss allows 5m');
   });
 
   it('a stretched interval does, and the status names it and a limit that would do', async () => {

@@ -40,8 +40,8 @@ export const managersMin = 3;
 export const failoverMs = 60_000;
 /** The same, while the home has the long lease for a restart of its daemon. */
 export const slowFailoverMs = failoverMs + longLeaseMs - leaseMs;
-/** No failover ends sooner after the home's last renewal. */
-const failoverMsMin = 35_000;
+/** A usual failover ends this long after the home's last renewal, if it needs an election too. */
+const usualFailoverMs = 45_000;
 
 export const whyNoLeases = ({ description }: Readonly<Node>): string | undefined =>
   description.features?.includes(failoverFeature)
@@ -111,7 +111,7 @@ export function chooseSuccessor(
     whyNoLeases(home) ??
     whyStandbyCannot(view, group, row) ??
     whyNoRoom(view, group, row) ??
-    whyTooStale(view, group, row, { nowMs, waitMs: failoverMsMin });
+    whyTooStale(view, group, row, { nowMs, waitMs: usualFailoverMs });
   return reason === undefined ? { standbyId: row.id } : { reason };
 }
 
@@ -217,7 +217,7 @@ function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, 
   return (
     whyStandbyCannot(view, group, newest) ??
     whyNoRoom(view, group, newest) ??
-    whyTooStale(view, group, newest, { nowMs, waitMs: isOffered ? 0 : failoverMsMin }) ??
+    whyTooStale(view, group, newest, { nowMs, waitMs: isOffered ? 0 : usualFailoverMs }) ??
     (isOffered
       ? `node ${home.hostname} has not confirmed its lease since the failover last became possible`
       : `node ${home.hostname} has no lease, so it may still be writing`)

@@ -76,6 +76,8 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
     ...(home === undefined ? [] : [volumeHomes.patch(home, { node, hasData: true })]),
     ...locations
       .filter(follows)
+      // Writing a location again would mark the standby's copy as one of replaced data.
+      .filter((each) => isAbandoned || each.node?.id !== node.id || (each.standIn ?? each.standInTask))
       .map((location) =>
         volumeLocations.patch(location, { node, standIn: undefined, standInTask: undefined }),
       ),
