@@ -134,6 +134,7 @@ export class ClusterConnection {
       log,
     });
     this.#worker = new TaskWorker({
+      steadyNowMs: () => performance.now(),
       node: {
         id: nodeId,
         hostname: config.nodeName,

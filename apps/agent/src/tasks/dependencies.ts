@@ -81,5 +81,7 @@ export interface TaskDependencies {
   /** Called after a fault in the task's domain. Its controller may be stuck forever, and must be replaced. */
   faulted(taskId: TaskId): void;
   nowMs(): number;
+  /** A clock that nobody can set, for durations. */
+  steadyNowMs(): number;
   log: Log;
 }

@@ -39,6 +39,7 @@ import { failingAs, failureOfExit, failureOfStart } from './failures.js';
 import { describeFault } from './volume-guard.js';
 import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
+import { Uptime } from './uptime.js';
 
 /** The result of a step: run the next one, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
@@ -54,8 +55,6 @@ const portsPollMsMax = 250;
 const portsNoticeMs = 2_000;
 /** How long a removed task waits for this node's balancer to drop it. */
 const oldRulesMsMax = 10_000;
-/** Far below the longest delay that `setTimeout` accepts. */
-const uptimeWaitMsMax = 3_600_000;
 const leaseCheckMs = 200;
 const retryMs = { first: 1000, max: 1000 };
 const gone = { error: containerGone, failure: { kind: 'container-lost' } } as const;
@@ -73,7 +72,7 @@ export class TaskController {
   #removed = false;
   #evicted = false;
   #closed = false;
-  #uptimeTimer: NodeJS.Timeout | undefined;
+  #uptime: Uptime;
   #portWait: PortWait | undefined;
   #portsAwaitedAtMs: number | undefined;
   /** Set once the client of an `enxame run` has attached. */
@@ -90,6 +89,7 @@ export class TaskController {
     this.#revision = options.revision;
     this.#containerId = containerIdOf(options.task.id);
     this.#status = options.known ?? this.#adopted();
+    this.#uptime = new Uptime(deps, this.#status.atMs);
     this.#tellNameServer();
     const domain: FaultDomain = {
       kind: 'task',
@@ -218,7 +218,7 @@ export class TaskController {
   /** Stops the controller; the container stays as it is. */
   close(): void {
     this.#closed = true;
-    clearTimeout(this.#uptimeTimer);
+    this.#uptime.stop();
     this.#tellClient?.(this.#status);
     this.#abort.abort();
     void this.#reconciler.stop();
@@ -421,17 +421,14 @@ export class TaskController {
    * call it only just after the container was seen running.
    */
   #reportUptime(): void {
-    clearTimeout(this.#uptimeTimer);
-    const upMs = this.#deps.nowMs() - this.#status.atMs;
+    const upMs = this.#uptime.ms;
     const open = (this.#task.reportAfterMs ?? []).filter((ms) => ms > (this.#status.upMs ?? 0));
     if (open.some((ms) => ms <= upMs)) {
       this.#status = { ...this.#status, upMs };
       this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
     }
-    const nextMs = Math.min(...open.filter((ms) => ms > upMs));
-    if (nextMs === Infinity) return;
-    const waitMs = Math.min(nextMs - upMs, uptimeWaitMsMax);
-    this.#uptimeTimer = setTimeout(() => this.kick('uptime'), Math.ceil(waitMs)).unref();
+    const later = open.filter((ms) => ms > upMs);
+    this.#uptime.wakeAt(later, () => this.kick('uptime'));
   }
 
   /**
@@ -441,7 +438,7 @@ export class TaskController {
   #lifetimeMs(exit: ContainerExit | undefined, failure: TaskStatus['failure']): number {
     const { atMs, upMs = 0 } = this.#status;
     const isKnown = exit !== undefined && exit.lostBy === undefined && failure?.kind !== 'unhealthy';
-    return isKnown ? Math.max(upMs, exit.finishedAtMs - atMs) : upMs;
+    return isKnown ? Math.max(upMs, Math.min(exit.finishedAtMs - atMs, this.#uptime.ms)) : upMs;
   }
 
   #ended(container: ContainerState): StepOutcome {
@@ -500,7 +497,7 @@ export class TaskController {
   }
 
   async #drain(): Promise<void> {
-    const { runtime, serverSockets, balanceOf, nowMs } = this.#deps;
+    const { runtime, serverSockets, balanceOf, steadyNowMs } = this.#deps;
     if (!this.#revision || !balanceOf(this.#task.serviceId)) return;
     await drain({
       ...drainLimitsOf(this.#revision, this.#task.leftGateway),
@@ -511,7 +508,7 @@ export class TaskController {
         const pid = runtime.get(this.#containerId)?.pid;
         return pid === undefined ? [] : serverSockets(pid);
       },
-      nowMs,
+      nowMs: steadyNowMs,
     });
   }
 
@@ -568,6 +565,7 @@ export class TaskController {
         ? { container: containerStatusOf(this.#deps, container) }
         : {}),
     };
+    if (state === 'running') this.#uptime = new Uptime(this.#deps, this.#status.atMs);
     this.#deps.records.save({ taskId: this.#task.id, status: this.#status });
     const report = { taskId: this.#task.id, status: this.#status };
     this.#deps.report(report, more.isStep ?? steps.has(state));

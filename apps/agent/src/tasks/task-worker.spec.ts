@@ -20,6 +20,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerCreateDto } from '../engine/containers/request/create-body.dto.js';
 import { image, revision, taskOf } from './testing/example-task.js';
+import { memoryPlugins } from './testing/memory-plugins.js';
 import { MemoryRuntime } from './testing/memory-runtime.js';
 import { containerIdOf } from './task-controller.js';
 import { TaskRecords } from './task-records.js';
@@ -36,6 +37,7 @@ describe('tasks of a node', () => {
   let arriving: number;
   let counted: number;
   let nowMs: () => number;
+  let clockErrorMs: number;
   let settled: Promise<void>;
   let steps: string[];
   let local: boolean;
@@ -49,10 +51,8 @@ describe('tasks of a node', () => {
   /** The service's tasks that already serve. */
   let others: EndpointItem[];
   let draining: EndpointItem[];
-  /** Plugins of services, and whether they are enabled. */
-  const installed = new Map<ServiceId, boolean>();
+  const { plugins, installed, pluginsChanged } = memoryPlugins();
   const knownToNameServer = new Set<string>();
-  let pluginsChanged = (): void => undefined;
   const lastResort = new LastResort();
 
   function startWorker(): TaskWorker {
@@ -86,21 +86,7 @@ describe('tasks of a node', () => {
         hasAnonymous: () => false,
         taskRemoved: () => undefined,
       },
-      plugins: {
-        install: async (serviceId, { remote }) => {
-          if (remote === 'broken') throw new EnxameError('not-found', 'no such plugin');
-          installed.set(serviceId, false);
-        },
-        enable: async (serviceId, isWanted) => void installed.set(serviceId, isWanted),
-        isEnabled: (serviceId) => installed.get(serviceId),
-        keepOnly: async (services) => {
-          for (const id of installed.keys()) if (!services.has(id)) installed.delete(id);
-        },
-        watch: (listener) => {
-          pluginsChanged = listener;
-          return () => undefined;
-        },
-      },
+      plugins,
       images: {
         find: () => undefined,
         pull: (reference, { auth, cluster, forTask, signal }) => {
@@ -154,7 +140,8 @@ describe('tasks of a node', () => {
         reports.push(report);
         if (isStep) steps.push(report.status.state);
       },
-      nowMs: () => nowMs(),
+      nowMs: () => nowMs() + clockErrorMs,
+      steadyNowMs: () => nowMs(),
       log: () => undefined,
     });
     made.start();
@@ -188,7 +175,7 @@ describe('tasks of a node', () => {
     connections = 0;
     arriving = 0;
     counted = 0;
-    nowMs = () => Date.now();
+    [nowMs, clockErrorMs] = [Date.now, 0];
     settled = Promise.resolve();
     steps = [];
     local = true;
@@ -256,6 +243,19 @@ describe('tasks of a node', () => {
     await eventually('the exit', () => last()?.state === 'failed');
     expect(reports.flatMap(({ status }) => status.upMs ?? [])).to.deep.equal([15, 5_000]);
   });
+
+  for (const jumpMs of [-600_000, 600_000])
+    it(`does not count a clock's jump of ${jumpMs} ms as uptime`, async () => {
+      let clockMs = 1_000_000;
+      nowMs = () => clockMs;
+      assign({ ...taskOf('running'), reportAfterMs: [10] });
+      await running();
+      [clockMs, clockErrorMs] = [clockMs + 15, jumpMs];
+      await eventually('the report', () => last()?.upMs === 15);
+      runtime.end(container, { exitCode: 1, finishedAtMs: clockMs + jumpMs });
+      await eventually('the exit', () => last()?.state === 'failed');
+      expect(last()?.upMs).to.equal(15);
+    });
 
   it('ends its tasks as shut down when the machine stops, and starts no other', async () => {
     assign(taskOf('running'));
