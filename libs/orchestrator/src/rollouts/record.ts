@@ -160,8 +160,8 @@ export function rolloutRules(service: Readonly<Service>): UpdateRules {
     return updateRules({ ...spec.RollbackConfig, Monitor, ...(order && { Order: order }) });
   }
   const config: UpdateConfig = { ...spec.UpdateConfig };
-  // The delay is the time between two replacements, so it does not apply if nothing is replaced.
-  if (replacingSinceMs === undefined) config.Delay = 0;
+  // The delay is part of a version's proof, so a proven version that replaces no task does not wait for it again.
+  if (replacingSinceMs === undefined && (isProven(service) || kind === 'check')) config.Delay = 0;
   const rules = updateRules(config);
   // Roll back instead of pausing if the service can scale to zero. Pausing relies on the old tasks, and without them
   // the service would wake with the version that failed.
