@@ -92,14 +92,17 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
   ];
 }
 
-function consequencesIn({ plan, prunes }: Report): Map<ServicePlan['service'], string[]> {
+function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service'], string[]> {
   const changes = plan.services.map(({ live, spec }) => ({ before: live?.Spec, after: spec }));
   const all = [...changes, ...(prunes ? plan.departed.map((before) => ({ before })) : [])];
   return new Map(
-    plan.services.map((each, index) => [
-      each.service,
-      [...consequencesOf(each), ...takeoverConsequences(changes[index]!, all)],
-    ]),
+    plan.services.map((each, index) => {
+      const own = consequencesOf(each);
+      const stopsFirst = fit?.services.find(({ name }) => name === each.spec.Name)?.stopsFirst;
+      if (stopsFirst && !own.some((text) => text.startsWith('is down')))
+        own.push('is down while its only task is replaced, because no node has room for a second one');
+      return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
+    }),
   );
 }
 

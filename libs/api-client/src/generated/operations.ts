@@ -1313,6 +1313,8 @@ export interface ServiceFit {
   details: Array<string>;
   /** The error that the spec's labels would cause if you deployed the spec */
   labelError?: string;
+  /** The order is start-first, but the new task fits only once the only old one has stopped */
+  stopsFirst?: boolean;
 }
 
 export interface ServiceLogLine {

@@ -2,12 +2,12 @@
  * The parts of this library that the manager needs to compare specs. The manager imports only this file, so it does not
  * load the YAML parser.
  */
-import { settingsOf, type ServiceSpec } from '#libs/model';
+import { isJob, settingsOf, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
 
-export { mountedDataOf, replicasMaxOf };
+export { mountedDataOf, replicasMaxOf, writes };
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
@@ -65,6 +65,11 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
         (text) => `takes ${what} from ${giver.before!.Name}, and ${text}`,
       );
     return [
+      ...(takesOver(change, giver) && !isJob(giver.before!) && replicasMaxOf(giver.before!) !== 0
+        ? [
+            `takes ${takesPort(change, giver) ? 'a port' : 'data'} from ${giver.before!.Name}, with downtime until it has started`,
+          ]
+        : []),
       ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];

@@ -202,11 +202,12 @@ describe('the consequences of a plan', () => {
     const [guarded, open] = ['enxame.ports.allow: 10.0.0.0/8', ''].map(
       (labels) => stackOf(withWeb(`ports: [8205:80]\n${labelled(labels)}`)).services[0]!.spec,
     );
+    const downtime = `takes a port from ${guarded!.Name}, with downtime until it has started`;
     expect(
       [open, guarded].map((after) => takeoverConsequences({ after }, [{ before: guarded }])),
     ).to.deep.equal([
-      [`takes a port from ${guarded!.Name}, and its published ports open to every address`],
-      [],
+      [downtime, `takes a port from ${guarded!.Name}, and its published ports open to every address`],
+      [downtime],
     ]);
   });
 

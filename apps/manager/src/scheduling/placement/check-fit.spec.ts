@@ -61,6 +61,18 @@ describe('checking whether services fit', () => {
     ]);
   });
 
+  it('says if a sole start-first task must stop to make room for its successor', () => {
+    const web = (reservedMib: number) =>
+      spec('web', 1, reservedMib, { UpdateConfig: { Order: 'start-first' } });
+    world.patchNode('n2' as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
+    world.createService(web(250));
+    world.runFor(100);
+    const sizes = [100, 250, 300, 500];
+    expect(sizes.filter((size) => checkFit(world, [web(size)], []).services[0]!.stopsFirst)).to.deep.equal([
+      300,
+    ]);
+  });
+
   it('leaves unchanged tasks where they are', () => {
     world.patchNode('n1' as NodeId, { spec: { Role: 'worker', Availability: 'pause' } });
     expect(counts([db])).to.deep.equal(['2/2 true']);

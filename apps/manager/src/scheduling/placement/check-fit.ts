@@ -1,6 +1,6 @@
 /**
- * Runs the scheduler on a copy of the store in which some services have new specs. Checks only the final state,
- * although a start-first update also needs room for its temporary extra tasks. Pure.
+ * Runs the scheduler on a copy of the store in which some services have new specs. Checks the final state, and whether
+ * a sole start-first task has room for its successor beside it. Pure.
  */
 import {
   invalidArgument,
@@ -50,6 +50,7 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
   const total = services.reduce((sum, service) => sum + countOf(view, service), 0);
   if (total > tasksMax)
     throw invalidArgument(`the services have ${total} tasks, but at most ${tasksMax} can be checked at once`);
+  const overlapping = services.flatMap((service) => overlappingTask(view, service) ?? []);
   for (const service of services) apply(taskChanges({ view, nowMs, newId }, service));
 
   apply(
@@ -58,8 +59,8 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
       services.map(({ id }) => id),
     ),
   );
-  const { dataOf, onPlaced } = new DataPlanner(view);
-  const { placements, unplaced } = schedule(view, { nowMs, dataOf, onPlaced });
+  const crowded = crowdedServices(view, overlapping, nowMs);
+  const { placements, unplaced } = place(view, nowMs);
   const status = { state: 'assigned', atMs: nowMs, message: '' } as const;
   apply(
     placements.map(({ task, ...fields }) => ({
@@ -73,9 +74,40 @@ export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: re
     const refused = unplaced.find(({ task }) => task.serviceId === service.id);
     const before = input.view.services.get(service.id);
     const labelError = applyRules({ view, spec: service.spec, before }).refusals[0]?.message;
-    return { ...presentFit(view, service, refused), ...(labelError !== undefined && { labelError }) };
+    return {
+      ...presentFit(view, service, refused),
+      ...(!refused && crowded.includes(service.id) && { stopsFirst: true }),
+      ...(labelError !== undefined && { labelError }),
+    };
   });
   return { fits: results.every(({ fits }) => fits), services: results };
+}
+
+function place(view: ClusterView, nowMs: number): ReturnType<typeof schedule> {
+  const { dataOf, onPlaced } = new DataPlanner(view);
+  return schedule(view, { nowMs, dataOf, onPlaced });
+}
+
+/** The only task of a start-first service, if the service's spec replaces it. */
+function overlappingTask(view: ClusterView, service: Readonly<Service>): Readonly<Task> | undefined {
+  if (service.spec.UpdateConfig?.Order !== 'start-first' || countOf(view, service) !== 1) return undefined;
+  const task = view
+    .tasksOfService(service.id)
+    .find((each) => isWanted(each) && each.status.state === 'running');
+  return task && !new TemplateComparison(view).runs(task, service.revisionId) ? task : undefined;
+}
+
+/** The services whose new task finds no node while these old tasks still run. */
+function crowdedServices(view: ClusterView, old: readonly Readonly<Task>[], nowMs: number): ServiceId[] {
+  if (old.length === 0) return [];
+  const changes = old.map((object): Change => ({ op: 'put', table: 'tasks', object }));
+  const { unplaced } = place(
+    previewChanges(view, changes, { index: view.index + 1, atMs: nowMs }).state,
+    nowMs,
+  );
+  return old.flatMap(({ serviceId }) =>
+    unplaced.some(({ task }) => task.serviceId === serviceId) ? serviceId : [],
+  );
 }
 
 function removal(view: ClusterView, name: string): Change[] {

@@ -30,6 +30,11 @@ export class ServiceFitDto {
     description: "The error that the spec's labels would cause if you deployed the spec",
   })
   labelError?: string;
+  @Field('boolean', {
+    optional: true,
+    description: 'The order is start-first, but the new task fits only once the only old one has stopped',
+  })
+  stopsFirst?: boolean;
 }
 
 export class FitDto {
