@@ -15,7 +15,7 @@ import {
 } from '#libs/model';
 import { canonical } from '../template.js';
 import { keptFields, type WayBack } from './kept-fields.js';
-import { sideBySideRefusal } from './settings.js';
+import { exclusiveRefusal, sideBySideRefusal } from './settings.js';
 
 /** The spec's labels that declare this rule. */
 function labelsWith(rule: Label['onRollback'], spec: Readonly<ServiceSpec>): [string, string][] {
@@ -98,7 +98,8 @@ function withPortLimitsOf(current: Readonly<ServiceSpec>, earlier: Readonly<Serv
  */
 function withRolloutLabelsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
   const canHaveThem =
-    !serviceLabels.cron.schedule.isSetOn(earlier) && sideBySideRefusal(earlier) === undefined;
+    !serviceLabels.cron.schedule.isSetOn(earlier) &&
+    (sideBySideRefusal(earlier) ?? exclusiveRefusal(earlier, [])) === undefined;
   return canHaveThem && !hasSameTasks(current, earlier)
     ? withLabels(earlier, labelsWith('keep', current))
     : earlier;

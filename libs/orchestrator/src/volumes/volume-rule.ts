@@ -11,6 +11,7 @@ import {
   shownTaskSpec,
   type Objections,
   type RuleInput,
+  type ServiceSpec,
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { fixedVolumesOf } from '../task-data.js';
@@ -26,6 +27,11 @@ import {
 import { hasStandbyOrLease } from './standbys.js';
 import { homeOf, isSameNode, locationsOfVolume, replicaNodes } from './tables.js';
 import { servicesMounting } from './volume-users.js';
+
+const isStopped = (spec: ServiceSpec): boolean =>
+  spec.Mode?.Replicated?.Replicas === 0 &&
+  !serviceLabels.scale.range.isSetOn(spec) &&
+  !serviceLabels.cron.schedule.isSetOn(spec);
 
 export function* volumeRule({ view, spec, before }: RuleInput): Objections {
   yield* trialWarning({ view, spec, before });
@@ -46,8 +52,11 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
           ? `volume ${volume} is no longer pinned once its node has answered. If that node is unavailable later, tasks start elsewhere without the data`
           : `volume ${volume} is no longer pinned: if its node is unavailable, tasks start elsewhere without the data`;
     const wasWritable = stored && fixedVolumesOf(stored.TaskTemplate).get(volume);
-    const writer = others.find((other) => !isJob(other) && fixedVolumesOf(other.TaskTemplate).get(volume));
-    if (isWritable && !wasWritable && writer !== undefined)
+    const writer = others.find(
+      (other) => !isJob(other) && !isStopped(other) && fixedVolumesOf(other.TaskTemplate).get(volume),
+    );
+    const beginsToWrite = isWritable && !isStopped(spec) && (!wasWritable || isStopped(stored!));
+    if (beginsToWrite && writer !== undefined)
       yield secondWriterWarning({ volume, first: writer.Name, second: spec.Name });
     if (wasWritable === undefined && !isPerNode(spec)) yield* splitWarning({ view, spec }, volume);
     if (!isPerNode(spec) && needsSeveralNodes(spec))

@@ -1,5 +1,5 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
-import { mountedDataOf, replicasMaxOf } from '#libs/compose/changes';
+import { mountedDataOf, replicasMaxOf, writes as writesData } from '#libs/compose/changes';
 import {
   EnxameError,
   isJob,
@@ -12,20 +12,17 @@ import {
 } from '#libs/model';
 import { isHalted, isScheduled } from '#libs/orchestrator';
 
-/** Host paths and remote volumes count as volumes here. */
-const writtenBy = (spec: ServiceSpec | undefined): string[] =>
-  (spec === undefined || isJob(spec) ? [] : mountedDataOf(spec)).flatMap(({ kind, name, isWritable }) =>
-    isWritable && kind !== 'template' ? name : [],
-  );
-
+/** Host paths and remote volumes count as volumes here. A job works beside its database on purpose. */
 export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
-  writtenBy(spec).includes(volume);
+  spec !== undefined && !isJob(spec) && writesData(spec, volume);
 
 export const isExclusive = (spec: ServiceSpec): boolean => settingsOf(spec).volumes.isExclusive;
 
 /** The volumes that `spec` writes to, and `other` does not. */
 export const writtenOnlyBy = (spec: ServiceSpec, other: ServiceSpec | undefined): string[] =>
-  writtenBy(spec).filter((name) => !writes(other, name));
+  mountedDataOf(spec).flatMap(({ kind, name }) =>
+    kind !== 'template' && writes(spec, name) && !writes(other, name) ? name : [],
+  );
 
 export interface Rival {
   service: Readonly<Service>;
@@ -37,13 +34,14 @@ export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
   if (replicasMaxOf(spec) === 0) return [];
   const isWriter = (other: Readonly<Service>, volume: string): boolean =>
     writes(other.spec, volume)
-      ? replicasMaxOf(other.spec) !== 0 && !isHalted(other)
+      ? !isHalted(other)
       : view
           .tasksOfService(other.id)
           .filter((task) => isWanted(task) && !isTerminal(task.status.state))
           .flatMap(({ revisionId }) => view.revisions.get(revisionId)?.taskTemplate ?? [])
           .some((TaskTemplate) => writes({ ...other.spec, TaskTemplate }, volume));
-  return writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).flatMap((volume) =>
+  const live = view.serviceByName(spec.Name);
+  return writtenOnlyBy(spec, live && !isHalted(live) ? live.spec : undefined).flatMap((volume) =>
     [...view.services.all()]
       .filter((other) => other.spec.Name !== spec.Name && !isJob(other.spec))
       .filter((other) => {

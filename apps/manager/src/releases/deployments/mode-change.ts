@@ -22,6 +22,7 @@ import { goesToOlder, mayHaveRun } from './paused-update.js';
 import { isDataRestored, plainly } from './service-steps.js';
 import { fingerprintOf, runsOnce } from './stack-content.js';
 import { stopIfGivenUp } from './step-writes.js';
+import { withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { withRecordedImage } from './unpinned-images.js';
 
@@ -77,7 +78,12 @@ export function returnToOldMode(
   const isExact = fingerprintOf(old.spec) === step.fingerprint;
   const draft = new Transaction({ ...context, ...(isExact && { access: rootAccess() }), author: 'enxame' });
   if (failed !== undefined) draft.add(planRemoval(draft.context, failed));
-  const { spec } = withRecordedImage(draft.view, old, []);
+  const { spec, step: warned } = withoutTakenPorts(
+    draft.view,
+    {},
+    withRecordedImage(draft.view, old, []).spec,
+    step,
+  );
   const former = onFormerService(draft.context, spec, (renamed, service) =>
     planRestore(renamed, service, { spec, auth: old.auth, action: 'restored' }),
   );
@@ -91,7 +97,7 @@ export function returnToOldMode(
 
   const { isNew: _isNew, keepsSites: _keepsSites, ...rest } = step;
   const doubt = `it is back as deployment ${old.number} left it, without later changes by other means`;
-  const back = { ...rest, objectId, warnings: [...(step.warnings ?? []), ...(isExact ? [] : [doubt])] };
+  const back = { ...rest, objectId, warnings: [...(warned.warnings ?? []), ...(isExact ? [] : [doubt])] };
   return isCancelled
     ? { ...back, text: 'cancelled; the update is rolled back' }
     : { ...back, state: 'running', text: rollingBack + step.text.replace(/; it never started.*/, '') };

@@ -66,10 +66,16 @@ export function endPausedUpdate(
   const back = canGoBack
     ? withoutTakenPorts(view, service, rollbackTarget(view, service).spec, rest)
     : undefined;
-  const rollback = back && planAutomaticRollback(context, service, { reason, failedTask }, back.spec);
+  // The orchestrator may have tried to go back with a port that is taken.
+  const failure = { reason: reason.split('. Cannot roll back:')[0]!, failedTask };
+  const rollback = back && planAutomaticRollback(context, service, failure, back.spec);
   if (back && rollback?.refusals.length === 0) {
     transaction.add(rollback.changes.map((change) => withStableVersion(change, proven)));
-    return { ...back.step, state: 'running', text: `rolling back: ${step.text}` };
+    return {
+      ...back.step,
+      state: 'running',
+      text: `rolling back: ${step.text.split('. Cannot roll back:')[0]}`,
+    };
   }
   if (!isPaused || isLeftToUndo) return undefined;
   if (running.some(({ cause }) => cause !== 'restart') || oldServes) {

@@ -54,6 +54,13 @@ import {
   stopIfGivenUp,
   withdraw,
 } from './step-writes.js';
+import {
+  handoverNote,
+  mayUndoHandovers,
+  reclaimPorts,
+  strandedHandovers,
+  unclaimedPorts,
+} from './stranded-handovers.js';
 import { takeBack } from './take-back.js';
 import { hasLostPorts, returnPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
@@ -156,10 +163,15 @@ export function planDeployment(
             returnPorts(transaction, step) ??
             step,
         );
+  const stranded = (): ReturnType<typeof strandedHandovers> =>
+    strandedHandovers(input.view, deployment, steps, trafficFault);
+  let outcome = transaction.changes.length === 0 ? outcomeOf(deployment, steps, input.view) : {};
   const awaitsPorts =
-    steps.some(hasLostPorts) && Math.abs(input.nowMs - deployment.updatedAtMs) < portReleaseMs;
-  let outcome =
-    transaction.changes.length === 0 && !awaitsPorts ? outcomeOf(deployment, steps, input.view) : {};
+    steps.some(hasLostPorts) ||
+    (isUnsuccessful(outcome) && unclaimedPorts(input.view, stranded()).length > 0);
+  if (awaitsPorts && Math.abs(input.nowMs - deployment.updatedAtMs) < portReleaseMs) outcome = {};
+  const reclaimed = isUnsuccessful(outcome) ? reclaimPorts(transaction, stranded()) : undefined;
+  if (reclaimed !== undefined) outcome = { notes: [...deployment.notes, reclaimed] };
   const unreached =
     outcome.state === 'succeeded'
       ? (routeFailure(input.view, steps) ?? requestDoubt(steps))
@@ -179,7 +191,7 @@ export function planDeployment(
   if (fields.state === 'succeeded' && !isUndo)
     fields.notes = [...deployment.notes, ...leftOutNotes(input, deployment)];
   // Once another step has failed, failing requests may be only its consequence.
-  if (fields.state === 'failed' || fields.state === 'cancelled')
+  if (isUnsuccessful(fields))
     refuteVersions(transaction, deployment, steps, steps.some(hasFailed) ? () => undefined : trafficFault);
   if (fields.state === 'succeeded' && deployment.kind === 'deploy')
     fields.steps = removeParked(transaction, fields.steps!);
@@ -196,9 +208,13 @@ export function planDeployment(
       fields.notes = [...deployment.notes, 'Nothing was undone, because the stack may work by now.'];
   } else if (
     fields.state === 'failed' &&
-    (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))
+    (deployment.onFailure === 'rollback' ||
+      takesUndoBack(input.view, deployment, steps) ||
+      mayUndoHandovers(input.view, deployment, steps, stranded()))
   )
     return { changes: withUndo(transaction, deployment, steps, fields), watches };
+  if (isUnsuccessful(fields))
+    fields.notes = [...(fields.notes ?? deployment.notes), ...stranded().map(handoverNote)];
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }
 
@@ -236,6 +252,7 @@ function isAboutToPrune({ kind, cancel }: Readonly<Deployment>, steps: readonly 
   );
 }
 
+const isUnsuccessful = ({ state }: Fields): boolean => state === 'failed' || state === 'cancelled';
 const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);
 const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
 const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);

@@ -15,7 +15,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { latestRollout, stableVersion, withImage } from '#libs/orchestrator';
+import { isHalted, latestRollout, stableVersion, withImage } from '#libs/orchestrator';
 import { documentOf } from '../../api/edge/body.js';
 import { requireInScope, type Named } from '../../api/routing/index.js';
 import { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
@@ -39,24 +39,22 @@ import {
   type ServiceChanges,
   type Step,
 } from './deployment-table.js';
-import { isUnreleased } from './failed-versions.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
-import { withSitesOf } from './site-handover.js';
 import { planSnapshot } from './snapshot-rules.js';
 import {
   contentOf,
   differencesOf,
   fingerprintOf,
   isPartOf,
+  isSameSpec,
   loginOf,
   runsOnce,
   servicesOf,
 } from './stack-content.js';
-import { hasLostPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { requireWritersInTurn, withSiteOrder } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
@@ -182,8 +180,14 @@ function lastProven(view: ClusterView, stack: string, present: DeployedService):
   // A back end stays stable even if it is why its deployment failed.
   const { content } = historyOf(view, stack).findLast(({ state }) => state === 'succeeded') ?? {};
   const released = content?.services.find(({ spec }) => spec.Name === present.spec.Name);
-  const hasFailed = historyOf(view, stack).at(-1)?.state === 'failed';
-  if (released !== undefined && hasFailed && isUnreleased(view, stack, service)) return released;
+  const last = historyOf(view, stack).findLast(
+    ({ kind, steps }) => kind === 'existing' || steps.some(({ objectId }) => objectId === service.id),
+  );
+  const failed =
+    last?.state === 'failed'
+      ? last.content.services.find(({ spec }) => spec.Name === present.spec.Name)
+      : undefined;
+  if (released && failed && isSameSpec(view, service.spec, failed.spec)) return released;
   const stable = stableVersion(view, service);
   if (stable === undefined) return { ...present, isUnproven: true };
   return { ...present, spec: stable.spec, auth: view.revisions.get(stable.revisionId)?.registryAuth };
@@ -207,7 +211,12 @@ function recordExisting(
   if (restored.length === 0) return [];
   // Scaling makes no new version. But nobody reviews an automatic undo, so that must not revert a replica count either.
   const ignored = onFailure === 'rollback' ? ['force_update'] : ['force_update', 'replicas'];
-  const changed = changedByOthers(view, history, restored, ignored);
+  const changed = changedByOthers(
+    view,
+    history,
+    restored.filter((service) => !isHalted(service)),
+    ignored,
+  );
   if (!isFirst && changed.length === 0) return [];
   if (!restored.every((service) => isUp(view, service)))
     return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];
@@ -239,30 +248,25 @@ function changedByOthers(
       ({ state, kind, steps }) =>
         state === 'succeeded' && (kind !== 'deploy' || steps.some((step) => step.name === name)),
     );
-  // A failed deployment may itself have left a service with its old routes, or with the digest of its old image.
-  const deployedAs = (live: ServiceSpec): ServiceSpec[] =>
-    history.slice(Math.max(0, lastSuccessWith(live.Name))).flatMap(({ content, steps }) => {
-      const service = content.services.find(({ spec }) => spec.Name === live.Name);
+  const deployedAs = ({ Name }: ServiceSpec): ServiceSpec[] =>
+    history.slice(Math.max(0, lastSuccessWith(Name))).flatMap(({ content }) => {
+      const service = content.services.find(({ spec }) => spec.Name === Name);
       if (service === undefined) return [];
-      const keepsSites = steps.some((step) => step.name === live.Name && step.keepsSites);
       return [
-        keepsSites ? withSitesOf(live, service.spec) : service.spec,
+        service.spec,
         pinnedSpecOf(service),
         ...(service.image ? [withImage(service.spec, service.image)] : []),
       ];
     });
-  const portless = new Set(
-    history.slice(lastSuccess).flatMap(({ steps }) => steps.filter(hasLostPorts).map(({ name }) => name)),
-  );
-  const isSame = (live: ServiceSpec, spec: ServiceSpec): boolean =>
-    differencesOf(
-      view,
-      live,
-      portless.has(live.Name) ? { ...spec, EndpointSpec: live.EndpointSpec } : spec,
-    ).every(({ field }) => ignoredFields.includes(field));
-  return services.flatMap(({ spec: live }) =>
-    deployedAs(live).some((spec) => isSame(live, spec)) ? [] : live.Name,
-  );
+  // Compare field by field, because a failed deployment may itself leave a mix, such as old routes on a new version.
+  return services.flatMap(({ spec: live }) => {
+    const [first, ...rest] = deployedAs(live).map((spec) =>
+      differencesOf(view, live, spec).map(({ field }) => field),
+    );
+    const isByOthers = (field: string): boolean =>
+      !ignoredFields.includes(field) && rest.every((fields) => fields.includes(field));
+    return first === undefined || first.some(isByOthers) ? live.Name : [];
+  });
 }
 
 function naming(subject: string, take: () => void): void {

@@ -91,6 +91,22 @@ describe('a volume of service p', () => {
     expect(run('promote r', 'quietly 60')).to.include('service p now writes');
   });
 
+  it('is not taken back by a rollback from 0 replicas', () => {
+    run('deploy p:1,volume,exclusive', 'deploy p:2,volume,exclusive,replicas=0 q:2,volume,after=p');
+    expect(run('rollback p', 'show')).to.include('p: no task');
+  });
+
+  it('is not taken back by an undo from a writer outside the stack', () => {
+    run('deploy p:1,volume,exclusive', 'deploy p:2', 'outsider 1,volume');
+    expect(run('undo')).to.include('service outsider now writes');
+  });
+
+  it('does not come back with the blue-green label that its service had meanwhile', () => {
+    run('deploy p:1,volume,exclusive', 'deploy p:2,manual', 'promote p', 'undo');
+    expect(run('restart p', 'spec p')).to.include('demo:1');
+    expect(stage.world.view.serviceByName('shop_p')!.spec.Labels).to.not.have.property('enxame.rollout');
+  });
+
   it('keeps its renamed writer if the rename is cancelled', () => {
     run('deploy p:1,volume');
     stage.run('deploy q:2,volume prune=service:p:first');

@@ -39,7 +39,7 @@ import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored, plainly, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
-import { withoutTakenPorts } from './taken-ports.js';
+import { releaseTakenPorts, withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { rivalOf } from './undo-order.js';
 
@@ -331,6 +331,8 @@ export function stopIfGivenUp(
       ...step,
       text: `${step.text}; it is running and stays, because the stack may need it now. To remove it, run: docker service rm ${step.name}`,
     };
+  // A transaction changes a service only once, so the next one stops it.
+  if (releaseTakenPorts(transaction, service)) return { ...step, isNew };
   transaction.add([halt(service)]);
   return { ...step, text: `${step.text}; it is stopped until the next deployment` };
 }

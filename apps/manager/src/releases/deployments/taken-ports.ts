@@ -1,10 +1,10 @@
 /** A port that a deployment has handed to another service must not keep a failed version running. Pure. */
 import { publishedPortsOf } from '#libs/compose/changes';
-import type { ClusterView, Service, ServiceSpec } from '#libs/model';
+import { stackLabel, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { findPortConflict } from '#libs/network';
 import { specHistory } from '#libs/orchestrator';
 import { planUpdate } from '../../objects/services/service-changes.js';
-import type { Step } from './deployment-table.js';
+import { historyOf, type Step } from './deployment-table.js';
 import type { Transaction } from './transaction.js';
 
 const warningStart = 'it went back without port';
@@ -15,7 +15,7 @@ export const hasLostPorts = ({ warnings = [] }: Step): boolean =>
 /** For a service that goes back to `spec`: leaves out the ports that it cannot have back, and adds a warning to its step. */
 export function withoutTakenPorts(
   view: ClusterView,
-  { id }: Readonly<Service>,
+  { id }: Partial<Pick<Service, 'id'>>,
   spec: ServiceSpec,
   step: Step,
 ): { spec: ServiceSpec; step: Step } {
@@ -57,4 +57,23 @@ export function returnPorts(transaction: Transaction, step: Step): Step | undefi
   if (refusals.length > 0) return undefined;
   transaction.add(changes);
   return { ...step, warnings: warnings.filter((each) => each !== warning) };
+}
+
+/** For a service that is about to be stopped: frees the ports that it took from services which could have them back. */
+export function releaseTakenPorts(transaction: Transaction, service: Readonly<Service>): boolean {
+  const { view, context } = transaction;
+  const { spec, version } = service;
+  const served = historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(
+    ({ state }) => state === 'succeeded',
+  );
+  const taken = (served?.content.services ?? []).flatMap((other) =>
+    other.spec.Name !== spec.Name && view.serviceByName(other.spec.Name) ? publishedPortsOf(other.spec) : [],
+  );
+  const own = spec.EndpointSpec?.Ports ?? [];
+  const Ports = own.filter(({ PublishedPort = 0 }) => !taken.includes(PublishedPort));
+  if (Ports.length === own.length) return false;
+  const without = { ...spec, EndpointSpec: { ...spec.EndpointSpec, Ports } };
+  const { changes } = planUpdate(context, service, without, { version });
+  transaction.add(changes);
+  return changes.length > 0;
 }

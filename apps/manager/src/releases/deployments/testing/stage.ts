@@ -133,7 +133,7 @@ function serviceOf(text: string): ServiceRequestDto {
   if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
   if (has('exclusive')) {
     spec.Labels!['enxame.volumes.exclusive'] = 'true';
-    spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
+    if (!has('volume')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
     spec.UpdateConfig = { Order: 'start-first' };
   }
   return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
@@ -535,7 +535,11 @@ export class Stage {
     if (open === undefined) return;
     if (open.content.services.some(({ spec }) => spec.EndpointSpec?.Ports?.length)) {
       const { changes } = planDeployment({ view, nowMs, newId: this.world.newId }, open, this.#watches);
-      expect(JSON.stringify(changes)).to.not.match(/already in use(?! by service 'shop_outsider')/);
+      const holder = /cannot \w+ service [^"]*already in use by service '(\w+)'/.exec(
+        JSON.stringify(changes),
+      );
+      if (holder)
+        expect(view.serviceByName(holder[1]!)!.spec.EndpointSpec?.Ports ?? []).to.not.have.length(0);
     }
     for (const step of open.steps)
       if (step.isJob && step.state === 'running' && !step.hasWritten)
