@@ -353,6 +353,13 @@ describe('plans for machines', () => {
     );
   const all = (fields: Partial<MachineFacts> = {}): MachineFacts[] =>
     four.map((_, place) => member(place + 1, four, fields));
+  it('upgrades the home of a volume that fails over just before the leader', () => {
+    const members = all().map((machine, place) => ({ node: four[place]!, machine }));
+    const target = { version: '0.3.0', build: '0.3.0', packageFor: () => ({ file: 'new.deb', sum: 'new' }) };
+    const names = (homes: string[]) => planUpgrade(members, target, homes).steps.map(({ name }) => name);
+    const [first, second, third, leader] = names([]);
+    expect(names([first!, leader!])).to.deep.equal([second, third, first, leader]);
+  });
   const down = four.map((node) => (node.id === 'n3' ? { ...node, isUp: false, isWell: false } : node));
   const newer = { version: '0.3.0', packageSum: 'new' };
   const upgrades: [

@@ -80,7 +80,7 @@ touch "$file"
 # An earlier installation may have been interrupted. If it fails again, this package may be the repair.
 dpkg --configure -a > /dev/null 2>&1 || true
 install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock::Timeout=120 "$file" < /dev/null; }
-install > "$log" 2>&1 || { apt-get -qq update && install; } > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
+install > "$log" 2>&1 || { apt-get -qq update && install; } >> "$log" 2>&1 || { tail -n 40 "$log" >&2; exit 1; }
 echo "$(enxame --version) $(sha256sum "$file" | cut -d' ' -f1)" > "$folder/installed"
 ls -t "$folder"/*.deb | tail -n +3 | xargs -r rm -f
 ${awaitingNode(120)}

@@ -22,8 +22,14 @@ export interface UpgradePlan {
   steps: Extract<Step, { do: 'install' }>[];
 }
 
-export function planUpgrade(members: readonly Member[], target: Target): UpgradePlan {
-  const ordered = [...members].sort((a, b) => rank(a.node) - rank(b.node) || byName(a.node, b.node));
+export function planUpgrade(
+  members: readonly Member[],
+  target: Target,
+  homes: readonly string[] = [],
+): UpgradePlan {
+  const ordered = [...members].sort(
+    (a, b) => rank(a.node, homes) - rank(b.node, homes) || byName(a.node, b.node),
+  );
   const ends = ordered.map((member) => stepOf(member, target));
   const problems = ends.filter((end) => typeof end === 'string');
   if (problems.length > 0) return { problems, steps: [] };
@@ -32,10 +38,13 @@ export function planUpgrade(members: readonly Member[], target: Target): Upgrade
 
 /**
  * Order of upgrades. Broken nodes come first: they have nothing to lose, and their version may be the cause. The leader
- * comes last, so that it hands over only once, to a manager of the new version.
+ * comes last, so that it hands over only once, to a manager of the new version. Just before it come the `homes` of
+ * volumes that fail over by themselves, so that a version that does not start is first tried elsewhere.
  */
-function rank({ isUp, isManager, isLeader }: ClusterNode): number {
-  return !isUp ? 0 : !isManager ? 1 : !isLeader ? 2 : 3;
+function rank({ name, isUp, isManager, isLeader }: ClusterNode, homes: readonly string[]): number {
+  if (!isUp) return 0;
+  if (isLeader) return 4;
+  return homes.includes(name) ? 3 : isManager ? 2 : 1;
 }
 
 export function byName(a: ClusterNode, b: ClusterNode): number {

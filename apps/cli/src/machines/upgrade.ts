@@ -19,6 +19,7 @@ import { type MachineFacts } from './machine-facts.js';
 import { callNode, machineAt, userPrefixOf, type Machine } from './machine.js';
 import { reinstallOnlyManager } from './only-manager.js';
 import { targetOf } from './package-file.js';
+import { awaitingNode } from './run-step.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 import {
   autolockWarnings,
@@ -46,11 +47,13 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
     await reinstallOnlyManager(error, target, options);
     return membersOf(hosts, options.name);
   });
-  const { problems, steps } = planUpgrade(members, target);
   console.log(`${table(members).join('\n')}\n`);
   const managers = members.flatMap(({ node, machine }) =>
     node.isManager && typeof machine !== 'string' ? [machineAt(machine.host)] : [],
   );
+  const standbys = await standbysOf(managers);
+  const homes = standbys.flatMap(({ home, isAutomatic }) => (isAutomatic === undefined ? [] : (home ?? [])));
+  const { problems, steps } = planUpgrade(members, target, homes);
   problems.unshift(...downgradeProblems(await featuresOf(managers), target.version));
   if (problems.length > 0) throw refusal(problems);
   if (steps.length === 0) return console.log(`Every node already runs Enxame ${target.version}.`);
@@ -58,10 +61,10 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const wrong = await judge.begin();
   if (wrong.length > 0) console.log(`Existing problems, which the upgrade ignores\n${wrong.join('\n')}\n`);
   if (members.some(({ machine }) => typeof machine !== 'string' && machine.node?.hasAutolock))
-    for (const warning of autolockWarnings(members, await standbysOf(managers)))
-      console.error(`Warning: ${warning}`);
+    for (const warning of autolockWarnings(members, standbys)) console.error(`Warning: ${warning}`);
   await confirm(steps, options);
-  for (const step of steps) await upgradeNode(step, judge, rollbackHint(step, options));
+  for (const step of steps)
+    await upgradeNode(step, judge, rollbackHint(step, options), homes.includes(step.name));
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
 }
 
@@ -146,10 +149,11 @@ async function upgradeNode(
   step: UpgradePlan['steps'][number],
   judge: ClusterJudge,
   back: string,
+  isHome: boolean,
 ): Promise<void> {
   const machine = machineAt(step.host);
-  await runStep(step, { machine: machineAt, manager: () => machine }).catch((cause: Error) => {
-    throw new UserError(`${cause.message}${back}`, { cause });
+  await runStep(step, { machine: machineAt, manager: () => machine }).catch(async (cause: Error) => {
+    throw new UserError(`${cause.message}${back}${isHome ? await rescueHome(step) : ''}`, { cause });
   });
   try {
     await judge.untilWhole(machine, step.name);
@@ -160,6 +164,23 @@ async function upgradeNode(
       { cause: error },
     );
   }
+}
+
+/** Reinstalls the earlier version if the daemon is down, because a user could not do so before the standby takes over. */
+async function rescueHome({ host, name, from, version }: UpgradePlan['steps'][number]): Promise<string> {
+  const machine = machineAt(host);
+  const succeeds = (work: Promise<unknown>): Promise<boolean> =>
+    work.then(
+      () => true,
+      () => false,
+    );
+  if (await succeeds(machine.run(awaitingNode(0)))) return '';
+  const before = releaseOf(from) ?? version;
+  const reach = { machine: machineAt, manager: () => machine };
+  return before !== version &&
+    (await succeeds(runStep({ do: 'install', host, name, version: before }, reach)))
+    ? `\n${name} is back on Enxame ${before}, because it has volumes whose standby takes over from a node that stays away.`
+    : `\nIf ${name} stays away for a minute, the standbys of its volumes take over, and the writes of that time are lost. To avoid that, set the label enxame.failover=manual now.`;
 }
 
 function rollbackHint({ from, version }: UpgradePlan['steps'][number], { name }: UpgradeOptions): string {
