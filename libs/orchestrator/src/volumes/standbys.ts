@@ -101,6 +101,8 @@ export interface Lease extends ObjectMeta {
   isConfirmed?: true | undefined;
   /** A leader may have granted a long lease, for an agent's restart. */
   isExtended?: true | undefined;
+  /** When a failover expects to have outlasted it, by the leader's clock. Only a forecast, which permits nothing. */
+  outlastedAtMs?: number;
 }
 
 export const leases = new FeatureTable<Lease>({ name: 'volume-failover/lease', isStatus: true });

@@ -109,6 +109,15 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       expect(await homeAfterLoss()).to.equal('n2');
     });
 
+  it('a long lease that outlasts the max-loss does, and the status says so at once', async () => {
+    cluster.deploy({ ...labels, 'enxame.failover.max-loss': '75s' });
+    cluster.renewLeases({ isLong: true });
+    cluster.kill('n1');
+    await cluster.runFor(5_000);
+    expect(status()).to.contain('a takeover needs').and.not.contain('is taking over');
+    expect(standbyStates(view(), cluster.world.nowMs)[0]!.failover!.isReady).to.equal(false);
+  });
+
   describe('a service that shares the volumes', () => {
     const warningsFor = (Labels: Record<string, string>): unknown[] => {
       const spec = { ...view().serviceByName('web')!.spec, Labels };

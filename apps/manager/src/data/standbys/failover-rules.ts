@@ -224,6 +224,25 @@ function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, 
   );
 }
 
+/** Stores how long a failover must still wait, so that it is given up at once if the copy would be too old by then. */
+export function planForecast(
+  view: ClusterView,
+  leaseId: string,
+  { nowMs, waitMs }: { nowMs: number; waitMs: number },
+): Change[] {
+  const lease = leases.rows(view).get(leaseId);
+  if (lease === undefined || waitMs > slowFailoverMs) return [];
+  const outlastedAtMs = Math.floor(nowMs + waitMs);
+  return Math.abs(outlastedAtMs - (lease.outlastedAtMs ?? 0)) < 2_000
+    ? []
+    : [leases.patch(lease, { outlastedAtMs })];
+}
+
+/** A forecast beyond the longest wait is from a clock that has been set back since. */
+function forecastWaitMs({ outlastedAtMs = 0 }: Readonly<Lease>, nowMs: number): number {
+  return outlastedAtMs - nowMs > slowFailoverMs ? 0 : Math.max(0, outlastedAtMs - nowMs);
+}
+
 type Verdict = { standbyId: string; to: NodeReference; reason?: undefined } | { reason: string };
 
 /** Says whether the standby may take over by itself from `home`, which is down. The promotion then waits for the lease to end. */
@@ -244,6 +263,6 @@ export function judgeFailover(
   if (reason !== undefined) return { reason };
   const node = resolveNode(view, row.node!);
   if (!isUp(node)) return { reason: `node ${row.node!.hostname} is reconnecting` };
-  const stale = whyTooStale(view, group, row, { nowMs, waitMs: 0 });
+  const stale = whyTooStale(view, group, row, { nowMs, waitMs: forecastWaitMs(lease!, nowMs) });
   return stale === undefined ? { standbyId: row.id, to: referenceTo(node) } : { reason: stale };
 }

@@ -33,7 +33,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { CopyAges } from './copy-ages.js';
-import { leaseToOutlast } from './failover-rules.js';
+import { leaseToOutlast, planForecast } from './failover-rules.js';
 import { imageErrorLine, imageOf } from './image-errors.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
@@ -408,7 +408,7 @@ export class StandbyJobs {
     lease: Readonly<Lease>,
     signal: AbortSignal,
   ): Promise<void> {
-    const { store, nodes, remainingMs, sleep } = this.#deps;
+    const { store, nodes, remainingMs, sleep, clock } = this.#deps;
     const query = promotions.rows(store.view()).get(standbyId)?.isAutomatic ? '?automatic=1' : '';
     for (;;) {
       const path = `/${standbyId}/standby/revoke${query}`;
@@ -417,6 +417,8 @@ export class StandbyJobs {
         remainingMs(lease),
       );
       if (waitMs <= 0) return;
+      const forecast = planForecast(store.view(), lease.id, { nowMs: clock.nowMs(), waitMs });
+      if (forecast.length > 0) await store.propose(forecast).catch(() => undefined);
       await sleep(Math.ceil(Math.min(waitMs, leaseCheckMs)), signal);
     }
   }

@@ -313,7 +313,7 @@ export class StandbyWorld {
     }
     world.runFor(ms);
     this.#setDivergedAside();
-    this.#renewLeases();
+    this.renewLeases();
     const strays = [...world.view.tasks.all()].filter(
       (task) =>
         isWanted(task) &&
@@ -325,13 +325,13 @@ export class StandbyWorld {
       this.#violations.push(new Error(`a task runs on ${strays[0]!.nodeId}, away from its data`));
   }
 
-  #renewLeases(): void {
+  renewLeases({ isLong = false } = {}): void {
     const { world } = this;
     for (const { id, holderId: nodeId, volumes, standbyId } of leases.rows(world.view).all()) {
       if (world.agents.isDead(nodeId)) continue;
       const request = {
         nodeId,
-        renewal: { held: [id], volumes, isLong: false },
+        renewal: { held: [id], volumes, isLong },
         wallMs: this.#clock.nowMs(),
       };
       world.commit(
