@@ -1,4 +1,5 @@
 /** `enxame upgrade`: installs another version on every node, one at a time. Running it again continues where it stopped. */
+import type { Operations } from '#libs/api-client';
 import { aligned } from '../output.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { UserError } from '../user-error.js';
@@ -63,8 +64,15 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   if (members.some(({ machine }) => typeof machine !== 'string' && machine.node?.hasAutolock))
     for (const warning of autolockWarnings(members, standbys)) console.error(`Warning: ${warning}`);
   await confirm(steps, options);
-  for (const step of steps)
+  const earlier = await takeoversOf(managers, standbys);
+  for (const step of steps) {
     await upgradeNode(step, judge, rollbackHint(step, options), homes.includes(step.name));
+    const takeovers = (await takeoversOf(managers, standbys)).filter((each) => !earlier.includes(each));
+    if (takeovers.length > 0)
+      throw new UserError(
+        `the upgrade stopped after installing Enxame ${step.version} on ${step.name}, because a node was away for too long:\n${takeovers.join('\n')}\nSee "enxame status". Run the same command again to continue.`,
+      );
+  }
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
 }
 
@@ -87,6 +95,23 @@ function standbysOf(managers: readonly Machine[]): Promise<Standby[]> {
     ({ standbys }) => standbys,
     () => [],
   );
+}
+
+/** Describes each standby's latest failover, and any that was given up. The status no longer shows one that is over. */
+async function takeoversOf(managers: readonly Machine[], standbys: readonly Standby[]): Promise<string[]> {
+  const lines: string[] = [];
+  for (const { volumes } of standbys.filter(({ isAutomatic }) => isAutomatic !== undefined)) {
+    const ask = (manager: Machine): Promise<Operations['getVolumePromotion']['response']> =>
+      callNode(manager, 'GET', `/enxame/v1/volumes/${volumes[0]}/promotion`);
+    const { from, to, lostSince, state } =
+      (await Promise.any(managers.map(ask)).catch(() => undefined)) ?? {};
+    const names = volumes.join(', ');
+    if (lostSince !== undefined)
+      lines.push(`  ${names} failed over from ${from} to ${to}, without the writes since ${lostSince}`);
+    else if (state === 'failed')
+      lines.push(`  ${names} began to fail over from ${from}, and its services may have been restarted`);
+  }
+  return lines;
 }
 
 /**
