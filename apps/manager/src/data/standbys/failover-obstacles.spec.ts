@@ -180,6 +180,12 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(await homeAfterLoss()).to.equal('n2');
   });
 
+  it('accepting a new volume with "volume use" does, before any round has noticed it', async () => {
+    const copy = { createdAtMs: cluster.world.nowMs };
+    cluster.world.commit(planNewHome(view(), 'rows', { id: 'n1' as NodeId, hostname: 'n1' }, copy));
+    expect(await homeAfterLoss()).to.equal('n1');
+  });
+
   describe('a restore, an import or an undo', () => {
     const why = 'because the copy is from before the last restore, import, undo or move of volume uploads';
     const replace = () => {

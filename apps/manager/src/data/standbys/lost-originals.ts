@@ -23,6 +23,12 @@ export function originalsOf(view: ClusterView, volumes: readonly string[]): Orig
   );
 }
 
+/** A volume from a move, a restore or a promotion is newer than the original, but came with its data. */
+export const isCreatedAgain = (
+  { createdAtMs, moveId }: { createdAtMs?: number | undefined; moveId?: string | undefined },
+  originalAtMs = createdAtMs,
+): boolean => createdAtMs !== originalAtMs && moveId === undefined;
+
 /**
  * Returns a message if the home node has lost a volume. `recordedLossOf` recognizes these messages by their last words.
  */
@@ -36,8 +42,7 @@ export async function findLoss(
     const { volume } = await nodes.facts(home, name, signal);
     if (volume === undefined || volume.hasNoDirectory)
       return `the data of volume ${name} is missing on ${home.hostname}`;
-    // A volume from a move, a restore or a promotion is newer than the original, but came with its data.
-    if (volume.createdAtMs !== createdAtMs && volume.moveId === undefined)
+    if (isCreatedAgain(volume, createdAtMs))
       return `volume ${name} was removed and created again on ${home.hostname}`;
   }
   return undefined;

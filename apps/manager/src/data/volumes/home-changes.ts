@@ -23,6 +23,7 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 import { leaseToOutlast } from '../standbys/failover-rules.js';
+import { isCreatedAgain, originalsOf } from '../standbys/lost-originals.js';
 import { recordedNodesOf } from './move-rules.js';
 
 /** Forgets which node has the volume. The volume stays pinned if a service mounts it. */
@@ -50,7 +51,12 @@ export function planForgetting(view: ClusterView, volume: string): Change[] {
 }
 
 /** Makes the copy on this node the home. If the volume is pinned, tasks on other copies are then replaced. */
-export function planNewHome(view: ClusterView, volume: string, node: NodeReference): Change[] {
+export function planNewHome(
+  view: ClusterView,
+  volume: string,
+  node: NodeReference,
+  copy?: Parameters<typeof isCreatedAgain>[0],
+): Change[] {
   const home = homeOf(view, volume);
   const locations = locationsOfVolume(view, volume);
   // Replicas on several nodes have separate data, and would lose it.
@@ -61,7 +67,10 @@ export function planNewHome(view: ClusterView, volume: string, node: NodeReferen
     );
   // If the old home is given up, end its standbys but keep their data, which may be far newer than the chosen copy.
   const former = home?.node && resolveNode(view, home.node);
-  const isAbandoned = former?.id !== node.id || recordedLossOf(view, [volume], node) !== undefined;
+  const isAbandoned =
+    former?.id !== node.id ||
+    recordedLossOf(view, [volume], node) !== undefined ||
+    (copy !== undefined && isCreatedAgain(copy, originalsOf(view, [volume])[volume]));
   // A per-node service has its own directories, but if nobody pins the volume any more, the one on the home follows.
   const isPinned =
     standbyOwners(view).has(volume) || servicesMounting(view, volume).some(({ spec }) => pinsVolumes(spec));

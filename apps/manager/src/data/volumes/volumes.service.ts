@@ -261,7 +261,7 @@ export class VolumesService {
     if (copy === undefined)
       throw new EnxameError('not-found', `node ${node.hostname} has no volume named ${volume}`);
     const plan = (): Change[] => [
-      ...planNewHome(this.store.view(), volume, node),
+      ...planNewHome(this.store.view(), volume, node, copy),
       ...planChosen(this.store.view(), volume, { node, copy, nowMs: this.clock.nowMs() }),
     ];
     if (plan().length > 0) await proposeInSequence(this.store, plan);
