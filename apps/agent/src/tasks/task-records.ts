@@ -7,6 +7,7 @@ import type { Log } from '#libs/log';
 import { taskStateOrder, type TaskId, type TaskStatus } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { uptime } from 'node:os';
 import { join } from 'node:path';
 
 /** The container label that holds the task's ID. */
@@ -15,6 +16,18 @@ export const taskLabel = 'com.docker.swarm.task.id';
 export interface TaskRecord {
   taskId: TaskId;
   status: TaskStatus;
+}
+
+/** When the machine started, by its present clock. It changes only if that clock is set, or after a reboot. */
+const bootedAtMsNow = (): number => Math.round(Date.now() - 1_000 * uptime());
+
+/** Moves a running task's time along with a clock that has been set since, so that its uptime stays right. */
+function byPresentClock({ bootedAtMs, ...record }: TaskRecord & { bootedAtMs?: number }): TaskRecord {
+  const { status } = record;
+  const shiftMs = bootedAtMs === undefined ? 0 : bootedAtMsNow() - bootedAtMs;
+  return status.state !== 'running' || Math.abs(shiftMs) < 1_000
+    ? record
+    : { ...record, status: { ...status, atMs: Math.min(status.atMs + shiftMs, Date.now()) } };
 }
 
 export class TaskRecords {
@@ -40,7 +53,7 @@ export class TaskRecords {
         continue;
       }
       try {
-        records.push(JSON.parse(readFileSync(file, 'utf8')) as TaskRecord);
+        records.push(byPresentClock(JSON.parse(readFileSync(file, 'utf8')) as TaskRecord));
       } catch (error) {
         this.#log('warn', 'cannot read the saved state of a task', { file, error });
         rmSync(file, { force: true });
@@ -58,7 +71,7 @@ export class TaskRecords {
     const file = join(this.#folder, `${record.taskId}.json`);
     try {
       // Not synced: if a power cut loses the record, the task's state is inferred from its container.
-      replaceWhole(file, JSON.stringify(record));
+      replaceWhole(file, JSON.stringify({ ...record, bootedAtMs: bootedAtMsNow() }));
     } catch (error) {
       this.#log('warn', 'cannot save the state of a task', { file, error });
     }
