@@ -27,12 +27,12 @@ export function failureOf({ id, status }: Readonly<Task>): Failure {
 export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = false): void {
   const { service, input } = board;
   // A rollback is rolled back only if it left a version that works, or if its ports are closed. A first version has
-  // nothing to go back to.
+  // nothing to go back to. What began as a canary or blue-green rollout goes back even if it has lost its label.
   const goesBack =
     service.previousSpec !== undefined &&
     (latestOf(service).kind === 'rollback'
       ? givesUpUndo(board) || (mustGoBack && (leavesProven(service) || holdsEarlierPorts(service)))
-      : mustGoBack || isOnTrial(service) || rolloutRules(service).failureAction === 'rollback');
+      : mustGoBack || service.rollout !== undefined || rolloutRules(service).failureAction === 'rollback');
   const rollback = goesBack ? input.planRollback(service, failure) : undefined;
   if (rollback?.refusals.length === 0) board.writeSpec(rollback.changes);
   else {
