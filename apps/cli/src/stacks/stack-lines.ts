@@ -192,7 +192,10 @@ export function cancelResult({
   stack,
   steps,
   restores,
-}: Pick<Deployment, 'stack' | 'steps' | 'restores'>): string {
+  undoneBy,
+}: Pick<Deployment, 'stack' | 'steps' | 'restores' | 'undoneBy'>): string {
+  if (undoneBy !== undefined)
+    return `A port, route or volume was changing hands, so the deployment is being undone. To follow that, run: enxame stack status --watch ${stack}`;
   const advice =
     restores === undefined
       ? `To take them back, run: enxame stack undo ${stack}`

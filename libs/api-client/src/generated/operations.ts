@@ -1049,7 +1049,7 @@ export interface Refusal {
 export interface Removal {
   kind: 'service' | 'secret' | 'config' | 'network';
   name: string;
-  /** Remove this service before the others change, because one of them needs its port or its data */
+  /** Remove this service just before another one takes its port or its data. If none does, it goes before the others change */
   first?: boolean;
 }
 

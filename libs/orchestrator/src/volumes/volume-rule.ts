@@ -14,6 +14,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
+import { isHalted } from '../job.js';
 import { fixedVolumesOf } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
 import {
@@ -55,7 +56,8 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
     const writer = others.find(
       (other) => !isJob(other) && !isStopped(other) && fixedVolumesOf(other.TaskTemplate).get(volume),
     );
-    const beginsToWrite = isWritable && !isStopped(spec) && (!wasWritable || isStopped(stored!));
+    const beginsToWrite =
+      isWritable && !isStopped(spec) && (!wasWritable || isStopped(stored!) || isHalted(before!));
     if (beginsToWrite && writer !== undefined)
       yield secondWriterWarning({ volume, first: writer.Name, second: spec.Name });
     if (wasWritable === undefined && !isPerNode(spec)) yield* splitWarning({ view, spec }, volume);

@@ -27,9 +27,11 @@ export const writtenOnlyBy = (spec: ServiceSpec, other: ServiceSpec | undefined)
 export interface Rival {
   service: Readonly<Service>;
   volume: string;
+  /** Either of the two services declares the volume exclusive. */
+  isExclusive: boolean;
 }
 
-/** The other writers of the exclusive volumes that `spec` adds to its service, even if only an old task still writes. */
+/** The other writers of the volumes that `spec` adds to its service, even if only an old task still writes. */
 export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
   if (replicasMaxOf(spec) === 0) return [];
   const isWriter = (other: Readonly<Service>, volume: string): boolean =>
@@ -44,17 +46,20 @@ export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
   return writtenOnlyBy(spec, live && !isHalted(live) ? live.spec : undefined).flatMap((volume) =>
     [...view.services.all()]
       .filter((other) => other.spec.Name !== spec.Name && !isJob(other.spec))
-      .filter((other) => {
-        const writer = writes(other.spec, volume) ? other.spec : other.previousSpec;
-        return writer !== undefined && [spec, writer].some(isExclusive);
-      })
+      .filter((other) => writes(other.spec, volume) || writes(other.previousSpec, volume))
       .filter((other) => isWriter(other, volume) && !isScheduled(view, other))
-      .map((service) => ({ service, volume })),
+      .map((service) => ({
+        service,
+        volume,
+        isExclusive: [spec, writes(service.spec, volume) ? service.spec : service.previousSpec!].some(
+          isExclusive,
+        ),
+      })),
   );
 }
 
-export const secondWriterError = ({ service, volume }: Rival): EnxameError =>
+export const secondWriterError = (rival: Rival): EnxameError =>
   new EnxameError(
     'failed-precondition',
-    `service ${service.spec.Name} now writes to volume ${volume}, which is exclusive. Stop that service or take it back first`,
+    `service ${rival.service.spec.Name} now writes to volume ${rival.volume}${rival.isExclusive ? ', which is exclusive' : ''}. Stop that service or take it back first`,
   );

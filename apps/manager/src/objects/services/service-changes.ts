@@ -21,11 +21,12 @@ import {
 } from '#libs/model';
 import {
   archiveAll,
+  isHalted,
   keptDigestWarnings,
-  rollbackAction,
-  rolloutCheck,
   restoredCount,
   restoredSpec,
+  rollbackAction,
+  rolloutCheck,
   specCreation,
   specUpdate,
   splitUpdate,
@@ -84,6 +85,8 @@ export interface UpdateOptions {
   auth?: RegistryAuth;
   /** Keep the login of the previous spec, instead of that of the current one. */
   isAuthFromPrevious?: boolean;
+  /** The update is a deployment's, whose order has been checked. */
+  isWithStack?: boolean;
 }
 
 type Intent = Partial<UpdateOptions> & Pick<SpecChange, 'rollback'>;
@@ -172,13 +175,18 @@ function writeSpec(
   context: WriteContext,
   service: Readonly<Service>,
   sent: ServiceSpec,
-  intent: Intent & Pick<Restoration, 'isWithStack'>,
+  intent: Intent,
 ): ServiceWrite {
   const { view, access, nowMs } = context;
   const { rollback, version = service.version } = intent;
   const admission = admit(view, access, service, sent, { isRollback: rollback !== undefined });
-  if (rollback && !intent.isWithStack)
-    admission.refusals.push(...rivalsOf(view, sent).map(secondWriterError));
+  // Any update starts a service that a deployment has stopped.
+  if ((rollback || isHalted(service)) && !intent.isWithStack)
+    admission.refusals.push(
+      ...rivalsOf(view, sent)
+        .filter(({ isExclusive }) => isExclusive)
+        .map(secondWriterError),
+    );
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
   let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
   if (rollback === undefined) {

@@ -47,6 +47,11 @@ export function describeCancel(context: WriteContext, before: Readonly<Deploymen
       else kept.push(`${action} ${name}`);
     }
   }
+  if (current().undoneBy !== undefined)
+    return {
+      effects: [effects[0]!, 'It is then undone, because a port, route or volume is changing hands.'],
+      warnings,
+    };
   if (kept.length > 0) effects.push(`These changes stay: ${kept.join(', ')}.`);
   if (skipped.length > 0) effects.push(`These are left out: ${skipped.join(', ')}.`);
   if (jobs.length > 0)

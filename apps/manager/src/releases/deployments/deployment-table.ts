@@ -109,6 +109,8 @@ export interface Step {
   isOverridden?: true;
   /** The service hands routes over to another one, and keeps them until all services are up. */
   keepsSites?: true;
+  /** The targets of the published ports that it takes from a service which served them. */
+  inheritedPorts?: number[];
   warnings?: string[];
 }
 

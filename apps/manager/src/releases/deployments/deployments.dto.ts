@@ -39,7 +39,7 @@ export class RemovalDto {
   @Field('boolean', {
     optional,
     description:
-      'Remove this service before the others change, because one of them needs its port or its data',
+      'Remove this service just before another one takes its port or its data. If none does, it goes before the others change',
   })
   first?: boolean;
 }

@@ -3,6 +3,7 @@
  * itself since the deployment began without a later proof. A rollout cannot tell, because it stops looking when it ends.
  * Pure.
  */
+import { replicasMaxOf } from '#libs/compose/changes';
 import {
   isWanted,
   scaleRangeOf,
@@ -23,11 +24,12 @@ import {
   latestRollout,
   mayRunUnseen,
   nodesMeantFor,
+  stableVersion,
+  takesRequests,
   TemplateComparison,
   updateRules,
-  takesRequests,
 } from '#libs/orchestrator';
-import type { Step } from './deployment-table.js';
+import type { Deployment, Step } from './deployment-table.js';
 
 export interface Replicas {
   wanted: number;
@@ -58,6 +60,18 @@ export function doubtAbout(
   const tolerated =
     running + resting === 0 ? 0 : displaced + Math.min(failed, Math.floor(maxFailureRatio * wanted + 1e-9));
   return running + resting + tolerated < needed ? 'incomplete' : undefined;
+}
+
+/** A rollout without replicas is only untried, but a deployment that asked for replicas must not go on without any proof. */
+export function failedIfStopped(view: ClusterView, { content }: Readonly<Deployment>, step: Step): Step {
+  const service = view.services.get(step.objectId ?? '');
+  if (step.stage !== 'services' || step.state !== 'done' || step.isJob || service === undefined) return step;
+  if (replicasMaxOf(service.spec) > 0 || stableVersion(view, service)?.revisionId === service.revisionId)
+    return step;
+  const { spec } = content.services.find((each) => each.spec.Name === step.name)!;
+  return replicasMaxOf(spec) === 0
+    ? step
+    : { ...step, state: 'failed', text: 'scaled to 0 before it was proven', isOverridden: true };
 }
 
 /** Displaced replicas fail no deployment, but its result must name them. */

@@ -1,5 +1,5 @@
 /**
- * Releases pass an exclusive volume, a port and a route from service to service, while users repeat, cancel, promote and
+ * Releases pass a volume, a port and a route from service to service, while users repeat, cancel, promote and
  * undo them, tasks crash, and the leader changes. The checks know which releases work, and who has what in each.
  */
 import { isWanted, type ClusterView, type Service } from '#libs/model';
@@ -43,12 +43,15 @@ class Users {
   #count = 0;
   #isChangedByHand = false;
 
-  constructor(readonly random: SeededRandom) {
+  constructor(
+    readonly random: SeededRandom,
+    readonly isExclusive: boolean,
+  ) {
     this.#stage.world.checkers.push((before, view) => {
       const writers = [...view.tasks.all()].filter(
         (task) => task.status.state === 'running' && isWriter(view, task),
       );
-      expect(writers.length, 'writers').to.be.below(2);
+      if (isExclusive || !this.#isChangedByHand) expect(writers.length, 'writers').to.be.below(2);
       for (const row of historyOf(view, 'shop'))
         if (row.state === 'succeeded' && deployments.rows(before).get(row.id)?.state !== 'succeeded')
           this.#checkSuccess(view, row);
@@ -88,8 +91,9 @@ class Users {
   }
 
   #run(command: string): string {
-    this.log.push(`> ${command}`);
-    const output = this.#stage.run(command);
+    const line = this.isExclusive ? command : command.replaceAll(',exclusive', '');
+    this.log.push(`> ${line}`);
+    const output = this.#stage.run(line);
     if (output !== '') this.log.push(output);
     return output;
   }
@@ -227,7 +231,7 @@ describe('a volume, a port and a route that change hands', () => {
   const first = Number(process.env['SEED'] ?? 1);
   for (let seed = first; seed < first + Number(process.env['SEEDS'] ?? 40); seed++)
     it(`have the right owner, with seed ${seed}`, () => {
-      const users = new Users(new SeededRandom(seed));
+      const users = new Users(new SeededRandom(seed), seed % 2 === 0);
       try {
         users.play();
       } catch (cause) {

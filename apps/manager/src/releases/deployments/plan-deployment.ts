@@ -22,7 +22,8 @@ import {
   type Step,
 } from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
-import { crashesJudgedUntil, withDisplacedWarning } from './final-verdict.js';
+import { crashesJudgedUntil, failedIfStopped, withDisplacedWarning } from './final-verdict.js';
+import { rivalOf, successorsOf } from './handover-order.js';
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
@@ -64,7 +65,7 @@ import {
 import { takeBack } from './take-back.js';
 import { hasLostPorts, returnPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
-import { awaitsProof, rivalOf } from './undo-order.js';
+import { awaitsProof } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
 
 /** When each wait of a deployment began. Kept only in the current leader's memory. */
@@ -130,7 +131,9 @@ export function planDeployment(
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });
-  const judged = watched.map((step) => withFailingWarning(input, withLostWork(input.view, step)));
+  const judged = watched.map((step) =>
+    withFailingWarning(input, withLostWork(input.view, failedIfStopped(input.view, deployment, step))),
+  );
   // A missing gateway is not the fault of any service.
   const trafficFault: TrafficFault = (step) => {
     const fault =
@@ -170,7 +173,9 @@ export function planDeployment(
     steps.some(hasLostPorts) ||
     (isUnsuccessful(outcome) && unclaimedPorts(input.view, stranded()).length > 0);
   if (awaitsPorts && Math.abs(input.nowMs - deployment.updatedAtMs) < portReleaseMs) outcome = {};
-  const reclaimed = isUnsuccessful(outcome) ? reclaimPorts(transaction, stranded()) : undefined;
+  const undoesHandovers = (): boolean => mayUndoHandovers(input.view, deployment, steps, stranded());
+  const reclaimed =
+    isUnsuccessful(outcome) && !undoesHandovers() ? reclaimPorts(transaction, stranded()) : undefined;
   if (reclaimed !== undefined) outcome = { notes: [...deployment.notes, reclaimed] };
   const unreached =
     outcome.state === 'succeeded'
@@ -207,10 +212,9 @@ export function planDeployment(
     if (deployment.onFailure === 'rollback')
       fields.notes = [...deployment.notes, 'Nothing was undone, because the stack may work by now.'];
   } else if (
-    fields.state === 'failed' &&
-    (deployment.onFailure === 'rollback' ||
-      takesUndoBack(input.view, deployment, steps) ||
-      mayUndoHandovers(input.view, deployment, steps, stranded()))
+    (fields.state === 'failed' &&
+      (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))) ||
+    (isUnsuccessful(fields) && undoesHandovers())
   )
     return { changes: withUndo(transaction, deployment, steps, fields), watches };
   if (isUnsuccessful(fields))
@@ -296,7 +300,7 @@ function advance(
       else if (isKeptForLogs(transaction.context, deployment, step))
         steps[index] = { ...step, text: 'waiting for its logs to be read' };
       else if (mayWrite)
-        steps[index] = { ...startStep(transaction, deployment, step), arrivedBefore: arrived };
+        steps[index] = { ...startStep(transaction, { ...deployment, steps }, step), arrivedBefore: arrived };
       // Without `depends_on`, an application often crashes until its database is up.
     } else if (step.state === 'failing' && mayWrite && arrived > (step.arrivedBefore ?? 0))
       steps[index] = { ...checkAgain(transaction, step), arrivedBefore: arrived };
@@ -362,12 +366,28 @@ function awaitedBy(
   steps: readonly Step[],
   view: ClusterView,
 ): string[] {
-  const stage = stages.indexOf(step.stage);
-  if (steps.some((other) => stages.indexOf(other.stage) < stage && other.state !== 'done'))
+  // A service makes way only when a successor is about to start, and holds up only its successors.
+  const successors = successorsOf(view, deployment, step, steps);
+  if (successors.length > 0) {
+    const others = steps.filter(({ stage }) => stage !== 'make-way');
+    const waits = successors.map((each) => awaitedBy(deployment, each, others, view));
+    return waits.find(({ length }) => length === 0) ?? waits[0]!;
+  }
+  const holdsUp = (other: Step): boolean => {
+    if (stages.indexOf(other.stage) >= stages.indexOf(step.stage) || other.state === 'done') return false;
+    const held =
+      step.stage === 'services' && other.state === 'queued'
+        ? successorsOf(view, deployment, other, steps)
+        : [];
+    return held.length === 0 || held.includes(step);
+  };
+  if (steps.some(holdsUp))
     return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
   // Remove objects in order: networks, secrets and configs can be removed only after the services that use them.
   const before = steps.slice(0, steps.indexOf(step));
-  if (step.action === 'remove' && before.some(({ state }) => state === 'queued')) return ['its turn'];
+  const isInTurn = step.stage === 'prune' || deployment.kind === 'undo';
+  if (step.action === 'remove' && isInTurn && before.some(({ state }) => state === 'queued'))
+    return ['its turn'];
   // What an undo removes may be the cause of the trouble, so that does not wait.
   if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
     return ['the gateway'];
@@ -381,11 +401,7 @@ function awaitedBy(
   const rival = rivalOf(view, deployment, step)?.service;
   const writer = rival && steps.find(({ objectId }) => objectId === rival.id);
   if (writer?.state === 'waiting') return [`the promotion of ${writer.name}`];
-  if (
-    writer &&
-    (isBusy(writer) || (writer.state === 'queued' && writer.action === 'keep' && !writer.after?.length))
-  )
-    return [writer.name];
+  if (writer && isBusy(writer)) return [writer.name];
   return (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.

@@ -40,6 +40,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
+import { requireWritersInTurn, withHandoverOrder } from './handover-order.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
@@ -55,8 +56,8 @@ import {
   runsOnce,
   servicesOf,
 } from './stack-content.js';
+import { withInheritedPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
-import { requireWritersInTurn, withSiteOrder } from './undo-order.js';
 import { withRunningImages } from './unpinned-images.js';
 
 export interface Submission {
@@ -150,8 +151,12 @@ export function planSubmission(
  * waits for a port only if an earlier step releases it.
  */
 function orderedSteps(view: ClusterView, stack: string, services: readonly DeployedService[]): Step[] {
-  const unordered = services.map((service) => serviceStep(view, stack, service));
-  const steps = new Map(inOrder(withSiteOrder(view, unordered, services)).map((step) => [step.name, step]));
+  const unordered = services.map((service) =>
+    withInheritedPorts(view, serviceStep(view, stack, service), service.spec),
+  );
+  const steps = new Map(
+    inOrder(withHandoverOrder(view, unordered, services)).map((step) => [step.name, step]),
+  );
   const specs = new Map(services.map(({ spec }) => [spec.Name, spec]));
   return giversFirst(
     [...steps.values()],

@@ -39,6 +39,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
+import { requireWritersInTurn } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
@@ -50,7 +51,7 @@ import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
 import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
 import { Transaction } from './transaction.js';
-import { leadsForward, requireWritersInTurn, withUndoOrder } from './undo-order.js';
+import { leadsForward, withUndoOrder } from './undo-order.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
 
 export interface UndoRequest extends Origin {

@@ -273,7 +273,18 @@ function heirsOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[]
     takesSite({ before: other, after: one }, { before: one, after: other });
   const hasGiver =
     steps.some(hasPruned) || written.some(({ spec, previousSpec }) => hasSiteThatLacks(previousSpec, spec));
-  return hasGiver ? written.filter(({ spec, previousSpec }) => hasSiteThatLacks(spec, previousSpec)) : [];
+  // An earlier attempt may have written the route, which has only now become free.
+  const hasGained = (service: Readonly<Service>): boolean => {
+    const { spec, previousSpec } = service;
+    const served = historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(
+      ({ state }) => state === 'succeeded',
+    );
+    const released = served?.content.services.find((each) => each.spec.Name === spec.Name)?.spec;
+    return (
+      hasSiteThatLacks(spec, released) || (written.includes(service) && hasSiteThatLacks(spec, previousSpec))
+    );
+  };
+  return hasGiver ? servicesOf(view, steps).filter(hasGained) : [];
 }
 
 export const failsEveryRequest = (

@@ -83,7 +83,7 @@ export function writeService(
           isWithStack: true,
           auth,
         })
-      : planUpdate(context, service, wanted, { version: service.version, auth });
+      : planUpdate(context, service, wanted, { version: service.version, auth, isWithStack: true });
   };
   const { context } = transaction;
   const write =

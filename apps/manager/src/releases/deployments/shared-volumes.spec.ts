@@ -85,7 +85,7 @@ describe('a volume of service p', () => {
   it('is not handed over if p is rolled back onto it meanwhile', () => {
     run(
       'deploy p:1,volume,exclusive q:1 r:1',
-      'deploy p:2 r:2,manual q:2,volume,after=p,after=r',
+      'deploy p:2 r:2,manual,after=p q:2,volume,after=p,after=r',
       'rollback p',
     );
     expect(run('promote r', 'quietly 60')).to.include('service p now writes');
@@ -105,6 +105,17 @@ describe('a volume of service p', () => {
     run('deploy p:1,volume,exclusive', 'deploy p:2,manual', 'promote p', 'undo');
     expect(run('restart p', 'spec p')).to.include('demo:1');
     expect(stage.world.view.serviceByName('shop_p')!.spec.Labels).to.not.have.property('enxame.rollout');
+  });
+
+  it('does not return to p if the deployment is cancelled after the handover', () => {
+    run('deploy p:1,volume');
+    for (const line of ['deploy p:2 q:2,volume', 'run 9', 'crash p']) stage.run(line);
+    expect(run('cancel')).to.include('cannot roll back: service q now writes');
+  });
+
+  it('gets no second writer from an update of its stopped successor', () => {
+    run('deploy p:1,volume,exclusive', 'deploy p:2 q:crash,volume', 'undo-service p', 'update q:2');
+    expect(stage.run('show')).to.include('q: no task');
   });
 
   it('keeps its renamed writer if the rename is cancelled', () => {

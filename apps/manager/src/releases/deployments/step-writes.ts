@@ -32,6 +32,7 @@ import {
 import { requireNoUnseenRun } from './awaited-jobs.js';
 import { hasMadeWay, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { doubtAbout } from './final-verdict.js';
+import { rivalOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
@@ -39,9 +40,8 @@ import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored, plainly, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
-import { releaseTakenPorts, withoutTakenPorts } from './taken-ports.js';
+import { expectInheritedPorts, releaseTakenPorts, withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
-import { rivalOf } from './undo-order.js';
 
 export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   return attempt(
@@ -117,6 +117,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     !isDataRestored(transaction.view, deployment.stack);
   const keeping = writeWithOldSites(transaction, deployment, service);
   const { spec, warnings, rolloutId } = keeping ?? writeService(transaction, kind, service);
+  transaction.add(expectInheritedPorts(transaction.view, step));
   return {
     ...step,
     state: 'running',

@@ -18,22 +18,43 @@ describe('a handover whose successor fails', () => {
     [
       'returns the port from a new service',
       'p:1,port=8080',
-      'p:2 q:crash,port=8080',
+      'p:2 r:2 q:crash,port=8080',
       'p has port 8080 again',
       'p',
     ],
     [
       'returns the port from a service that is rolled back',
       'p:1,port=8080 q:1',
-      'p:2 q:crash,port=8080',
+      'p:2 r:2 q:crash,port=8080',
       'p has port 8080 again',
       'p',
     ],
     [
-      'returns the port that a skipped service never took',
+      'does not begin if what it needs fails',
       'p:1,port=8080',
       'm:crash,job p:2 q:2,port=8080,after=m',
-      'p has port 8080 again',
+      'update p is skipped',
+      'p',
+    ],
+    [
+      'removes nothing if what it needs fails',
+      'p:1,port=8080',
+      'm:crash,job q:2,port=8080,after=m prune=service:p:first',
+      'remove p is skipped',
+      'p',
+    ],
+    [
+      'removes nothing before a promotion that it needs',
+      'p:1,port=8080 r:1',
+      'r:2,manual q:2,port=8080,after=r prune=service:p:first',
+      'waits for promotion',
+      'p',
+    ],
+    [
+      'is undone between two services',
+      'p:1,port=8080',
+      'p:2 q:crash,port=8080',
+      'an undo to deployment 1, succeeded',
       'p',
     ],
   ];
@@ -49,4 +70,94 @@ describe('a handover whose successor fails', () => {
       );
       expect(owners.map(({ spec }) => spec.Name)).to.deep.equal([`shop_${owner}`]);
     });
+
+  const play = (...lines: string[]): string => {
+    const stage = new Stage();
+    return lines.map((line) => stage.run(line)).join();
+  };
+
+  it('is undone after an earlier failure that left nothing behind', () => {
+    expect(
+      play(
+        'deploy p:1,port=8080',
+        'run 10',
+        'deploy p:crash,port=8080',
+        'run 20',
+        `deploy ${rename}`,
+        'run 40',
+      ),
+    ).to.include('an undo to deployment 1, succeeded');
+  });
+
+  for (const [image, isUndone] of [
+    ['1', true],
+    ['2', false],
+  ] as const)
+    it(`is ${isUndone ? 'undone if the tag has not' : 'not undone if the tag has'} moved`, () => {
+      const output = play(
+        'tag 1',
+        'deploy p:a,unpinned,volume',
+        'run 10',
+        `tag ${image}`,
+        'spoil a crash',
+        'deploy q:a,unpinned,volume prune=service:p:first',
+        'run 40',
+      );
+      expect(output).to.include('Deployment 2 of shop failed');
+      expect(output.includes('It is being undone')).to.equal(isUndone);
+    });
+
+  it('is undone if it is cancelled', () => {
+    expect(
+      play(
+        'deploy p:1,port=8080 q:1',
+        'run 10',
+        'deploy q:2,port=8080 prune=service:p:first',
+        'run 2',
+        'cancel',
+        'run 30',
+      ),
+    ).to.include('an undo to deployment 1, succeeded');
+  });
+
+  it('is one whose successor does not listen where its predecessor did', () => {
+    const stage = new Stage();
+    for (const line of ['deploy p:1,port=8080', 'run 10']) stage.run(line);
+    const { id, rollouts } = stage.world.view.serviceByName('shop_p')!;
+    const fields = { rollouts: [{ ...rollouts![0]!, servedPorts: { 80: 'one' as const } }] };
+    stage.world.commit([{ op: 'patch', table: 'services', id, fields }]);
+    stage.run('deploy q:2,port=8080 prune=service:p:first');
+    expect(stage.world.view.serviceByName('shop_q')!.rollouts![0]!.servedPorts).to.deep.equal({ 80: 'one' });
+  });
+
+  it('prunes nothing if the successor is scaled to 0 before its proof', () => {
+    expect(
+      play(
+        'deploy p:1,site',
+        'run 10',
+        'deploy q:lives4s,site prune=service:p',
+        'run 7',
+        'scale q 0',
+        'run 20',
+      ),
+    )
+      .to.include('scaled to 0 before it was proven')
+      .and.include('remove p is skipped');
+  });
+
+  it('waits for its first requests if only the pruning is repeated', () => {
+    expect(
+      play(
+        'deploy p:1,site',
+        'run 10',
+        'requests 2 none',
+        'deploy q:2,site',
+        'run 30',
+        'deploy q:2,site prune=service:p',
+        'run 7',
+        'requests 2 fail',
+        'run 60',
+      ),
+    ).to.include('Deployment 3 of shop failed');
+  });
 });

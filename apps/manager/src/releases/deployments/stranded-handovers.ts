@@ -3,12 +3,14 @@
  * would then take the handover back, and nobody would serve. Pure.
  */
 import { publishedPortsOf, replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
-import type { ClusterView, ServiceSpec } from '#libs/model';
-import { isHalted, latestRollout } from '#libs/orchestrator';
+import { serviceLabels, type ClusterView, type ServiceSpec, type TaskSpec } from '#libs/model';
+import { isHalted, latestRollout, tasksOf } from '#libs/orchestrator';
+import { isDeepStrictEqual } from 'node:util';
 import { writes, writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
 import { planUpdate } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import type { TrafficFault } from './failed-versions.js';
+import { mayHaveRun } from './paused-update.js';
 import type { Transaction } from './transaction.js';
 
 interface Party {
@@ -59,26 +61,66 @@ export function mayUndoHandovers(
   steps: readonly Step[],
   handovers: readonly Handover[],
 ): boolean {
-  const imageOf = (spec?: ServiceSpec) => spec?.TaskTemplate.ContainerSpec?.Image;
-  const parties = handovers.flatMap(({ giver, taker }) => [giver, taker]);
-  const risksData = ({ step, after }: Party): boolean =>
-    after !== undefined &&
-    step.hasWritten === true &&
-    parties.some(
-      ({ before }) =>
-        imageOf(before) !== imageOf(after) &&
-        writtenOnlyBy(after, undefined).some((name) => writes(before, name)),
-    );
-  const staysChanged = ({ kind: noun, hasWritten, state }: Step) =>
-    noun === 'service' && hasWritten && state !== 'rolled-back';
+  const history = historyOf(view, stack);
+  const at = history.findLastIndex(({ state }) => state === 'succeeded');
+  const failures = history.slice(at + 1, -1);
+  const parties = handovers.flatMap(({ giver, taker }) => [giver.step.name, taker.step.name]);
+  const staysChanged = ({ kind: noun, hasWritten, state, text }: Step) =>
+    noun === 'service' &&
+    hasWritten &&
+    state !== 'rolled-back' &&
+    !text.endsWith('the update is rolled back');
   return (
     kind === 'deploy' &&
     handovers.length > 0 &&
-    historyOf(view, stack).at(-2)?.state === 'succeeded' &&
-    !parties.some(risksData) &&
-    steps.filter(staysChanged).every((step) => parties.some((party) => party.step === step))
+    failures.every((row) => row.kind === 'deploy') &&
+    [...failures.flatMap((row) => row.steps), ...steps]
+      .filter(staysChanged)
+      .every(({ name }) => parties.includes(name)) &&
+    !hasOtherImageWritten(view, history[at]!, parties)
   );
 }
+
+/** True if, since that deployment, one of these services may have written another's data, or its own, with another image. */
+function hasOtherImageWritten(
+  view: ClusterView,
+  served: Readonly<Deployment>,
+  names: readonly string[],
+): boolean {
+  const digestOf = ({ ContainerSpec }: TaskSpec, ran?: { digest: string }): string | undefined =>
+    ContainerSpec?.Image.split('@')[1] ?? ran?.digest;
+  const nameOf = ({ ContainerSpec }: TaskSpec): string | undefined => ContainerSpec?.Image.split('@')[0];
+  const earlier = served.content.services.filter(({ spec }) => names.includes(spec.Name));
+  return names
+    .flatMap((Name) => tasksOf(view, { Name, TaskTemplate: {} }))
+    .filter((task) => task.version > served.version && mayHaveRun(task))
+    .some(({ revisionId, status }) => {
+      const { serviceName: Name, taskTemplate: TaskTemplate } = view.revisions.get(revisionId)!;
+      const [written, digest] = [
+        writtenOnlyBy({ Name, TaskTemplate }, undefined),
+        digestOf(TaskTemplate, status.container?.image),
+      ];
+      // A task names its image as soon as it has a container.
+      if (digest === undefined && status.container === undefined) return false;
+      return earlier.some(({ spec, image }) => {
+        const isItsData =
+          written.some((name) => writes(spec, name)) ||
+          (spec.Name === Name && status.container?.hasAnonymousVolumes);
+        const isSame =
+          digest !== undefined &&
+          digest === digestOf(spec.TaskTemplate, image) &&
+          nameOf(TaskTemplate) === nameOf(spec.TaskTemplate);
+        return isItsData && !isSame;
+      });
+    });
+}
+
+const portLimitsOf = (spec: ServiceSpec | undefined): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(spec?.Labels ?? {}).filter(([name]) =>
+      Object.values(serviceLabels.ports).some((label) => label.name === name),
+    ),
+  );
 
 /** The ports of these handovers that no spec publishes any more, with the services that can have them back. */
 export function unclaimedPorts(view: ClusterView, handovers: readonly Handover[]) {
@@ -89,28 +131,32 @@ export function unclaimedPorts(view: ClusterView, handovers: readonly Handover[]
     if (service === undefined || replicasMaxOf(service.spec) === 0) return [];
     // Any update would start a failed version again.
     if (isHalted(service) || latestRollout(view, service).stage === 'paused') return [];
+    // A private port must come back private, and its limits must not replace those of the service's other ports.
+    const limits = portLimitsOf(giver.before);
+    if (service.spec.EndpointSpec?.Ports?.length && !isDeepStrictEqual(limits, portLimitsOf(service.spec)))
+      return [];
     const ports = (giver.before?.EndpointSpec?.Ports ?? []).filter(
       ({ PublishedPort = 0 }) =>
         publishedPortsOf(taker.after).includes(PublishedPort) && !isClaimed(PublishedPort),
     );
-    return ports.length > 0 ? { service, ports } : [];
+    return ports.length > 0 ? { service, ports, limits } : [];
   });
 }
 
 /** Gives one service its unclaimed ports back, and returns the note that says so. */
 export function reclaimPorts(transaction: Transaction, handovers: readonly Handover[]): string | undefined {
-  for (const { service, ports } of unclaimedPorts(transaction.view, handovers)) {
+  for (const { service, ports, limits } of unclaimedPorts(transaction.view, handovers)) {
     const { spec, version } = service;
     const EndpointSpec = { ...spec.EndpointSpec, Ports: [...(spec.EndpointSpec?.Ports ?? []), ...ports] };
     const { changes, refusals } = planUpdate(
       transaction.context,
       service,
-      { ...spec, EndpointSpec },
+      { ...spec, EndpointSpec, Labels: { ...spec.Labels, ...limits } },
       { version },
     );
     if (refusals.length > 0) continue;
     transaction.add(changes);
-    return `Service ${spec.Name} has port ${ports.map(({ PublishedPort }) => PublishedPort).join(', ')} again.`;
+    return `Service ${spec.Name} has port ${ports.map(({ PublishedPort }) => PublishedPort).join(', ')} again. If its present version does not serve that, undo the deployment.`;
   }
   return undefined;
 }

@@ -3,8 +3,9 @@
  * checked again after its rollout, or a change that keeps the tasks, such as that of the replica count. Pure.
  */
 import { findRollout, latestRollout } from '#libs/orchestrator';
+import { rivalsOf, secondWriterError, writes } from '../../objects/services/exclusive-volumes.js';
 import { planRestore, rollbackTarget } from '../../objects/services/service-changes.js';
-import type { Deployment, Step } from './deployment-table.js';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { isUnreleased, type TrafficFault } from './failed-versions.js';
 import { doubtAbout } from './final-verdict.js';
 import { mayHaveUpgradedData } from './paused-update.js';
@@ -46,6 +47,14 @@ export function takeBack(
   if (!keepsVersion && mayHaveUpgradedData(view, service, view.tasksOfService(service.id)))
     return ended('cannot roll back: its new image may have changed its data');
   const target = rollbackTarget(view, service);
+  const served = historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services;
+  const successor = rivalsOf(view, target.spec).find(({ service: other, volume }) => {
+    const [before, after] = [served, content.services].map(
+      (all) => all?.find(({ spec }) => spec.Name === other.spec.Name)?.spec,
+    );
+    return writes(after, volume) && !writes(before, volume);
+  });
+  if (successor !== undefined) return ended(`cannot roll back: ${secondWriterError(successor).message}`);
   const back = withoutTakenPorts(view, service, target.spec, ended('the update is rolled back'));
   const { changes, refusals } = planRestore(context, service, {
     ...target,

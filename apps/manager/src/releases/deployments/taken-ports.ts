@@ -1,8 +1,8 @@
 /** A port that a deployment has handed to another service must not keep a failed version running. Pure. */
 import { publishedPortsOf } from '#libs/compose/changes';
-import { stackLabel, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import { stackLabel, type Change, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { specHistory } from '#libs/orchestrator';
+import { latestRollout, specHistory } from '#libs/orchestrator';
 import { planUpdate } from '../../objects/services/service-changes.js';
 import { historyOf, type Step } from './deployment-table.js';
 import type { Transaction } from './transaction.js';
@@ -76,4 +76,36 @@ export function releaseTakenPorts(transaction: Transaction, service: Readonly<Se
   const { changes } = planUpdate(context, service, without, { version });
   transaction.add(changes);
   return changes.length > 0;
+}
+
+/** Adds `inheritedPorts` to the step of a service that takes published ports on which another one has served. */
+export function withInheritedPorts(view: ClusterView, step: Step, spec: ServiceSpec): Step {
+  const hasServed = (holder: Readonly<Service>, published: number): boolean => {
+    const port = holder.spec.EndpointSpec?.Ports?.find(({ PublishedPort }) => PublishedPort === published);
+    const proof = holder.rollouts?.findLast(({ state }) => state === 'succeeded');
+    return holder.spec.Name !== spec.Name && proof?.servedPorts?.[String(port?.TargetPort)] !== undefined;
+  };
+  const inheritedPorts = (spec.EndpointSpec?.Ports ?? []).flatMap(
+    ({ PublishedPort, TargetPort, Protocol = 'tcp' }) =>
+      PublishedPort &&
+      TargetPort &&
+      Protocol === 'tcp' &&
+      view.servicesOfPort(`${PublishedPort}/tcp`).some((each) => hasServed(each, PublishedPort))
+        ? TargetPort
+        : [],
+  );
+  return inheritedPorts.length > 0 ? { ...step, inheritedPorts } : step;
+}
+
+/** Makes the rollout that the step has just begun fail unless its tasks listen on those ports. */
+export function expectInheritedPorts(view: ClusterView, { name, inheritedPorts }: Step): Change[] {
+  if (inheritedPorts === undefined) return [];
+  const service = view.serviceByName(name)!;
+  const latest = latestRollout(view, service);
+  const servedPorts = {
+    ...Object.fromEntries(inheritedPorts.map((port) => [port, 'one' as const])),
+    ...latest.servedPorts,
+  };
+  const rollouts = service.rollouts!.with(-1, { ...latest, servedPorts });
+  return [{ op: 'patch', table: 'services', id: service.id, fields: { rollouts } }];
 }

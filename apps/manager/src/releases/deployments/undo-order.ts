@@ -3,24 +3,12 @@
  * its new dependencies, but a new service may never have run with the old ones. An undo therefore uses the reverse
  * order, unless it leads to a newer deployment. Pure.
  */
-import { replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
-import {
-  EnxameError,
-  isWanted,
-  type ClusterView,
-  type Service,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
+import { takesOver, takesSite } from '#libs/compose/changes';
+import { isWanted, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
 import { latestRollout, undoesProven } from '#libs/orchestrator';
-import {
-  isExclusive,
-  rivalsOf,
-  writes,
-  writtenOnlyBy,
-  type Rival,
-} from '../../objects/services/exclusive-volumes.js';
+import { writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
+import { reachedFrom } from './handover-order.js';
 import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
 import { failsEveryRequest, servesSomeRequests, type Requests } from './request-outcome.js';
@@ -200,73 +188,4 @@ export function awaitsProof(
   const given = first.previousSpec ? writtenOnlyBy(first.previousSpec, first.spec) : [];
   if (after && writtenOnlyBy(after, before).some((volume) => given.includes(volume))) return true;
   return !takesOver({ before, after }, { before: first.previousSpec, after: first.spec });
-}
-
-/**
- * Orders the steps so that a service gives up a route only after the service that takes it over is up. Adds no order if
- * the new owner already waits for the old one.
- */
-export function withSiteOrder(
-  view: ClusterView,
-  steps: readonly Step[],
-  wanted: readonly DeployedService[],
-): Step[] {
-  const after = new Map(steps.map((step) => [step.name, [...(step.after ?? [])]]));
-  const changes = wanted.map(({ spec }) => ({ before: view.serviceByName(spec.Name)?.spec, after: spec }));
-  for (const giver of changes)
-    for (const taker of changes) {
-      const [first, second] = [taker.after.Name, giver.after.Name];
-      if (takesSite(taker, giver) && !takesOver(taker, giver) && !reachedFrom(first, after).has(second))
-        after.get(second)!.push({ name: first, isRequired: true });
-    }
-  return steps.map((step) => ({ ...step, after: after.get(step.name) }));
-}
-
-/** Throws if a service would begin to write to an exclusive volume before its present writer has given it up. */
-export function requireWritersInTurn(
-  view: ClusterView,
-  steps: readonly Step[],
-  wanted: readonly DeployedService[],
-): void {
-  const after = new Map(
-    steps.flatMap((step) => (step.stage === 'services' ? [[step.name, step.after ?? []]] : [])),
-  );
-  for (const { spec: giver } of wanted) {
-    const live = view.serviceByName(giver.Name)?.spec;
-    for (const volume of live && replicasMaxOf(live) !== 0 ? writtenOnlyBy(live, giver) : []) {
-      const taker = wanted.find(
-        ({ spec }) =>
-          writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).includes(volume) &&
-          replicasMaxOf(spec) !== 0 &&
-          [live!, spec].some(isExclusive) &&
-          !reachedFrom(spec.Name, after).has(giver.Name),
-      );
-      if (taker !== undefined)
-        throw new EnxameError(
-          'failed-precondition',
-          `service ${taker.spec.Name} would write to the exclusive volume ${volume} while ${giver.Name} still does. Stop that one first: docker service scale ${giver.Name}=0`,
-        );
-    }
-  }
-}
-
-/** A writer beside which the step must not start. Services that are deployed to share a volume do not count. */
-export function rivalOf(
-  view: ClusterView,
-  { kind, content }: Pick<Deployment, 'kind' | 'content'>,
-  step: Step,
-): Rival | undefined {
-  const specOf = (name: string) => content.services.find(({ spec }) => spec.Name === name)?.spec;
-  const own = step.stage === 'services' ? specOf(step.name) : undefined;
-  return (own ? rivalsOf(view, own) : []).find(({ service, volume }) => {
-    const planned = specOf(service.spec.Name);
-    return planned === undefined ? kind === 'undo' : !writes(planned, volume);
-  });
-}
-
-/** Returns the name and all names that are reachable from it. */
-function reachedFrom(name: string, edges: ReadonlyMap<string, readonly Dependency[]>): Set<string> {
-  const reached = new Set([name]);
-  for (const from of reached) for (const next of edges.get(from) ?? []) reached.add(next.name);
-  return reached;
 }

@@ -1,0 +1,117 @@
+/** Orders the steps in which a route, a port or a volume passes from one service to another. Pure. */
+import { replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
+import { EnxameError, type ClusterView } from '#libs/model';
+import {
+  isExclusive,
+  rivalsOf,
+  writes,
+  writtenOnlyBy,
+  type Rival,
+} from '../../objects/services/exclusive-volumes.js';
+import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
+
+/** Adds only waits that form no cycle, so an earlier rule wins over a later one. */
+export function withHandoverOrder(
+  view: ClusterView,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+): Step[] {
+  const after = new Map(steps.map((step) => [step.name, [...(step.after ?? [])]]));
+  const wait = (name: string, dependency: Dependency): void => {
+    const own = after.get(name)!;
+    const isKnown = own.some((each) => each.name === dependency.name && each.isRequired);
+    if (!isKnown && !reachedFrom(dependency.name, after).has(name)) own.push(dependency);
+  };
+  const changes = wanted.map(({ spec }) => ({
+    name: spec.Name,
+    before: view.serviceByName(spec.Name)?.spec,
+    after: spec,
+  }));
+  // A volume's new writer follows the old one, even if only an old task of that one still writes.
+  for (const taker of changes)
+    for (const { service, volume } of rivalsOf(view, taker.after)) {
+      const giver = changes.find(({ name }) => name === service.spec.Name);
+      if (giver && !writes(giver.after, volume)) wait(taker.name, { name: giver.name, isRequired: true });
+    }
+  // A route is given up only after its new owner is up.
+  for (const giver of changes)
+    for (const taker of changes)
+      if (takesSite(taker, giver) && !takesOver(taker, giver))
+        wait(giver.name, { name: taker.name, isRequired: true });
+  // A port or a volume is given up only once its new owner has nothing else to wait for.
+  const takers = changes.filter((taker) => changes.some((giver) => takesOver(taker, giver)));
+  for (const taker of takers) {
+    const needs = after
+      .get(taker.name)!
+      .filter(({ name }) => !takers.some((other) => reachedFrom(name, after).has(other.name)));
+    for (const giver of changes)
+      if (takesOver(taker, giver)) for (const need of needs) wait(giver.name, need);
+  }
+  return steps.map((step) => ({ ...step, after: after.get(step.name) }));
+}
+
+/** The steps that need the port or data of a service that is removed early. Empty in an undo, and if they are unknown. */
+export function successorsOf(
+  view: ClusterView,
+  { kind, content }: Readonly<Deployment>,
+  removal: Step,
+  steps: readonly Step[],
+): Step[] {
+  if (kind !== 'deploy' || removal.stage !== 'make-way') return [];
+  const giver = { before: view.serviceByName(removal.name)?.spec };
+  return content.services
+    .filter(({ spec }) => takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, giver))
+    .flatMap(({ spec }) => steps.filter(({ stage, name }) => stage === 'services' && name === spec.Name));
+}
+
+/** Throws if a service would begin to write to an exclusive volume before its present writer has given it up. */
+export function requireWritersInTurn(
+  view: ClusterView,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+): void {
+  const after = new Map(
+    steps.flatMap((step) => (step.stage === 'services' ? [[step.name, step.after ?? []]] : [])),
+  );
+  for (const { spec: giver } of wanted) {
+    const live = view.serviceByName(giver.Name)?.spec;
+    for (const volume of live && replicasMaxOf(live) !== 0 ? writtenOnlyBy(live, giver) : []) {
+      const taker = wanted.find(
+        ({ spec }) =>
+          writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).includes(volume) &&
+          replicasMaxOf(spec) !== 0 &&
+          [live!, spec].some(isExclusive) &&
+          !reachedFrom(spec.Name, after).has(giver.Name),
+      );
+      if (taker !== undefined)
+        throw new EnxameError(
+          'failed-precondition',
+          `service ${taker.spec.Name} would write to the exclusive volume ${volume} while ${giver.Name} still does. Stop that one first: docker service scale ${giver.Name}=0`,
+        );
+    }
+  }
+}
+
+/** A writer beside which the step must not start. Services that are deployed to share a volume do not count. */
+export function rivalOf(
+  view: ClusterView,
+  { kind, content }: Pick<Deployment, 'kind' | 'content'>,
+  step: Step,
+): Rival | undefined {
+  const specOf = (name: string) => content.services.find(({ spec }) => spec.Name === name)?.spec;
+  const own = step.stage === 'services' ? specOf(step.name) : undefined;
+  return (own ? rivalsOf(view, own) : []).find((rival) => {
+    const { service, volume } = rival;
+    // If the order of a handover is impossible, only an exclusive volume stops it.
+    if (!rival.isExclusive && !step.after?.some(({ name }) => name === service.spec.Name)) return false;
+    const planned = specOf(service.spec.Name);
+    return planned === undefined ? kind === 'undo' : !writes(planned, volume);
+  });
+}
+
+/** Returns the name and all names that are reachable from it. */
+export function reachedFrom(name: string, edges: ReadonlyMap<string, readonly Dependency[]>): Set<string> {
+  const reached = new Set([name]);
+  for (const from of reached) for (const next of edges.get(from) ?? []) reached.add(next.name);
+  return reached;
+}
