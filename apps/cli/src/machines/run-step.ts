@@ -78,9 +78,11 @@ export DEBIAN_FRONTEND=noninteractive
 ${keepingInstalled}
 touch "$file"
 # An earlier installation may have been interrupted. If it fails again, this package may be the repair.
-dpkg --configure -a > /dev/null 2>&1 || true
+finish() { dpkg --configure -a > /dev/null 2>&1 || true; }
+# A rollback must not first wait for the version that it replaces.
+[ -n "$1" ] || finish
 install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock::Timeout=120 "$file" < /dev/null; }
-install > "$log" 2>&1 || { apt-get -qq update && install; } >> "$log" 2>&1 || { tail -n 40 "$log" >&2; exit 1; }
+install > "$log" 2>&1 || { [ -n "$1" ] && finish && install || { apt-get -qq update && install; }; } >> "$log" 2>&1 || { tail -n 40 "$log" >&2; exit 1; }
 echo "$(enxame --version) $(sha256sum "$file" | cut -d' ' -f1)" > "$folder/installed"
 ls -t "$folder"/*.deb | tail -n +3 | xargs -r rm -f
 ${awaitingNode(120)}

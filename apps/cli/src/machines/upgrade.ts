@@ -28,6 +28,7 @@ import {
   downgradeProblems,
   planUpgrade,
   releaseOf,
+  takeoverWarning,
   type Member,
   type UpgradePlan,
 } from './upgrade-plan.js';
@@ -63,15 +64,24 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   if (wrong.length > 0) console.log(`Existing problems, which the upgrade ignores\n${wrong.join('\n')}\n`);
   if (members.some(({ machine }) => typeof machine !== 'string' && machine.node?.hasAutolock))
     for (const warning of autolockWarnings(members, standbys)) console.error(`Warning: ${warning}`);
+  const risky = steps.flatMap(({ name }) => (homes.includes(name) ? name : []));
+  if (risky.length > 0) console.error(`Warning: ${takeoverWarning(risky)}`);
   await confirm(steps, options);
   const earlier = await takeoversOf(managers, standbys);
   for (const step of steps) {
-    await upgradeNode(step, judge, rollbackHint(step, options), homes.includes(step.name));
+    const failure = await upgradeNode(
+      step,
+      judge,
+      rollbackHint(step, options),
+      homes.includes(step.name),
+    ).catch((error: Error) => error);
     const takeovers = (await takeoversOf(managers, standbys)).filter((each) => !earlier.includes(each));
+    const stopped = `the upgrade stopped after installing Enxame ${step.version} on ${step.name}. Run the same command again to continue.`;
     if (takeovers.length > 0)
       throw new UserError(
-        `the upgrade stopped after installing Enxame ${step.version} on ${step.name}, because a node was away for too long:\n${takeovers.join('\n')}\nSee "enxame status". Run the same command again to continue.`,
+        [failure?.message ?? stopped, 'A node was away for too long:', ...takeovers].join('\n'),
       );
+    if (failure) throw failure;
   }
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
 }
@@ -205,7 +215,7 @@ async function rescueHome({ host, name, from, version }: UpgradePlan['steps'][nu
   return before !== version &&
     (await succeeds(runStep({ do: 'install', host, name, version: before }, reach)))
     ? `\n${name} is back on Enxame ${before}, because it has volumes whose standby takes over from a node that stays away.`
-    : `\nIf ${name} stays away for a minute, the standbys of its volumes take over, and the writes of that time are lost. To avoid that, set the label enxame.failover=manual now.`;
+    : `\nWarning: ${takeoverWarning([name])}`;
 }
 
 function rollbackHint({ from, version }: UpgradePlan['steps'][number], { name }: UpgradeOptions): string {
