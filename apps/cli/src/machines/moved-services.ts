@@ -7,6 +7,7 @@ export interface ListedTask {
   Slot?: number;
   DesiredState: string;
   Status: { State: string; Err?: string };
+  Spec?: { ContainerSpec?: { Mounts?: { Source?: string }[] } };
 }
 
 export interface ListedService {

@@ -1,10 +1,10 @@
 /** `enxame upgrade`: installs another version on every node, one at a time. Running it again continues where it stopped. */
-import type { Operations } from '#libs/api-client';
 import { aligned } from '../output.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { UserError } from '../user-error.js';
 import type { Standby } from '../volumes/standbys.js';
 import { ClusterJudge } from './cluster-judge.js';
+import { watchFailovers } from './failover-watch.js';
 import { isManager } from './growth-plan.js';
 import { sshUrlOf } from './docker-context.js';
 import {
@@ -67,20 +67,18 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const risky = steps.flatMap(({ name }) => (homes.includes(name) ? name : []));
   if (risky.length > 0) console.error(`Warning: ${takeoverWarning(risky)}`);
   await confirm(steps, options);
-  const earlier = await takeoversOf(managers, standbys);
   for (const step of steps) {
+    const interruptions = await watchFailovers(managers, standbys);
     const failure = await upgradeNode(
       step,
       judge,
       rollbackHint(step, options),
       homes.includes(step.name),
     ).catch((error: Error) => error);
-    const takeovers = (await takeoversOf(managers, standbys)).filter((each) => !earlier.includes(each));
+    const takeovers = await interruptions();
     const stopped = `the upgrade stopped after installing Enxame ${step.version} on ${step.name}. Run the same command again to continue.`;
     if (takeovers.length > 0)
-      throw new UserError(
-        [failure?.message ?? stopped, 'A node was away for too long:', ...takeovers].join('\n'),
-      );
+      throw new UserError([failure?.message ?? stopped, 'Meanwhile:', ...takeovers].join('\n'));
     if (failure) throw failure;
   }
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
@@ -105,23 +103,6 @@ function standbysOf(managers: readonly Machine[]): Promise<Standby[]> {
     ({ standbys }) => standbys,
     () => [],
   );
-}
-
-/** Describes each standby's latest failover, and any that was given up. The status no longer shows one that is over. */
-async function takeoversOf(managers: readonly Machine[], standbys: readonly Standby[]): Promise<string[]> {
-  const lines: string[] = [];
-  for (const { volumes } of standbys.filter(({ isAutomatic }) => isAutomatic !== undefined)) {
-    const ask = (manager: Machine): Promise<Operations['getVolumePromotion']['response']> =>
-      callNode(manager, 'GET', `/enxame/v1/volumes/${volumes[0]}/promotion`);
-    const { from, to, lostSince, state } =
-      (await Promise.any(managers.map(ask)).catch(() => undefined)) ?? {};
-    const names = volumes.join(', ');
-    if (lostSince !== undefined)
-      lines.push(`  ${names} failed over from ${from} to ${to}, without the writes since ${lostSince}`);
-    else if (state === 'failed')
-      lines.push(`  ${names} began to fail over from ${from}, and its services may have been restarted`);
-  }
-  return lines;
 }
 
 /**

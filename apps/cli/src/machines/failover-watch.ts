@@ -1,0 +1,56 @@
+/** Notices what happens to volumes with automatic failover during a step. The status no longer shows an outage that is over. */
+import type { Operations } from '#libs/api-client';
+import type { Standby } from '../volumes/standbys.js';
+import { callNode, type Machine } from './machine.js';
+import { listTasks, type ListedTask } from './moved-services.js';
+
+type Promotion = Operations['getVolumePromotion']['response'];
+
+export interface Look {
+  /** Undefined if no manager has answered. */
+  tasks: ListedTask[] | undefined;
+  promotions: (Pick<Promotion, 'from' | 'to' | 'lostSince'> | undefined)[];
+}
+
+/** Returns a function that describes the failovers and the stopped tasks since this call. */
+export async function watchFailovers(
+  managers: readonly Machine[],
+  standbys: readonly Standby[],
+): Promise<() => Promise<string[]>> {
+  const groups = standbys
+    .filter(({ isAutomatic }) => isAutomatic !== undefined)
+    .map(({ volumes }) => volumes);
+  if (groups.length === 0) return async () => [];
+  const ask = <T>(question: (manager: Machine) => Promise<T>): Promise<T | undefined> =>
+    Promise.any(managers.map(question)).catch(() => undefined);
+  const look = async (): Promise<Look> => {
+    const promotions: Look['promotions'] = [];
+    for (const [name] of groups)
+      promotions.push(
+        await ask((manager) => callNode<Promotion>(manager, 'GET', `/enxame/v1/volumes/${name}/promotion`)),
+      );
+    return { promotions, tasks: await ask((manager) => listTasks(manager, {})) };
+  };
+  const before = await look();
+  return async () => interruptionsBetween(groups, before, await look());
+}
+
+export function interruptionsBetween(groups: readonly string[][], before: Look, after: Look): string[] {
+  const serves = ({ DesiredState, Status }: ListedTask): boolean =>
+    DesiredState === 'running' && Status.State === 'running';
+  const unharmed = new Set(
+    (after.tasks ?? before.tasks)
+      ?.filter((task) => serves(task) || task.Status.State === 'complete')
+      .map(({ ID }) => ID),
+  );
+  const stopped = (before.tasks ?? []).filter((task) => serves(task) && !unharmed.has(task.ID));
+  return groups.flatMap((volumes, at) => {
+    const [names, { from, to, lostSince } = {}] = [volumes.join(', '), after.promotions[at]];
+    if (lostSince !== undefined && lostSince !== before.promotions[at]?.lostSince)
+      return `  ${names} failed over from ${from} to ${to}, without the writes since ${lostSince}`;
+    const mounts = stopped.flatMap(({ Spec }) => Spec?.ContainerSpec?.Mounts ?? []);
+    return mounts.some(({ Source = '' }) => volumes.includes(Source))
+      ? `  a task that uses ${names} was stopped`
+      : [];
+  });
+}
