@@ -3,6 +3,7 @@ import {
   isJob,
   isTerminal,
   isWanted,
+  serviceLabels,
   stackLabel,
   trafficPeriodsMs,
   type ClusterView,
@@ -30,8 +31,12 @@ import { servicesOf } from './route-outcome.js';
 const recentMs = 60_000;
 const requestsKept = 50;
 
+/** Requests say something about one version on its sites, and nothing once either has changed. */
+const subjectOf = ({ revisionId, spec }: Readonly<Service>): string =>
+  `${revisionId} ${serviceLabels.http.sites.textIn(spec)}`;
+
 export class RecentRequests {
-  readonly #services = new Map<ServiceId, Omit<ServiceRequests, 'waiting'> & { revisionId: RevisionId }>();
+  readonly #services = new Map<ServiceId, Omit<ServiceRequests, 'waiting'> & { subject: string }>();
   readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
 
   constructor(readonly countedSinceMs: number) {}
@@ -69,7 +74,7 @@ export class RecentRequests {
       }
       const isSettled = changingSinceMs(view, service) === Infinity;
       this.#services.set(service.id, {
-        revisionId: service.revisionId,
+        subject: subjectOf(service),
         recent: withBatch(recent, batch),
         current: withBatch(current, ofCurrent),
         older: withBatch(older, ofOlder),
@@ -92,7 +97,7 @@ export class RecentRequests {
     const known = this.#services.get(service.id);
     const fromMs = Math.min(nowMs - recentMs, changingSinceMs(view, service));
     const listed = (list: 'recent' | 'current' | 'older'): Batch[] =>
-      known?.revisionId === service.revisionId ? known[list].filter(({ atMs }) => atMs > fromMs) : [];
+      known?.subject === subjectOf(service) ? known[list].filter(({ atMs }) => atMs > fromMs) : [];
     return {
       recent: listed('recent'),
       current: listed('current'),

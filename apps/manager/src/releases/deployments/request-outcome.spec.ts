@@ -164,3 +164,10 @@ describe("the requests in a deployment's proof", () => {
     expect(waitsAt(0)).to.equal(false);
   });
 });
+
+describe('an outage before a deployment', () => {
+  it("does not excuse the new version's errors", () => {
+    const release = `[W${'x'.repeat(8)}|${'x'.repeat(60)}`;
+    expect(verdictOf('u'.repeat(20) + release)).to.equal(verdictOf('.'.repeat(20) + release));
+  });
+});

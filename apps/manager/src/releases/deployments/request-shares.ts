@@ -102,7 +102,11 @@ export function whyBroken(
   { recent, before }: Pick<ServiceRequests, 'recent' | 'before'>,
   share: number,
 ): string | undefined {
-  const earlier = latest(before, 'errors', shares.problem);
+  // An outage, such as a stop for maintenance, does not excuse the errors that a program sends.
+  const comparable = recent.some(({ hasOwnError }) => hasOwnError)
+    ? before.filter(({ errors, unanswered }) => errors === 0 || unanswered < errors)
+    : before;
+  const earlier = latest(comparable, 'errors', shares.problem);
   const mayLinger = share < shares.undo && total(before, 'errors') < countMin;
   const failed = latest(recent, 'errors', share) ?? (mayLinger ? lingering(recent, share) : undefined);
   if (failed === undefined || (earlier !== undefined && !isWorse(failed, earlier))) return undefined;
