@@ -64,13 +64,14 @@ fi`;
 const installation = `set -e
 folder=${packageFolder}
 mkdir -p "$folder"
-if [ -z "$1" ]; then
+kept=$1
+if [ -z "$kept" ]; then
   trap 'rm -f "$folder/coming"' EXIT
   cat > "$folder/coming"
   file=$folder/$(dpkg-deb -W --showformat='\${Package}_\${Version}_\${Architecture}.deb' "$folder/coming")
   mv "$folder/coming" "$file"
 else
-  file=$(ls "$folder/enxame_$1_"*.deb)
+  file=$(ls "$folder/enxame_$kept"_*.deb)
 fi
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
@@ -80,9 +81,9 @@ touch "$file"
 # An earlier installation may have been interrupted. If it fails again, this package may be the repair.
 finish() { dpkg --configure -a > /dev/null 2>&1 || true; }
 # A rollback must not first wait for the version that it replaces.
-[ -n "$1" ] || finish
+[ -n "$kept" ] || finish
 install() { apt-get install -qq -y --allow-downgrades --reinstall -o DPkg::Lock::Timeout=120 "$file" < /dev/null; }
-install > "$log" 2>&1 || { [ -n "$1" ] && finish && install || { apt-get -qq update && install; }; } >> "$log" 2>&1 || { tail -n 40 "$log" >&2; exit 1; }
+install > "$log" 2>&1 || { [ -n "$kept" ] && finish && install || { apt-get -qq update && install; }; } >> "$log" 2>&1 || { tail -n 40 "$log" >&2; exit 1; }
 echo "$(enxame --version) $(sha256sum "$file" | cut -d' ' -f1)" > "$folder/installed"
 ls -t "$folder"/*.deb | tail -n +3 | xargs -r rm -f
 ${awaitingNode(120)}
