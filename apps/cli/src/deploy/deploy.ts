@@ -83,7 +83,10 @@ async function planAndDeploy(options: DeployOptions, terminal: Terminal): Promis
   await images.findLost(api, cluster);
   const plan = planStack(stack, cluster, images);
   const { fit, refusals, warnings } = await askForAdmission(api, plan, options.prune);
-  const data = await checkData(api, plan.data, cluster);
+  // Without pruning, a service that has left the project keeps its mounts.
+  const staying = options.prune ? [] : plan.departed.map(({ Name }) => Name);
+  const listed = plan.data.filter(({ services }) => !services.every((name) => staying.includes(name)));
+  const data = await checkData(api, listed, cluster);
   const chosen = refusals.length > 0 ? [] : await chooseFirstData(stack, data, options, terminal);
   const report: Report = {
     stack,

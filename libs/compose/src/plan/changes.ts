@@ -57,6 +57,20 @@ function takesPort(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
+function handoverDowntime(taker: SpecChange, giver: SpecChange): string[] {
+  const { before } = giver;
+  if (!before || isJob(before) || replicasMaxOf(before) === 0 || !takesOver(taker, giver)) return [];
+  if (!takesPort(taker, giver)) return [`takes data from ${before.Name}, with downtime until it has started`];
+  // Published ports change at once, even if the tasks change in steps.
+  const gradual = [taker, giver].find(
+    (each) => each.before && each.after && settingsOf(each.after).rollout.strategy,
+  );
+  const end = gradual
+    ? `that can last until the new version of ${gradual.after!.Name} is promoted`
+    : 'until it has started';
+  return [`takes a port from ${before.Name}, with downtime ${end}`];
+}
+
 /** What it means for a service's visitors that it takes routes or published ports from other services. */
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
   return all.flatMap((giver) => {
@@ -65,11 +79,7 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
         (text) => `takes ${what} from ${giver.before!.Name}, and ${text}`,
       );
     return [
-      ...(takesOver(change, giver) && !isJob(giver.before!) && replicasMaxOf(giver.before!) !== 0
-        ? [
-            `takes ${takesPort(change, giver) ? 'a port' : 'data'} from ${giver.before!.Name}, with downtime until it has started`,
-          ]
-        : []),
+      ...handoverDowntime(change, giver),
       ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];

@@ -64,6 +64,37 @@ export function successorsOf(
     .flatMap(({ spec }) => steps.filter(({ stage, name }) => stage === 'services' && name === spec.Name));
 }
 
+/** The successors that a removal can wait for, because they wait for no other service that takes a port or data. */
+export function independentAmong(
+  view: ClusterView,
+  { content }: Readonly<Deployment>,
+  successors: readonly Step[],
+  steps: readonly Step[],
+): Step[] {
+  const changes = steps
+    .filter(({ kind }) => kind === 'service')
+    .map(({ name, after: waits = [] }) => ({
+      name,
+      waits,
+      before: view.serviceByName(name)?.spec,
+      after: content.services.find(({ spec }) => spec.Name === name)?.spec,
+    }));
+  const giversOf = (taker: (typeof changes)[number]): Dependency[] =>
+    changes.filter((giver) => takesOver(taker, giver)).map(({ name }) => ({ name, isRequired: true }));
+  const edges = new Map(changes.map((each) => [each.name, [...each.waits, ...giversOf(each)]]));
+  const takers = changes.filter((each) => giversOf(each).length > 0);
+  return successors.filter(
+    ({ name }) => !takers.some((other) => other.name !== name && reachedFrom(name, edges).has(other.name)),
+  );
+}
+
+/** The services whose spec has given up a volume that `wanted` takes, while an old task still writes, as before a promotion. */
+export function lingeringWriters(view: ClusterView, wanted: readonly DeployedService[]): Rival[] {
+  return wanted
+    .flatMap(({ spec }) => rivalsOf(view, spec))
+    .filter(({ service, volume }) => !writes(service.spec, volume));
+}
+
 /** Throws if a service would begin to write to an exclusive volume before its present writer has given it up. */
 export function requireWritersInTurn(
   view: ClusterView,
@@ -73,6 +104,14 @@ export function requireWritersInTurn(
   const after = new Map(
     steps.flatMap((step) => (step.stage === 'services' ? [[step.name, step.after ?? []]] : [])),
   );
+  const leftOut = lingeringWriters(view, wanted).find(
+    ({ service }) => !steps.some(({ objectId }) => objectId === service.id),
+  );
+  if (leftOut !== undefined)
+    throw new EnxameError(
+      'failed-precondition',
+      `an old task of service ${leftOut.service.spec.Name} still writes to volume ${leftOut.volume}. Finish that service's update, or prune it`,
+    );
   for (const { spec: giver } of wanted) {
     const live = view.serviceByName(giver.Name)?.spec;
     for (const volume of live && replicasMaxOf(live) !== 0 ? writtenOnlyBy(live, giver) : []) {

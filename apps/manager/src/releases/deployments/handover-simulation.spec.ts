@@ -108,6 +108,7 @@ class Users {
     this.random.pick([
       () => isOpen(this.#latest) && this.#run('cancel'),
       () => this.#run('new-leader'),
+      () => this.#latest.state === 'waiting' && this.#deploy(this.#draw(0)),
       () => this.#deploy(this.#last),
       () => this.#run('undo'),
       () => exists && this.#run(`crash ${name}`),

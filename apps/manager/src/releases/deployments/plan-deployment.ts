@@ -23,7 +23,7 @@ import {
 } from './deployment-table.js';
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, failedIfStopped, withDisplacedWarning } from './final-verdict.js';
-import { rivalOf, successorsOf } from './handover-order.js';
+import { independentAmong, rivalOf, successorsOf } from './handover-order.js';
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
@@ -366,11 +366,19 @@ function awaitedBy(
   steps: readonly Step[],
   view: ClusterView,
 ): string[] {
-  // A service makes way only when a successor is about to start, and holds up only its successors.
+  // A service makes way only when its successors are about to start, and holds up only its successors.
   const successors = successorsOf(view, deployment, step, steps);
   if (successors.length > 0) {
     const others = steps.filter(({ stage }) => stage !== 'make-way');
-    const waits = successors.map((each) => awaitedBy(deployment, each, others, view));
+    const waitsOf = (each: Step): string[] => [
+      ...awaitedBy(deployment, each, others, view),
+      // A dependency that runs may still crash, and a removal cannot be rolled back.
+      ...(each.after ?? []).flatMap(({ name }) => (serviceStepOf(name, steps).state === 'ready' ? name : [])),
+    ];
+    const unready = independentAmong(view, deployment, successors, steps).find(
+      (each) => waitsOf(each).length > 0,
+    );
+    const waits = (unready ? [unready] : successors).map(waitsOf);
     return waits.find(({ length }) => length === 0) ?? waits[0]!;
   }
   const holdsUp = (other: Step): boolean => {

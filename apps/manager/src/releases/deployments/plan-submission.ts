@@ -25,6 +25,7 @@ import { PayloadSpecDto } from '../../objects/secrets-and-configs/payload-spec.d
 import { changesContent, newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { completed } from '../../objects/services/admission/defaults.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
+import { rivalsOf } from '../../objects/services/exclusive-volumes.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
 import { requireWholeData } from './data-undo.js';
@@ -345,7 +346,13 @@ function stepToRemove(
   if (kind === 'service' && services.some(({ spec }) => spec.Name === name))
     throw invalidArgument(`service ${name} cannot be both deployed and removed`);
   if (kind !== 'service') return [removalStep(kind, name, object.id)];
+  const isFirst =
+    first ||
+    services.some(({ spec }) => rivalsOf(view, spec).some(({ service }) => service.id === object.id));
   return [
-    { ...removalStep(kind, name, object.id, first), fingerprint: fingerprintOf(object.spec as ServiceSpec) },
+    {
+      ...removalStep(kind, name, object.id, isFirst),
+      fingerprint: fingerprintOf(object.spec as ServiceSpec),
+    },
   ];
 }

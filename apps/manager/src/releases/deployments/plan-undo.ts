@@ -39,7 +39,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
-import { requireWritersInTurn } from './handover-order.js';
+import { lingeringWriters, requireWritersInTurn } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
@@ -383,6 +383,7 @@ function surplus(
 ): Step[] {
   const present = contentOf(view, stack);
   const isInTheWay = (added: ServiceSpec): boolean =>
+    lingeringWriters(view, wanted).some(({ service }) => service.spec.Name === added.Name) ||
     wanted.some(({ spec }) =>
       takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, { before: added }),
     );

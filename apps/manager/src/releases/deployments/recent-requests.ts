@@ -31,12 +31,22 @@ import { servicesOf } from './route-outcome.js';
 const recentMs = 60_000;
 const requestsKept = 50;
 
-/** Requests say something about one version on its sites, and nothing once either has changed. */
-const subjectOf = ({ revisionId, spec }: Readonly<Service>): string =>
-  `${revisionId} ${serviceLabels.http.sites.textIn(spec)}`;
+const sitesOf = ({ spec }: Readonly<Service>): string | undefined => serviceLabels.http.sites.textIn(spec);
+
+/** An undo returns to the sites that a version has served, so its errors on another site say nothing there. */
+const isBackOnOtherSites = (
+  view: ClusterView,
+  service: Readonly<Service>,
+  sites: string | undefined,
+): boolean =>
+  sites !== sitesOf(service) &&
+  historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.kind === 'undo';
 
 export class RecentRequests {
-  readonly #services = new Map<ServiceId, Omit<ServiceRequests, 'waiting'> & { subject: string }>();
+  readonly #services = new Map<
+    ServiceId,
+    Omit<ServiceRequests, 'waiting'> & { revisionId: RevisionId; sites: string | undefined }
+  >();
   readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
 
   constructor(readonly countedSinceMs: number) {}
@@ -74,7 +84,8 @@ export class RecentRequests {
       }
       const isSettled = changingSinceMs(view, service) === Infinity;
       this.#services.set(service.id, {
-        subject: subjectOf(service),
+        revisionId: service.revisionId,
+        sites: sitesOf(service),
         recent: withBatch(recent, batch),
         current: withBatch(current, ofCurrent),
         older: withBatch(older, ofOlder),
@@ -97,7 +108,9 @@ export class RecentRequests {
     const known = this.#services.get(service.id);
     const fromMs = Math.min(nowMs - recentMs, changingSinceMs(view, service));
     const listed = (list: 'recent' | 'current' | 'older'): Batch[] =>
-      known?.subject === subjectOf(service) ? known[list].filter(({ atMs }) => atMs > fromMs) : [];
+      known?.revisionId === service.revisionId && !isBackOnOtherSites(view, service, known.sites)
+        ? known[list].filter(({ atMs }) => atMs > fromMs)
+        : [];
     return {
       recent: listed('recent'),
       current: listed('current'),

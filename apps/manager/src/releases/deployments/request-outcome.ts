@@ -131,7 +131,7 @@ export function withFailingWarning({ view, nowMs, requests, isUndo }: RequestInp
     : { ...step, warnings: [...(withoutRequestWarning(step).warnings ?? []), warning] };
 }
 
-const withoutRequestWarning = (step: Step): Step =>
+export const withoutRequestWarning = (step: Step): Step =>
   step.warnings?.some(isRequestWarning)
     ? { ...step, warnings: step.warnings.filter((each) => !isRequestWarning(each)) }
     : step;

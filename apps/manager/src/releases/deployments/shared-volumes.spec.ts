@@ -118,6 +118,17 @@ describe('a volume of service p', () => {
     expect(stage.run('show')).to.include('q: no task');
   });
 
+  it('is not taken from an old task of p that awaits a promotion, unless p is pruned', () => {
+    run('deploy p:1,volume', 'deploy p:2,manual q:2,volume');
+    expect(run('deploy q:2,volume')).to.include('an old task of service p still writes');
+    expect(run('deploy q:2,volume prune=service:p')).to.include('3 of shop succeeded');
+  });
+
+  it('is given up by pruning p before its stopped successor starts again', () => {
+    run('deploy p:1,volume', 'deploy p:2 q:crash,volume', 'undo-service p');
+    expect(run('deploy q:2,volume prune=service:p', 'show')).to.include('q: demo:2 running');
+  });
+
   it('keeps its renamed writer if the rename is cancelled', () => {
     run('deploy p:1,volume');
     stage.run('deploy q:2,volume prune=service:p:first');

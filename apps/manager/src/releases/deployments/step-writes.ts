@@ -32,12 +32,14 @@ import {
 import { requireNoUnseenRun } from './awaited-jobs.js';
 import { hasMadeWay, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { doubtAbout } from './final-verdict.js';
-import { rivalOf } from './handover-order.js';
+import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
+import { withoutRequestWarning } from './request-outcome.js';
+import { servicesOf } from './route-outcome.js';
 import { servedBefore, withStableVersion } from './served-before.js';
-import { isDataRestored, plainly, writeService } from './service-steps.js';
+import { isDataRestored, plainly, tryOut, writeService } from './service-steps.js';
 import { withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
 import { expectInheritedPorts, releaseTakenPorts, withoutTakenPorts } from './taken-ports.js';
@@ -176,7 +178,13 @@ export function dropOldSites(
       after: [],
       spec: withSitesOf(service.spec, live.spec),
     });
-    return { ...step, state: 'running', text: 'switching routes', rolloutId };
+    // In an undo, its errors so far were on routes that this version was never meant to serve.
+    return {
+      ...(kind === 'undo' ? withoutRequestWarning(step) : step),
+      state: 'running',
+      text: 'switching routes',
+      rolloutId,
+    };
   };
   const withWarnings = (draft: Transaction, step: Step): Step => ({
     ...step,
@@ -347,6 +355,8 @@ function remove(transaction: Transaction, deployment: Readonly<Deployment>, step
   // Pruning may wait for days for a promotion, and somebody may have deployed the service again meanwhile.
   if (step.fingerprint !== undefined && step.fingerprint !== fingerprintOf(object.spec as ServiceSpec))
     throw new EnxameError('conflict', 'it was changed by somebody else');
+  if (successorsOf(view, deployment, step, deployment.steps).length > 0)
+    requireRestAccepted(transaction, deployment);
   if (kind === 'service' && usesAnonymousVolumes(view, id as ServiceId)) {
     const service = object as Readonly<Service>;
     if (!isParked(service)) transaction.add(planParking(context, service));
@@ -369,6 +379,26 @@ function remove(transaction: Transaction, deployment: Readonly<Deployment>, step
     transaction.add([{ op: 'patch', table, id, ifVersion: object.version, fields: { spec } } as Change]);
   }
   return done;
+}
+
+/** A secret or a port may have gone since the deployment began, and a service must not make way in vain. */
+function requireRestAccepted(
+  { context, view }: Transaction,
+  { kind, steps, content }: Readonly<Deployment>,
+): void {
+  const copy = new Transaction(context);
+  // The allocator may not yet have released the ports that earlier steps gave up.
+  for (const { id } of servicesOf(
+    view,
+    steps.filter(({ hasWritten }) => hasWritten),
+  ))
+    copy.add([{ op: 'patch', table: 'services', id, fields: { endpoint: undefined } }]);
+  tryOut(
+    copy,
+    kind,
+    steps.filter(({ state }) => state === 'queued'),
+    content.services,
+  );
 }
 
 /** Cancels a step that is waiting for an earlier run of its job to end, and removes that job. */

@@ -57,6 +57,20 @@ describe('a handover whose successor fails', () => {
       'an undo to deployment 1, succeeded',
       'p',
     ],
+    [
+      'removes nothing if one of two successors cannot start',
+      'p:1,port=8080,port=8081',
+      'm:crash,job q:2,port=8080,after=m r:2,port=8081 prune=service:p:first',
+      'remove p is skipped',
+      'p',
+    ],
+    [
+      'removes nothing if a new dependency crashes',
+      'p:1,port=8080',
+      'r:lives4s q:2,port=8080,after=r prune=service:p:first',
+      'remove p is skipped',
+      'p',
+    ],
   ];
   for (const [what, before, after, said, owner] of table)
     it(what, () => {
@@ -128,6 +142,13 @@ describe('a handover whose successor fails', () => {
     stage.world.commit([{ op: 'patch', table: 'services', id, fields }]);
     stage.run('deploy q:2,port=8080 prune=service:p:first');
     expect(stage.world.view.serviceByName('shop_q')!.rollouts![0]!.servedPorts).to.deep.equal({ 80: 'one' });
+  });
+
+  it('removes nothing if the successor has lost another port meanwhile', () => {
+    const release = 'deploy m:done,job q:2,port=8080,port=8081,after=m prune=service:p:first';
+    expect(play('deploy p:1,port=8080', 'run 10', release, 'outsider 1,port=8081', 'run 20', 'show'))
+      .to.include('remove p is refused')
+      .and.include('p: demo:1 running');
   });
 
   it('prunes nothing if the successor is scaled to 0 before its proof', () => {

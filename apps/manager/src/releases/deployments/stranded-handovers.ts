@@ -73,7 +73,7 @@ export function mayUndoHandovers(
   return (
     kind === 'deploy' &&
     handovers.length > 0 &&
-    failures.every((row) => row.kind === 'deploy') &&
+    failures.every((row) => row.data?.action !== 'restore') &&
     [...failures.flatMap((row) => row.steps), ...steps]
       .filter(staysChanged)
       .every(({ name }) => parties.includes(name)) &&
