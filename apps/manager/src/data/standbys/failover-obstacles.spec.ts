@@ -186,6 +186,21 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(await homeAfterLoss()).to.equal('n1');
   });
 
+  it('a volume that was added while the home was silent does not keep its service there', async () => {
+    cluster.silence('n1');
+    update('db', ({ TaskTemplate }) => {
+      const { ContainerSpec } = TaskTemplate;
+      const Mounts = [
+        ...ContainerSpec!.Mounts!,
+        { Type: 'volume' as const, Source: 'extra', Target: '/extra' },
+      ];
+      return { TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...ContainerSpec!, Mounts } } };
+    });
+    cluster.commit([]);
+    expect(await homeAfterLoss()).to.equal('n2');
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
+  });
+
   describe('a restore, an import or an undo', () => {
     const why = 'because the copy is from before the last restore, import, undo or move of volume uploads';
     const replace = () => {
