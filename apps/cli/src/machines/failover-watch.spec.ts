@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { interruptionsBetween, type Look } from './failover-watch.js';
 
-describe('an upgrade beside a volume with automatic failover', () => {
+describe('an upgrade beside a volume with a standby', () => {
   const look = (ID: string, lostSince = 'yesterday', State = 'running'): Look => ({
     tasks: [
       {

@@ -1,4 +1,4 @@
-/** Notices what happens to volumes with automatic failover during a step. The status no longer shows an outage that is over. */
+/** Notices what happens to volumes with a standby during a step. The status no longer shows an outage that is over. */
 import type { Operations } from '#libs/api-client';
 import type { Standby } from '../volumes/standbys.js';
 import { callNode, type Machine } from './machine.js';
@@ -17,9 +17,7 @@ export async function watchFailovers(
   managers: readonly Machine[],
   standbys: readonly Standby[],
 ): Promise<() => Promise<string[]>> {
-  const groups = standbys
-    .filter(({ isAutomatic }) => isAutomatic !== undefined)
-    .map(({ volumes }) => volumes);
+  const groups = standbys.map(({ volumes }) => volumes);
   if (groups.length === 0) return async () => [];
   const ask = <T>(question: (manager: Machine) => Promise<T>): Promise<T | undefined> =>
     Promise.any(managers.map(question)).catch(() => undefined);

@@ -112,7 +112,7 @@ export function autolockWarnings(
 }
 
 export const takeoverWarning = (homes: readonly string[]): string =>
-  `if the daemon of ${homes.join(' or ')} stays away for a minute, the services with automatic failover there are stopped, their standbys take over, and the writes of that time are lost. To rule that out, first set the label enxame.failover=manual.`;
+  `if the daemon of ${homes.join(' or ')} stays away for a minute, the services with automatic failover there are stopped, their standbys take over, and the writes of that time are lost. With the label enxame.failover=manual, they lose no writes, but are unreachable until it returns.`;
 
 export function releaseOf(version: string | undefined): string | undefined {
   return version?.replace(/\+.*/, '');
