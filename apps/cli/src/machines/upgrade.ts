@@ -54,7 +54,7 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
     node.isManager && typeof machine !== 'string' ? [machineAt(machine.host)] : [],
   );
   const standbys = await standbysOf(managers);
-  const homes = standbys.flatMap(({ home, isAutomatic }) => (isAutomatic === undefined ? [] : (home ?? [])));
+  const homes = automaticHomesOf(standbys);
   const { problems, steps } = planUpgrade(members, target, homes);
   problems.unshift(...downgradeProblems(await featuresOf(managers), target.version));
   if (problems.length > 0) throw refusal(problems);
@@ -68,12 +68,14 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   if (risky.length > 0) console.error(`Warning: ${takeoverWarning(risky)}`);
   await confirm(steps, options);
   for (const step of steps) {
-    const interruptions = await watchFailovers(managers, standbys);
+    // Volumes may have moved since the plan.
+    const present = await standbysOf(managers);
+    const interruptions = await watchFailovers(managers, present);
     const failure = await upgradeNode(
       step,
       judge,
       rollbackHint(step, options),
-      homes.includes(step.name),
+      automaticHomesOf(present).includes(step.name),
     ).catch((error: Error) => error);
     const takeovers = await interruptions();
     const stopped = `the upgrade stopped after installing Enxame ${step.version} on ${step.name}. Run the same command again to continue.`;
@@ -94,6 +96,9 @@ async function featuresOf(managers: readonly Machine[]): Promise<Features> {
   const answers = await Promise.allSettled(managers.map(ask));
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value.items : []));
 }
+
+const automaticHomesOf = (standbys: readonly Standby[]): string[] =>
+  standbys.flatMap(({ home, isAutomatic }) => (isAutomatic === undefined ? [] : (home ?? [])));
 
 /** Empty if no manager answers, or the cluster is too old for standbys. */
 function standbysOf(managers: readonly Machine[]): Promise<Standby[]> {
