@@ -23,6 +23,11 @@ describe('an upgrade beside a volume with a standby', () => {
       look('t2', 'noon'),
       ['  data failed over from n1 to n2, without the writes since noon'],
     ],
+    [
+      'does not take silence for success',
+      { tasks: undefined, promotions: [] },
+      ['  no manager listed the tasks, so it is unknown whether the services with a standby kept running'],
+    ],
   ];
   for (const [what, after, lines] of table)
     it(what, () => {

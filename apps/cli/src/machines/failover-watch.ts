@@ -34,14 +34,16 @@ export async function watchFailovers(
 }
 
 export function interruptionsBetween(groups: readonly string[][], before: Look, after: Look): string[] {
+  if (before.tasks === undefined || after.tasks === undefined)
+    return [
+      '  no manager listed the tasks, so it is unknown whether the services with a standby kept running',
+    ];
   const serves = ({ DesiredState, Status }: ListedTask): boolean =>
     DesiredState === 'running' && Status.State === 'running';
   const unharmed = new Set(
-    (after.tasks ?? before.tasks)
-      ?.filter((task) => serves(task) || task.Status.State === 'complete')
-      .map(({ ID }) => ID),
+    after.tasks.filter((task) => serves(task) || task.Status.State === 'complete').map(({ ID }) => ID),
   );
-  const stopped = (before.tasks ?? []).filter((task) => serves(task) && !unharmed.has(task.ID));
+  const stopped = before.tasks.filter((task) => serves(task) && !unharmed.has(task.ID));
   return groups.flatMap((volumes, at) => {
     const [names, { from, to, lostSince } = {}] = [volumes.join(', '), after.promotions[at]];
     if (lostSince !== undefined && lostSince !== before.promotions[at]?.lostSince)

@@ -71,6 +71,7 @@ export function independentAmong(
   successors: readonly Step[],
   steps: readonly Step[],
 ): Step[] {
+  if (successors.length === 1) return [...successors];
   const changes = steps
     .filter(({ kind }) => kind === 'service')
     .map(({ name, after: waits = [] }) => ({

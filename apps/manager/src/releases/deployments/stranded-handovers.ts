@@ -95,7 +95,9 @@ function hasOtherImageWritten(
     .flatMap((Name) => tasksOf(view, { Name, TaskTemplate: {} }))
     .filter((task) => task.version > served.version && mayHaveRun(task))
     .some(({ revisionId, status }) => {
-      const { serviceName: Name, taskTemplate: TaskTemplate } = view.revisions.get(revisionId)!;
+      const revision = view.revisions.get(revisionId);
+      if (revision === undefined) return true;
+      const { serviceName: Name, taskTemplate: TaskTemplate } = revision;
       const [written, digest] = [
         writtenOnlyBy({ Name, TaskTemplate }, undefined),
         digestOf(TaskTemplate, status.container?.image),
