@@ -448,6 +448,12 @@ describe('plans for machines', () => {
       expect(upgrade(nodes, machines)).to.deep.equal({ problems: [words], steps: [] }));
   }
 
+  it('installs the same version again where its daemon does not run', () => {
+    const { node: _node, ...stopped } = { ...all()[2]!, ...newer };
+    const { problems, steps } = upgrade(down, all().with(2, stopped));
+    expect([problems, steps[0]?.name]).to.deep.equal([[], 'm3']);
+  });
+
   it('parses the output of the inspection script', () => {
     const info = {
       ContainersRunning: 1,

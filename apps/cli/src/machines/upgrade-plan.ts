@@ -59,7 +59,9 @@ function stepOf(
     return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, pass the correct address: enxame upgrade USER@HOST`;
   if (hasTarget(machine, target)) {
     if (node.isUp) return undefined;
-    return `${machine.name} already has Enxame ${target.version} but is not healthy. Run "enxame status" to see why`;
+    // Installing again finishes a failed installation, and starts a daemon that has given up.
+    if (machine.node !== undefined)
+      return `${machine.name} already has Enxame ${target.version} but is not healthy. Run "enxame status" to see why`;
   }
   const step = installationOf(machine, target);
   return typeof step !== 'string' && node.isLeader ? { ...step, leads: true } : step;

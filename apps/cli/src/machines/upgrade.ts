@@ -53,7 +53,7 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const managers = members.flatMap(({ node, machine }) =>
     node.isManager && typeof machine !== 'string' ? [machineAt(machine.host)] : [],
   );
-  const standbys = await standbysOf(managers);
+  let standbys = (await standbysOf(managers)) ?? [];
   const homes = automaticHomesOf(standbys);
   const { problems, steps } = planUpgrade(members, target, homes);
   problems.unshift(...downgradeProblems(await featuresOf(managers), target.version));
@@ -69,13 +69,13 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   await confirm(steps, options);
   for (const step of steps) {
     // Volumes may have moved since the plan.
-    const present = await standbysOf(managers);
-    const interruptions = await watchFailovers(managers, present);
+    standbys = (await standbysOf(managers)) ?? standbys;
+    const interruptions = await watchFailovers(managers, standbys);
     const failure = await upgradeNode(
       step,
       judge,
       rollbackHint(step, options),
-      automaticHomesOf(present).includes(step.name),
+      automaticHomesOf(standbys).includes(step.name),
     ).catch((error: Error) => error);
     const takeovers = await interruptions();
     const stopped = `the upgrade stopped after installing Enxame ${step.version} on ${step.name}. Run the same command again to continue.`;
@@ -100,13 +100,13 @@ async function featuresOf(managers: readonly Machine[]): Promise<Features> {
 const automaticHomesOf = (standbys: readonly Standby[]): string[] =>
   standbys.flatMap(({ home, isAutomatic }) => (isAutomatic === undefined ? [] : (home ?? [])));
 
-/** Empty if no manager answers, or the cluster is too old for standbys. */
-function standbysOf(managers: readonly Machine[]): Promise<Standby[]> {
+/** Undefined if no manager answers, or the cluster is too old for standbys. */
+function standbysOf(managers: readonly Machine[]): Promise<Standby[] | undefined> {
   const ask = (manager: Machine): Promise<{ standbys: Standby[] }> =>
     callNode(manager, 'GET', '/enxame/v1/volume-standbys');
   return Promise.any(managers.map(ask)).then(
     ({ standbys }) => standbys,
-    () => [],
+    () => undefined,
   );
 }
 
@@ -181,7 +181,7 @@ async function upgradeNode(
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new UserError(
-      `the upgrade stopped after installing Enxame ${step.version} on ${step.name}: ${reason}\nFix the cause and run the same command again to continue.${back}`,
+      `the upgrade stopped after installing Enxame ${step.version} on ${step.name}: ${reason}\nFix the cause and run the same command again to continue.${back}${isHome ? await rescueHome(step) : ''}`,
       { cause: error },
     );
   }
