@@ -10,8 +10,11 @@ const waitFor = (durationMs: number): number => durationMs + durationMs / 6;
 export class Grants {
   readonly #startedAtMs: number;
   readonly #endsAtMs = new Map<string, number>();
+  readonly #extendedAtMs: ((id: string) => number | undefined) | undefined;
 
-  constructor(startedAtMs: number) {
+  /** `extendedAtMs`: a time after which no predecessor has granted a long lease, if one is known. */
+  constructor(startedAtMs: number, extendedAtMs?: (id: string) => number | undefined) {
+    this.#extendedAtMs = extendedAtMs;
     this.#startedAtMs = startedAtMs;
   }
 
@@ -23,7 +26,11 @@ export class Grants {
 
   /** `inheritedMs`: the longest lease that a predecessor may have granted. */
   remainingMs(id: string, nowMs: number, inheritedMs = leaseMs): number {
-    const endsAtMs = Math.max(this.#endsAtMs.get(id) ?? -Infinity, this.#startedAtMs + waitFor(inheritedMs));
+    const endsAtMs = Math.max(
+      this.#endsAtMs.get(id) ?? -Infinity,
+      this.#startedAtMs + waitFor(leaseMs),
+      Math.min(this.#startedAtMs, this.#extendedAtMs?.(id) ?? Infinity) + waitFor(inheritedMs),
+    );
     return Math.max(0, endsAtMs - nowMs);
   }
 

@@ -13,6 +13,7 @@ import {
 import type { RaftNode } from '#libs/raft';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 import type { Clock } from '../../timing/clock.js';
+import { ExtensionTimes } from './extension-times.js';
 import { isNeeded } from './failover-rules.js';
 import { remainingMsOf } from './lease-endings.js';
 import { answerRenewal } from './lease-renewals.js';
@@ -61,14 +62,18 @@ export const offeredLeases: ItemKind = {
 
 export class LeaseGrantor {
   readonly #options: GrantorOptions;
+  readonly #extensions = new ExtensionTimes();
   #leading: { term: number; grants: Grants } | undefined;
 
   constructor(options: GrantorOptions) {
     this.#options = options;
+    options.store.watch((event) => this.#extensions.observe(event, options.steadyClock.nowMs()));
   }
 
   start(term: number): void {
-    this.#leading = { term, grants: new Grants(this.#options.steadyClock.nowMs()) };
+    const { store, steadyClock } = this.#options;
+    const grants = new Grants(steadyClock.nowMs(), (id) => this.#extensions.of(store.view(), id));
+    this.#leading = { term, grants };
   }
 
   stop(): void {

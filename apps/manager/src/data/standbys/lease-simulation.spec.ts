@@ -276,6 +276,24 @@ describe('leases in a simulated cluster', function () {
     if (process.env['SEEDS']) console.log(`      ${seeds} seeds, ${kills} kills`);
   });
 
+  it('do not start the long wait again under a new leader', () => {
+    eachSeed((seed) => {
+      const world = new LeaseWorld(start, new SeededRandom(seed));
+      const { id, spec } = world.view.serviceByName('web')!;
+      const Labels = { ...labels, 'enxame.failover.max-loss': '5m' };
+      world.maxLossMs = 300_000;
+      world.commit([{ op: 'patch', table: 'services', id, fields: { spec: { ...spec, Labels } } }]);
+      runUntilProtected(world);
+      restartAgent(world, world.home, true, 600_000);
+      world.runFor(50_000);
+      world.leader = undefined;
+      world.runFor(30_000);
+      expect(world.failovers, 'failovers within the lease').to.equal(0);
+      world.runFor(45_000);
+      expect(world.failovers, 'failovers').to.equal(1);
+    }, 20);
+  });
+
   for (const flaw of ['leader', 'witness', 'scheduler'] as const)
     it(`allow two writers if the ${flaw} does not wait for the lease's end`, () => {
       expect(() => {

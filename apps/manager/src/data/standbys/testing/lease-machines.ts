@@ -2,6 +2,7 @@
 import { LeaseHolder, Witness, type Grants, type LeaseTerms } from '#libs/leases';
 import type { NodeId } from '#libs/model';
 import type { SeededRandom } from '#libs/sim';
+import { ExtensionTimes } from '../extension-times.js';
 
 export const tickMs = 1_000;
 /** A guard may take this long to kill. */
@@ -15,6 +16,8 @@ export class Machine {
   #bootedAtMs = 0;
   isOn = true;
   isFrozen = false;
+  /** Its manager's memory. */
+  extensions = new ExtensionTimes();
   /** Absent while no agent runs. */
   agent: { holder: LeaseHolder; witness: Witness; query?: object | undefined; askedAtMs: number } | undefined;
   /** These outlive the agent, but not a reboot. */
@@ -49,6 +52,7 @@ export class Machine {
 
   startAgent(): void {
     if (!this.isOn || this.agent !== undefined) return;
+    this.extensions = new ExtensionTimes();
     const holder = new LeaseHolder(this.deadlines, this.saved, () => this.database !== undefined);
     this.agent = { holder, witness: new Witness(this.#makeGrants(this.nowMs)), askedAtMs: -Infinity };
     this.told = { ...this.told, isHome: false, isOffered: false };

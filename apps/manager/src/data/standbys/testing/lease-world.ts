@@ -26,6 +26,7 @@ import {
 } from '#libs/orchestrator';
 import type { SeededRandom } from '#libs/sim';
 import { applyChanges } from '#libs/store';
+import type { ExtensionTimes } from '../extension-times.js';
 import { leaseToOutlast } from '../failover-rules.js';
 import { LeaseEndings, remainingMsOf, seemsStopped } from '../lease-endings.js';
 import { answerRenewal } from '../lease-renewals.js';
@@ -69,6 +70,7 @@ export class LeaseWorld {
   leader: Leader | undefined;
   /** No leader is elected before this time. */
   electionAtMs = 0;
+  maxLossMs = maxLossMs;
   downAfterMs = 15_000;
   failovers = 0;
   /** How many leases were ended because their holder asked. */
@@ -109,10 +111,14 @@ export class LeaseWorld {
 
   commit(changes: readonly Change[]): void {
     if (changes.length === 0) return;
-    this.view = applyChanges(this.view, changes, {
+    const { state, applied } = applyChanges(this.view, changes, {
       index: this.view.index + 1,
       atMs: this.network.nowMs,
-    }).state;
+    });
+    this.view = state;
+    const event = { index: state.index, atMs: this.network.nowMs, changes: applied };
+    for (const machine of this.machines)
+      if (machine.isOn && !machine.isFrozen) machine.extensions.observe(event, machine.nowMs);
   }
 
   runFor(ms: number): void {
@@ -181,8 +187,10 @@ export class LeaseWorld {
     return this.machines.find((machine) => machine.id === id)!;
   }
 
-  #grants(grantor: Flaw, startedAtMs: number): Grants {
-    return new (this.#flaw === grantor ? ForgetfulGrants : Grants)(startedAtMs);
+  #grants(grantor: Flaw, startedAtMs: number, extensions?: ExtensionTimes): Grants {
+    return new (this.#flaw === grantor ? ForgetfulGrants : Grants)(startedAtMs, (id) =>
+      extensions?.of(this.view, id),
+    );
   }
 
   #hasQuorum(machine: Machine): boolean {
@@ -205,7 +213,7 @@ export class LeaseWorld {
     if (nowMs < this.electionAtMs || !this.#hasQuorum(machine)) return;
     this.leader = {
       machine,
-      grants: this.#grants('leader', machine.nowMs),
+      grants: this.#grants('leader', machine.nowMs, machine.extensions),
       endings: new LeaseEndings(),
       sinceMs: nowMs,
       heardAtMs: new Map(),
@@ -415,7 +423,7 @@ export class LeaseWorld {
     if (this.#lastWriteAtMs > copiedUntilMs && !isReported) throw new Error('more was lost than is reported');
     if (loss === undefined) return;
     if (isRebooting) throw new Error('an announced reboot has lost writes');
-    if (loss.untilMs - loss.sinceMs > maxLossMs) throw new Error('more was lost than max-loss allows');
+    if (loss.untilMs - loss.sinceMs > this.maxLossMs) throw new Error('more was lost than max-loss allows');
     this.failovers++;
   }
 }
