@@ -3,6 +3,7 @@ import {
   isJob,
   isTerminal,
   isWanted,
+  scaleRangeOf,
   serviceLabels,
   stackLabel,
   trafficPeriodsMs,
@@ -83,6 +84,7 @@ export class RecentRequests {
         batch.isBesideOutage = starting.some((each) => each.id !== id && isOut(view, each));
       }
       const isSettled = changingSinceMs(view, service) === Infinity;
+      if (isSettled && batch.errors > 0) batch.stopped = stoppedBeside(view, service);
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         sites: sitesOf(service),
@@ -115,7 +117,8 @@ export class RecentRequests {
       recent: listed('recent'),
       current: listed('current'),
       older: listed('older'),
-      before: known?.before ?? [],
+      // Errors that a stopped back end explains excuse no others once that runs again.
+      before: (known?.before ?? []).filter(({ stopped }) => !stopped?.some((name) => runs(view, name))),
     };
   }
 }
@@ -140,6 +143,19 @@ export function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>):
 /** True for a job that runs, such as a migration, and for a service with no running task. */
 const isOut = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
   isJob(spec) || !view.tasksOfService(id).some(({ status }) => status.state === 'running');
+
+function runs(view: ClusterView, name: string): boolean {
+  const service = view.serviceByName(name);
+  return service !== undefined && !isOut(view, service);
+}
+
+function stoppedBeside(view: ClusterView, { spec: own }: Readonly<Service>): string[] {
+  const { services = [] } = historyOf(view, own.Labels?.[stackLabel] ?? '').at(-1)?.content ?? {};
+  return services.flatMap(({ spec }) => {
+    const mayRest = isJob(spec) || serviceLabels.cron.schedule.isSetOn(spec) || scaleRangeOf(spec)?.min === 0;
+    return mayRest || spec.Name === own.Name || runs(view, spec.Name) ? [] : spec.Name;
+  });
+}
 
 function startingBeside(view: ClusterView, { spec }: Readonly<Service>): Readonly<Service>[] {
   const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);

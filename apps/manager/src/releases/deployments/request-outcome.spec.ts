@@ -10,6 +10,8 @@ import { World } from '../../cluster/leader/testing/world.js';
 import { deployments, historyOf, type Deployment, type Step } from './deployment-table.js';
 import { RecentRequests } from './recent-requests.js';
 import { requestFailure, uncountedRequests, withErrorWarning } from './request-outcome.js';
+import { Stage } from './testing/stage.js';
+import { Visitors } from './testing/visitors.js';
 
 const web = 'web' as ServiceId;
 const specOf = (Image: string, Replicas = 1): ServiceSpec => ({
@@ -166,6 +168,20 @@ describe("the requests in a deployment's proof", () => {
 });
 
 describe('an outage before a deployment', () => {
+  for (const [tag, outcome] of [
+    ['2', 'failed'],
+    ['3', 'succeeded'],
+  ])
+    it(`leaves the next version of a stopped back end ${outcome}, as it deserves`, () => {
+      const stage = new Stage();
+      const play = (...lines: string[]): string => lines.map((line) => stage.run(line)).join();
+      play('deploy api:1 web:1,site', 'run 10');
+      stage.visitors = new Visitors(2, (_web, api) => (api === '1' || api === '3' ? 'ok' : 'error'));
+      expect(play('run 10', 'scale api 0', 'run 30', `deploy api:${tag} web:1,site`, 'run 70')).to.include(
+        `Deployment 2 of shop ${outcome}`,
+      );
+    });
+
   it("does not excuse the new version's errors", () => {
     const release = `[W${'x'.repeat(8)}|${'x'.repeat(60)}`;
     expect(verdictOf('u'.repeat(20) + release)).to.equal(verdictOf('.'.repeat(20) + release));
