@@ -85,7 +85,7 @@ export async function printFailure(
   const steps = deployment.steps.filter(({ kind }) => kind !== 'volume');
   const failedData = deployment.steps.find(({ kind, state }) => kind === 'volume' && state === 'failed');
   if (failedData !== undefined) terminal.print('', failedData.text);
-  if (deployment.undoneBy !== undefined && hasOwnReason(deployment))
+  if ((deployment.undoneBy ?? deployment.causedBy) !== undefined && hasOwnReason(deployment))
     terminal.print('', inComposeTerms(deployment.reason!));
   for (const { name, state, text } of steps) {
     if (state === 'refused') terminal.print('', inComposeTerms(text));

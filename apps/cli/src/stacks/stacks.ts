@@ -1,5 +1,5 @@
 /** `enxame stack`. */
-import type { ApiClient } from '#libs/api-client';
+import { ApiError, type ApiClient } from '#libs/api-client';
 import { apiClient } from '../api.js';
 import { Terminal } from '../deploy/terminal.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
@@ -120,7 +120,19 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
     basedOn: plan.basedOn,
     message: options.message,
   };
-  const deployment = await retryDuringOutage(() => api.call('undoStack', { params, body }));
+  const deployment = await retryDuringOutage(() => api.call('undoStack', { params, body })).catch(
+    async (error: unknown) => {
+      if (!(error instanceof ApiError) || error.status !== 409) throw error;
+      const other = await api.call('getDeployment', { params: { stack, number: 'latest' } });
+      const hasData = other.steps.some(({ kind }) => kind === 'volume');
+      // An automatic undo leaves changes by hand alone, so it is not the same.
+      const isSame =
+        other.restores === body.to && other.causedBy === undefined && hasData === Boolean(withData);
+      if (!isSame || other.number === plan.basedOn) throw error;
+      terminal.print(`${other.author} has just started the same undo.`);
+      return other;
+    },
+  );
   if (options.detach) reportDetached(deployment, terminal);
   else await watchToEnd(api, deployment, terminal);
 }

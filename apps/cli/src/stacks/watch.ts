@@ -60,6 +60,7 @@ export async function watchToEnd(
     }
   };
   let ended = await follow(started);
+  const isCancelled = ended.state === 'cancelled' && ended.undoneBy !== undefined;
   if (ended.undoneBy !== undefined) {
     const params = { stack, number: String(ended.undoneBy) };
     const undo = await retryDuringOutage(() => api.call('getDeployment', { params }));
@@ -70,7 +71,7 @@ export async function watchToEnd(
     const isBack = ended.state === 'succeeded';
     if (isBack) terminal.print(...ended.notes);
     throw new UserError(
-      `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} failed, and ${isBack ? `the stack ${undoResult(ended)}` : `so did the return to deployment ${ended.restores}`}`,
+      `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} ${isCancelled ? 'was cancelled' : 'failed'}, and ${isBack ? `the stack ${undoResult(ended)}` : `the return to deployment ${ended.restores} did not succeed`}`,
     );
   }
   if (ended.state === 'failed')

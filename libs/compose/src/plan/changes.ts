@@ -2,7 +2,7 @@
  * The parts of this library that the manager needs to compare specs. The manager imports only this file, so it does not
  * load the YAML parser.
  */
-import { isJob, settingsOf, type ServiceSpec } from '#libs/model';
+import { isJob, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
@@ -71,6 +71,25 @@ function handoverDowntime(taker: SpecChange, giver: SpecChange): string[] {
   return [`takes a port from ${before.Name}, with downtime ${end}`];
 }
 
+/** A route's old owner is usually updated last. It cannot be if the new owner waits for it. */
+function lateRoute(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
+  if (giver.after === undefined || !takesSite(taker, giver)) return [];
+  const dependsOn = ({ after }: SpecChange, other: SpecChange): boolean | undefined =>
+    after &&
+    settingsOf(after).startOrder.dependencies?.some(({ name }) =>
+      [name, `${after.Labels?.[stackLabel]}_${name}`].includes(other.after?.Name ?? ''),
+    );
+  const awaited = new Set([taker]);
+  for (const each of awaited)
+    for (const other of all)
+      if (dependsOn(each, other) || takesOver(each, other) || takesSite(other, each)) awaited.add(other);
+  return awaited.has(giver)
+    ? [
+        `takes a route from ${giver.after.Name} only at the end, so requests fail if the next version of ${giver.after.Name} does not serve it`,
+      ]
+    : [];
+}
+
 /** What it means for a service's visitors that it takes routes or published ports from other services. */
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
   return all.flatMap((giver) => {
@@ -80,6 +99,7 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
       );
     return [
       ...handoverDowntime(change, giver),
+      ...lateRoute(change, giver, all),
       ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];

@@ -211,6 +211,16 @@ describe('the consequences of a plan', () => {
     ]);
   });
 
+  it("include a route that its old owner's next version has to serve", () => {
+    const specOf = (Name: string, Labels = {}) => ({ Name, Labels, TaskTemplate: {} });
+    const route = { 'enxame.http': 'a.test' };
+    const giver = { before: specOf('old', route), after: specOf('old') };
+    const linesOf = (labels: object) =>
+      takeoverConsequences({ after: specOf('new', labels) }, [giver]).join();
+    expect(linesOf(route)).to.equal('');
+    expect(linesOf({ ...route, 'enxame.depends-on': 'old' })).to.include('from old only at the end');
+  });
+
   it('include routes that pass between Traefik labels and enxame.http', () => {
     const specOf = (labels: string) => stackOf(withWeb(`labels: {${labels}}`)).services[0]!.spec;
     const giver = { before: specOf('traefik.http.routers.r.rule: "Host(`a.test`)"'), after: specOf('') };

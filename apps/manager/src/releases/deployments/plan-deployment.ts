@@ -216,7 +216,10 @@ export function planDeployment(
       (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))) ||
     (isUnsuccessful(fields) && undoesHandovers())
   )
-    return { changes: withUndo(transaction, deployment, steps, fields), watches };
+    return {
+      changes: withUndo(transaction, deployment, steps, fields, stranded().map(handoverNote)),
+      watches,
+    };
   if (isUnsuccessful(fields))
     fields.notes = [...(fields.notes ?? deployment.notes), ...stranded().map(handoverNote)];
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
@@ -493,6 +496,7 @@ function withUndo(
   deployment: Readonly<Deployment>,
   steps: readonly Step[],
   fields: Fields,
+  notesWithout: readonly string[],
 ): Change[] {
   const ended = (more: Fields): Change => deployments.patch(deployment, { ...fields, ...more });
   const without = (note: string): Change[] => {
@@ -503,7 +507,7 @@ function withUndo(
     );
     return repair.changes.length > 0
       ? [...changes, ...repair.changes, deployments.patch(deployment, { steps: repaired, state: 'running' })]
-      : [...changes, ended({ notes: [...deployment.notes, note] })];
+      : [...changes, ended({ notes: [...deployment.notes, note, ...notesWithout] })];
   };
   const { stack, number } = deployment;
   const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;

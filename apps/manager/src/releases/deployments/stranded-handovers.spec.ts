@@ -151,6 +151,13 @@ describe('a handover whose successor fails', () => {
       .and.include('p: demo:1 running');
   });
 
+  it('is named if the successor is scaled to 0', () => {
+    const release = 'deploy q:2,port=8080 prune=service:p:first';
+    expect(play('deploy p:1,port=8080', 'run 10', release, 'run 3', 'scale q 0', 'run 20')).to.include(
+      'p has made way for q',
+    );
+  });
+
   it('prunes nothing if the successor is scaled to 0 before its proof', () => {
     expect(
       play(

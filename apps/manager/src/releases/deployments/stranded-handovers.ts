@@ -33,7 +33,7 @@ export function strandedHandovers(
 ): Handover[] {
   const served = historyOf(view, deployment.stack).findLast(({ state }) => state === 'succeeded');
   const parties = steps
-    .filter(({ kind, isJob, isOverridden }) => kind === 'service' && !isJob && !isOverridden)
+    .filter(({ kind, isJob }) => kind === 'service' && !isJob)
     .map((step): Party => {
       const [before, after] = [served, deployment].map(
         (row) => row?.content.services.find(({ spec }) => spec.Name === step.name)?.spec,
@@ -73,6 +73,7 @@ export function mayUndoHandovers(
   return (
     kind === 'deploy' &&
     handovers.length > 0 &&
+    !steps.some(({ isOverridden }) => isOverridden) &&
     failures.every((row) => row.data?.action !== 'restore') &&
     [...failures.flatMap((row) => row.steps), ...steps]
       .filter(staysChanged)
@@ -131,6 +132,7 @@ export function unclaimedPorts(view: ClusterView, handovers: readonly Handover[]
   return handovers.flatMap(({ giver, taker }) => {
     const service = view.serviceByName(giver.step.name);
     if (service === undefined || replicasMaxOf(service.spec) === 0) return [];
+    if (giver.step.isOverridden || taker.step.isOverridden) return [];
     // Any update would start a failed version again.
     if (isHalted(service) || latestRollout(view, service).stage === 'paused') return [];
     // A private port must come back private, and its limits must not replace those of the service's other ports.
