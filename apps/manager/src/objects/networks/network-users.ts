@@ -2,6 +2,7 @@
 import type { ClusterView, NetworkId } from '#libs/model';
 import { networksOfService } from '#libs/network';
 import { heldSpecOf } from '#libs/orchestrator';
+import { reserverOf } from '../../releases/deployments/deployment-table.js';
 
 /** Describes the first service, task or container that is attached to the network. */
 export function userOf(view: ClusterView, id: NetworkId): string | undefined {
@@ -21,6 +22,10 @@ export function userOf(view: ClusterView, id: NetworkId): string | undefined {
     if (heldSpecOf(service)?.TaskTemplate.Networks?.some(({ Target }) => Target === id))
       return `service ${service.id} until its update has ended`;
   }
+  const stack = reserverOf(view, view.networks.get(id)?.spec ?? {}, ({ TaskTemplate }) =>
+    TaskTemplate.Networks?.some(({ Target }) => Target === id),
+  );
+  if (stack !== undefined) return `stack ${stack} until its deployment has ended`;
   for (const holder of view.addressHolders(id, '0.0.0.0', '255.255.255.255')) {
     if (!('desiredState' in holder)) continue;
     // Stopping tasks do not block the removal, because `docker stack rm` removes services and networks together.

@@ -13,6 +13,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { heldSpecOf } from '#libs/orchestrator';
+import { reserverOf } from '../../releases/deployments/deployment-table.js';
 
 interface Reference {
   id: string;
@@ -58,10 +59,13 @@ export function payloadGuards(container: Partial<ContainerSpec> | undefined): Ch
 export function requireNotHeld(
   view: ClusterView,
   noun: string,
-  { id, spec }: { id: string; spec: { Name: string } },
+  { id, spec }: { id: string; spec: Pick<ServiceSpec, 'Name' | 'Labels'> },
 ): void {
   const uses = (each?: ServiceSpec): boolean =>
     payloadIdsOf(each?.TaskTemplate.ContainerSpec ?? {}).includes(id);
+  const stack = reserverOf(view, spec, uses);
+  if (stack !== undefined)
+    throw invalid(`${noun} '${spec.Name}' is in use by stack ${stack} until its deployment has ended`);
   const holder = [...view.services.all()].find((service) => uses(heldSpecOf(service)) && !uses(service.spec));
   if (holder === undefined) return;
   throw invalid(

@@ -262,6 +262,29 @@ const comingIn = memoized((rows: ReturnType<typeof deployments.rows>) =>
   }),
 );
 
+/** Both ends of each open deployment. Nobody outside its stack may take or remove what they refer to, or an undo could fail. */
+export const reservationsIn = (view: ClusterView): readonly { stack: string; specs: ServiceSpec[] }[] =>
+  reservedBy(deployments.rows(view));
+
+const reservedBy = memoized((table: ReturnType<typeof deployments.rows>) => {
+  const rows = [...table.all()].sort((a, b) => a.number - b.number);
+  const served = new Map(rows.flatMap((row) => (row.state === 'succeeded' ? [[row.stack, row]] : [])));
+  return rows.filter(isOpen).map(({ stack, content }) => ({
+    stack,
+    specs: [...content.services, ...(served.get(stack)?.content.services ?? [])].map(({ spec }) => spec),
+  }));
+});
+
+/** The stack whose deployment needs an external object. Its own objects are not held, so that `docker stack rm` works. */
+export function reserverOf(
+  view: ClusterView,
+  { Labels }: Pick<ServiceSpec, 'Labels'>,
+  uses: (spec: ServiceSpec) => boolean | undefined,
+): string | undefined {
+  return reservationsIn(view).find(({ stack, specs }) => stack !== Labels?.[stackLabel] && specs.some(uses))
+    ?.stack;
+}
+
 export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
   const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
   return steps.some(({ objectId }) => objectId === id);

@@ -15,6 +15,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { heldSpecOf } from '#libs/orchestrator';
+import { reservationsIn } from '../../../releases/deployments/deployment-table.js';
 import { readingOf, routeClaimChanges } from '../../../traffic/gateway/cluster-routes.js';
 
 export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
@@ -36,6 +37,34 @@ export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
     const kept = new Set(routesOf(view, other.spec));
     if (routesOf(view, held).some((claim) => routes.has(claim) && !kept.has(claim)))
       yield refusal('a host name or route of this service');
+  }
+}
+
+/** A deployment needs its ports and routes for longer than its rollouts do: they may be between owners, or come back in an undo. */
+export function* deploymentClaimRule({ view, spec, before }: RuleInput): Objections {
+  const all = reservationsIn(view);
+  const own = all.find(({ stack }) => stack === spec.Labels?.[stackLabel]);
+  const portsOf = (specs: readonly ServiceSpec[]): PortConfig[] =>
+    specs
+      .flatMap(({ EndpointSpec }) => EndpointSpec?.Ports ?? [])
+      .filter(({ PublishedPort }) => PublishedPort);
+  const granted = [before?.spec ?? [], (before && heldSpecOf(before)) ?? [], own?.specs ?? []].flat();
+  for (const { stack, specs } of all.filter((each) => each !== own)) {
+    // What a service has at present follows the usual rules for conflicts.
+    const exempt = [...granted, ...specs.flatMap(({ Name }) => view.serviceByName(Name)?.spec ?? [])];
+    const isReserved = (has: (among: readonly ServiceSpec[]) => boolean): boolean =>
+      has(specs) && !has(exempt);
+    const port = portsOf([spec]).find((one) =>
+      isReserved((among) => portsOf(among).some((two) => collide(one, two))),
+    );
+    const takesRoute = routesOf(view, spec).some((claim) =>
+      isReserved((among) => among.some((each) => routesOf(view, each).includes(claim))),
+    );
+    if (port !== undefined || takesRoute)
+      yield new EnxameError(
+        'conflict',
+        `${port ? `port ${port.PublishedPort}` : 'a host name or route of this service'} is reserved by stack ${stack} until its deployment has ended. See "enxame stack status ${stack}"`,
+      );
   }
 }
 

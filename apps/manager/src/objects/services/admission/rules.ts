@@ -17,11 +17,12 @@ import {
   standbyRule,
 } from '../../../data/standbys/standby-rule.js';
 import { backupRule } from '../../../data/volume-backups/backup-rule.js';
-import { heldClaimRule } from './held-claims.js';
+import { deploymentClaimRule, heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
 import { movedTargetRule } from './target-rule.js';
+import { watchedVersionRule } from './watched-version-rule.js';
 
 /** Rules about a single service and the features that it combines. These never reject a rollback. */
 export const specRules: readonly ServiceRule[] = [
@@ -43,6 +44,7 @@ export const specRules: readonly ServiceRule[] = [
   sharedFailoverRule,
   placementLabelRule,
   ambiguousNameRule,
+  watchedVersionRule,
 ];
 
 /**
@@ -52,6 +54,7 @@ export const specRules: readonly ServiceRule[] = [
 export const claimRules: readonly ServiceRule[] = [
   labelFeatureRule,
   heldClaimRule,
+  deploymentClaimRule,
   dependencyRule,
   volumeRule,
 ];
