@@ -187,6 +187,19 @@ describe('machines over ssh', function () {
     await laptop.sh('docker swarm update --dispatcher-heartbeat 20s');
   });
 
+  itForRelease("gives a database's node its earlier version back if the new one does not start", async () => {
+    const database = await LeasedWriter.onLeader(cluster, 'payments');
+    const { home } = database;
+    const fault = '/etc/systemd/system/enxame.service.d/fault.conf';
+    home.write(fault, `[Service]\nExecStartPre=/bin/sh -c '! enxame --version | grep -F 9.0.3'\n`);
+    const upgrade = `enxame upgrade --yes --package ${await relabelPackage(packageFile, '9.0.3', laptop.home)}`;
+    expect(await failureOf(upgrade)).to.contain(`${home.name} is back on Enxame 9.0.1`);
+    await home.sh(`rm ${fault}`);
+    expect(await laptop.sh(upgrade)).to.contain('Every node now runs Enxame 9.0.3');
+    await database.expectUndisturbed();
+    await database.remove();
+  });
+
   itForRelease("upgrades through another manager when the node of the context's is stopped", async () => {
     await cluster.machine(1).sh('systemctl stop enxame');
     await cluster.machine(2).until('docker node ls | grep machine-1 | grep Unreachable', 180_000);
