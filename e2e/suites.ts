@@ -82,6 +82,7 @@ export const releaseFiles = [
   'rhel-like',
   'self-test',
   'server-traits',
+  'standby-full-disk',
   'stock-failover',
   'take-over',
   'telemetry',

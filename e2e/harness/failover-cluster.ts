@@ -36,10 +36,16 @@ export class FailoverCluster {
   }
 
   /** The port is published on the task's node only, so the writer reaches an old database that no balancer knows any more. */
-  async start(interval: string): Promise<void> {
+  async start(interval: string, whileDown?: () => void): Promise<void> {
     const { cluster } = this;
     // The period of a real cluster.
-    await cluster.up(['--heartbeat-ms', '5000']);
+    const options = ['--heartbeat-ms', '5000'];
+    await cluster.up(options);
+    if (whileDown !== undefined) {
+      await cluster.down();
+      whileDown();
+      await cluster.start(options);
+    }
     const directory = mkdtempSync(join(tmpdir(), 'enxame-failover-'));
     writeFileSync(join(directory, 'image.tar'), postgresRoot());
     const script = `docker import ${postgresChanges} ${directory}/image.tar enxame/postgres:1

@@ -119,6 +119,9 @@ int open_flushed(const struct original *from, enum flush flush);
 void reserve_space(int folder, int64_t bytes);
 /* Call before writing. Fails if the disk is down to its reserve. */
 void claim_space(int64_t bytes);
+/* The same, but returns the reason, or NULL. Both look at the disk once for every `space_check_bytes`. */
+const char *why_no_space(int64_t bytes);
+enum { space_check_bytes = 1 << 20 };
 /* False once it is known that the disk has no reflinks. */
 extern atomic_bool may_clone;
 /* Makes `to` share the blocks of `from`. False if that is impossible, or if `mirror_data` is the better way. */

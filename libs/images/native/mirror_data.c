@@ -22,7 +22,6 @@ enum {
   clone_bytes = 32 << 20,
   /* The frozen pass compares files up to this size, because cloning would first write the source to the disk. */
   compared_bytes_max = 1 << 20,
-  space_check_bytes = 1 << 20,
   reserved_inodes = 1024,
 };
 
@@ -38,16 +37,21 @@ void reserve_space(int folder, int64_t bytes) {
   may_clone = fstatfs(folder, &disk) == 0 && (disk.f_type == XFS_SUPER_MAGIC || disk.f_type == BTRFS_SUPER_MAGIC);
 }
 
-void claim_space(int64_t bytes) {
+const char *why_no_space(int64_t bytes) {
   int64_t before = atomic_fetch_add(&claimed_bytes, bytes);
-  if (before > 0 && before / space_check_bytes == (before + bytes) / space_check_bytes) return;
+  if (before > 0 && before / space_check_bytes == (before + bytes) / space_check_bytes) return NULL;
   struct statvfs disk;
   if (fstatvfs(space_folder, &disk) < 0) fail_system("cannot read the disk's free space");
   errno = ENOSPC;
   if ((int64_t)(disk.f_bavail * disk.f_frsize) < reserved_bytes + space_check_bytes)
-    fail_system("the copy would fill the disk");
+    return "the copy would fill the disk";
   /* btrfs has no limit on inodes, and reports 0. */
-  if (disk.f_files > 0 && disk.f_favail < reserved_inodes) fail_system("the copy would use up the disk's inodes");
+  return disk.f_files > 0 && disk.f_favail < reserved_inodes ? "the copy would use up the disk's inodes" : NULL;
+}
+
+void claim_space(int64_t bytes) {
+  const char *reason = why_no_space(bytes);
+  if (reason) fail_system("%s", reason);
 }
 
 static bool is_in_memory(int fd) {

@@ -22,8 +22,8 @@
  * `follow` first reads a description from stdin, so it sends only what that copy lacks. It then makes one pass for each byte
  * on stdin: `l` while the writers are live, and `f` while they are frozen, which ends a round. After each pass it prints on
  * descriptor 3 how many bytes it has produced in all. A frozen pass goes to a file in SCRATCH first, so that the pause does not
- * wait for the network. What it has sent is in a file there too, so its memory does not grow with the trees. It fails rather
- * than leave less than RESERVE bytes free.
+ * wait for the network. What it has sent is in a file there too, so its memory does not grow with the trees. Once only RESERVE
+ * bytes are free, it sends directly and uses memory instead, because a node whose disk fills up needs its standby most.
  *
  * A round that was partly applied can be applied again from its start, so a stored round serves as a journal.
  */

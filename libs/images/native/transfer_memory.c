@@ -1,8 +1,7 @@
-/* Where the sender of transfer.h keeps what it has sent: on the heap, or for a standby in a file. */
+/* Where the sender of transfer.h keeps what it has sent: on the heap, or for a standby in a file if there is room. */
 #define _GNU_SOURCE
 #include "mirror.h"
 #include "transfer.h"
-#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,17 +18,15 @@ static void *free_blocks[class_count];
 
 void keep_memory_in(int folder) {
   file = openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-  if (file < 0) fail_system("cannot create the index of the volumes");
 }
 
 /* The blocks are allocated first, because a write to a mapped hole on a full disk would kill the program. */
 static void *map_more(size_t bytes) {
-  claim_space((int64_t)bytes);
-  void *memory = MAP_FAILED;
-  if ((errno = posix_fallocate(file, file_bytes, (off_t)bytes)) == 0)
-    memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, file_bytes);
+  bool fits = !why_no_space((int64_t)bytes + space_check_bytes) && posix_fallocate(file, file_bytes, (off_t)bytes) == 0;
+  void *memory = fits ? mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, file_bytes)
+                      : mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) fail_system("cannot extend the index of the volumes");
-  file_bytes += (off_t)bytes;
+  if (fits) file_bytes += (off_t)bytes;
   return memory;
 }
 

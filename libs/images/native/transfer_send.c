@@ -80,10 +80,25 @@ static enum flush flush;
 static FILE *output;
 static uint64_t key[chunk_bytes / 8], chunk[chunk_bytes / 8];
 
+static void start_spooling(int folder) {
+  int file = why_no_space(space_check_bytes) ? -1 : openat(folder, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+  if (file >= 0 && !(output = fdopen(file, "w+"))) fail_system("cannot send");
+}
+
+static void send_spooled(void) {
+  static char buffer[128 << 10];
+  /* `rewind` would hide a failed write. */
+  if (fflush(output)) fail_system("cannot send");
+  rewind(output);
+  for (size_t bytes; (bytes = fread(buffer, 1, sizeof buffer, output));) fwrite(buffer, 1, bytes, stdout);
+  if (ferror(output) || fclose(output) || fflush(stdout) || ferror(stdout)) fail_system("cannot send");
+  output = stdout;
+}
+
 static void emit(enum record_kind kind, const char *name, uint64_t number, const void *payload, size_t bytes) {
   struct record record = {kind, (uint16_t)strlen(name), (uint32_t)bytes, number};
   size_t total = sizeof record + record.name_bytes + bytes;
-  if (output != stdout) claim_space((int64_t)total);
+  if (output != stdout && why_no_space((int64_t)total)) send_spooled();
   fwrite(&record, sizeof record, 1, output);
   fputs(name, output);
   if (bytes) fwrite(payload, 1, bytes, output);
@@ -513,13 +528,6 @@ static void read_description(void) {
   }
 }
 
-static void send_spooled(void) {
-  rewind(output);
-  for (size_t bytes; (bytes = fread(chunk, 1, sizeof chunk, output));) fwrite(chunk, 1, bytes, stdout);
-  if (ferror(output) || fclose(output) || fflush(stdout) || ferror(stdout)) fail_system("cannot send");
-  output = stdout;
-}
-
 int transfer_follow(int argc, char **argv) {
   int scratch = open_folder(argv[1]), clock = watch_clock();
   is_standby = true;
@@ -531,15 +539,14 @@ int transfer_follow(int argc, char **argv) {
     pass++;
     is_last_pass = request == 'f';
     distrusts_ctimes = was_clock_set(clock);
-    if (is_last_pass && !(output = fdopen(openat(scratch, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600), "w+")))
-      fail_system("cannot create a file in \"%s\"", argv[1]);
+    if (is_last_pass) start_spooling(scratch);
     begin_pass(request);
     for (int at = 2; at < argc; at += 2) send_root(child_of(&top, argv[at]), argv[at + 1], 1);
     remove_unseen(&top);
     end_pass();
     dprintf(answer_fd, "%ju\n", (uintmax_t)emitted_bytes);
     begin_pass('l');
-    if (is_last_pass) send_spooled();
+    if (output != stdout) send_spooled();
   }
   return 0;
 }

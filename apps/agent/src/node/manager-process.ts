@@ -37,6 +37,7 @@ export class ManagerProcess {
   readonly #configFile: string;
   readonly #logFile: string;
   readonly #logLimiter: LogLimiter;
+  #config: NodeConfig | undefined;
   #wanted = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -52,16 +53,23 @@ export class ManagerProcess {
 
   /** Writes the configuration for the next start of the process. */
   configure(config: NodeConfig): void {
+    this.#config = config;
+    const text = `${JSON.stringify(config, null, 2)}\n`;
+    if (readIfPresent(this.#configFile) === text) return;
     mkdirSync(config.stateDir, { recursive: true, mode: 0o700 });
-    // Not synced to disk, because the agent rewrites the file whenever it starts the manager.
-    replaceWhole(this.#configFile, `${JSON.stringify(config, null, 2)}\n`);
+    // Not synced to disk, because the agent checks the file whenever it starts the manager.
+    replaceWhole(this.#configFile, text);
   }
 
-  /** Adopts the running manager, or starts one. */
+  /** Adopts the running manager, or starts one. Failures, such as a full disk, are retried and do not hold up the agent. */
   start(config: NodeConfig): void {
-    this.configure(config);
+    this.#config = config;
     this.#wanted = true;
     this.#logLimiter.start();
+    this.#attempt();
+  }
+
+  #attempt(): void {
     this.#begin().catch((error: unknown) => {
       this.#options.log('error', 'cannot start the manager process', { error });
       this.#startAgain(performance.now());
@@ -69,6 +77,7 @@ export class ManagerProcess {
   }
 
   async #begin(): Promise<void> {
+    this.configure(this.#config!);
     const build = await buildOf(this.#options.mainFile);
     const pid = this.#livingPid();
     if (pid !== undefined && readIfPresent(this.#buildFile) !== build) {
@@ -164,7 +173,7 @@ export class ManagerProcess {
     clearTimeout(this.#timer);
     const wasSteady = performance.now() - startedAt > steadyAfterMs;
     if (wasSteady) this.#backoff.reset();
-    this.#timer = setTimeout(() => this.#findOrSpawn(), wasSteady ? 0 : this.#backoff.next());
+    this.#timer = setTimeout(() => this.#attempt(), wasSteady ? 0 : this.#backoff.next());
   }
 
   /** Polls a manager that an earlier agent started, because only a parent is notified of an exit. */

@@ -2,7 +2,6 @@
  * The source node's side of standby copies. It sends rounds of changes, each of which captures all volumes of a standby
  * at one instant.
  */
-import { makeFolderSync } from '#libs/files';
 import {
   EnxameError,
   formatDuration,
@@ -15,6 +14,7 @@ import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { reserveBytesOf } from '../volumes/disk-space.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
@@ -149,10 +149,10 @@ export class StandbySource {
   }
 
   async #start({ standbyId, names }: Offer): Promise<Sender> {
-    const scratch = this.#deps.volumes.scratchOf('standbys');
-    makeFolderSync(scratch);
-    const reserveBytes = await reserveBytesOf(scratch);
     const volumes = names.map((name) => this.#volumeOf(name, false));
+    // The sender's files have no names, and a full disk has no room for a directory of their own.
+    const scratch = dirname(dirname(volumes[0]!.source));
+    const reserveBytes = await reserveBytesOf(scratch);
     this.forget(standbyId);
     const sender = { follower: new TreeFollower({ volumes, scratch, reserveBytes }), names };
     this.#senders.set(standbyId, sender);

@@ -109,9 +109,7 @@ describe('a standby', function () {
         return '';
       }
     };
-    const pid = readdirSync('/proc').find((each) =>
-      read(each, 'cmdline').includes(home.scratchOf('standbys')),
-    );
+    const pid = readdirSync('/proc').find((each) => read(each, 'cmdline').includes(home.sourceOf('files')));
     return Number(new RegExp(`${key}:\\s*(\\d+)`).exec(read(pid!, file))![1]);
   }
 
@@ -122,14 +120,14 @@ describe('a standby', function () {
       async () => Date.now() - statSync(join(home.sourceOf('data'), file)).ctimeMs > 4_100,
     );
 
-  async function startAfresh(): Promise<void> {
-    const volumesOfNode = async (): Promise<VolumeStore> => {
-      const stateDir = mkdtempSync(join(root, 'node-'));
+  async function startAfresh(homeDisk = root): Promise<void> {
+    const volumesOfNode = async (disk = root): Promise<VolumeStore> => {
+      const stateDir = mkdtempSync(join(disk, 'node-'));
       const volumes = createVolumeStore({ stateDir, nowMs: Date.now, usedBy: () => [] });
       await volumes.start();
       return volumes;
     };
-    [home, there] = [await volumesOfNode(), await volumesOfNode()];
+    [home, there] = [await volumesOfNode(homeDisk), await volumesOfNode()];
     for (const name of names) await home.create({ name, labels: { of: name } });
     sh('mkdir -p d/e; head -c 2M /dev/urandom > a; echo b > b; echo photo > ../../files/_data/photo');
     connect();
@@ -144,6 +142,24 @@ describe('a standby', function () {
     source.stop();
     rmSync(root, { recursive: true, force: true });
   });
+
+  for (const free of ['0', '6M'])
+    it(`gets its rounds from a home with ${free} bytes free`, async () => {
+      const disk = mkdtempSync(join(root, 'disk-'));
+      sh(`mount -t tmpfs -o size=40m none ${disk}`);
+      try {
+        await startAfresh(disk);
+        sh(
+          `head -c 16M /dev/zero > big; head -c 40M /dev/zero > ${disk}/filler || truncate -s -${free} ${disk}/filler`,
+        );
+        for (let count = 0; count < 2; count++) {
+          beforePause = 'dd if=/dev/urandom of=big bs=1M count=16 conv=notrunc';
+          await round();
+        }
+      } finally {
+        sh(`umount -l ${disk}`, root);
+      }
+    });
 
   it('counts its age from the last round that was committed', async () => {
     await round();

@@ -1,0 +1,73 @@
+/** A home whose disk has no byte left keeps its standby up to date, and hands its volumes over. */
+import { expect } from 'chai';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { rmSync, statfsSync } from 'node:fs';
+import { join } from 'node:path';
+import { enxameMain, eventually, run } from '../harness/cluster.js';
+import { FailoverCluster, waitMs } from '../harness/failover-cluster.js';
+import { RecordingClient } from '../harness/postgres.js';
+
+describe('a database whose disk is full', function () {
+  this.timeout(900_000);
+  const port = 18_553;
+  const database = new FailoverCluster('e2e-standby-full', port);
+  const { cluster } = database;
+  // `enxame dev up` unmounts whatever is inside its own directory.
+  const diskOf = (node: number): string => `${cluster.stateDir}-disk-${node}`;
+  const filler = (node: number, name: string): string => join(diskOf(node), `filler-${name}`);
+
+  function fill(node: number, name: string): void {
+    spawnSync('dd', ['if=/dev/zero', `of=${filler(node, name)}`, 'bs=1M', 'count=600']);
+    expect(statfsSync(diskOf(node)).bavail).to.equal(0);
+  }
+
+  before(() =>
+    database.start('5s', () => {
+      const script =
+        'mkdir -p "$1"; mount -t tmpfs -o size=600m none "$1"; cp -a "$2/." "$1"; rm -r "$2"; ln -s "$1" "$2"';
+      for (const node of [2, 3])
+        execFileSync('sh', ['-ec', script, 'sh', diskOf(node), join(cluster.stateDir, `node-${node}`)]);
+    }),
+  );
+
+  after(async () => {
+    await database.end();
+    for (const disk of [2, 3].map(diskOf)) spawnSync('sh', ['-c', 'umount -l "$1"; rmdir "$1"', 'sh', disk]);
+  });
+
+  it("runs on through its daemon's restart, and moves with every row", async () => {
+    const { home, writer } = database;
+    const [{ Pid: pid }, agent] = [await database.database(), cluster.agentPid(home)];
+    // As after an upgrade, the manager's configuration must be written again.
+    rmSync(join(diskOf(home), 'manager.json'));
+    fill(home, 'first');
+    process.kill(agent, 'SIGTERM');
+    await eventually('a new agent', waitMs, () => cluster.agentPid(home) !== agent);
+    fill(home, 'second');
+    const restartedAtMs = Date.now();
+    await eventually('a copy from after the restart', 80_000, async () => {
+      type List = { standbys: { copiedAt: string }[] };
+      const [state] = (await cluster.ask<List>(1, 'GET', '/enxame/v1/volume-standbys')).body.standbys;
+      if (Date.parse(state!.copiedAt) < restartedAtMs) throw new Error(JSON.stringify(state));
+      return true;
+    });
+    expect((await database.database()).Pid).to.equal(pid);
+
+    const { code, stderr } = await run(process.execPath, [enxameMain, 'volume', 'promote', 'data', '--yes'], {
+      env: cluster.dockerEnvironment(),
+      timeoutMs: waitMs,
+    });
+    expect(code, stderr).to.equal(0);
+    await database.nextRow(5 - home);
+    const acknowledged = writer.acknowledged.map(({ id }) => id);
+    const reader = new RecordingClient(`${cluster.addressOf(5 - home)} port=${port}`, (program, ...args) =>
+      run(program, args),
+    );
+    expect((await reader.query('select id from rows')).split('\n').map(Number)).to.include.members(
+      acknowledged,
+    );
+
+    rmSync(filler(home, 'first'));
+    await database.untilProtected();
+  });
+});
