@@ -1,8 +1,10 @@
 import { isWanted, type NodeId, type ServiceSpec } from '#libs/model';
 import {
   backupRecords,
+  dataNodesOf,
   leases,
   promotions,
+  referenceTo,
   replacedVolumesOf,
   standbys,
   taskErrorOf,
@@ -12,13 +14,13 @@ import {
 import { expect } from 'chai';
 import { checkRestore } from '../volume-backups/restore-rules.js';
 import { presentPromotable } from '../volumes/volumes.presenter.js';
-import { planNewHome } from '../volumes/home-changes.js';
+import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import { CopyAges } from './copy-ages.js';
 import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planPromotion } from './promotion-rules.js';
 import { whyUnsuitable } from './standby-nodes.js';
-import { sharedFailoverRule, sharedStandbyRule } from './standby-rule.js';
+import { addedVolumeRule, sharedFailoverRule, sharedStandbyRule } from './standby-rule.js';
 import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -186,19 +188,28 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(await homeAfterLoss()).to.equal('n1');
   });
 
-  it('a volume that was added while the home was silent does not keep its service there', async () => {
+  it('a volume that was added while the home was silent stays there, until it is given up', async () => {
     cluster.silence('n1');
-    update('db', ({ TaskTemplate }) => {
-      const { ContainerSpec } = TaskTemplate;
-      const Mounts = [
-        ...ContainerSpec!.Mounts!,
-        { Type: 'volume' as const, Source: 'extra', Target: '/extra' },
-      ];
-      return { TaskTemplate: { ...TaskTemplate, ContainerSpec: { ...ContainerSpec!, Mounts } } };
-    });
+    const before = view().serviceByName('db')!;
+    const spec = structuredClone(before.spec) as ServiceSpec;
+    expect([...addedVolumeRule({ view: view(), spec: before.spec, before })]).to.deep.equal([]);
+    spec.TaskTemplate.ContainerSpec!.Mounts!.push({ Type: 'volume', Source: 'extra', Target: '/extra' });
+    expect([...addedVolumeRule({ view: view(), spec, before })].join()).to.contain(
+      'volume extra is not in the standby',
+    );
+    update('db', () => spec);
     cluster.commit([]);
     expect(await homeAfterLoss()).to.equal('n2');
+    expect(volumeHomes.rows(view()).get('extra')!.node!.hostname).to.equal('n1');
+    cluster.commit(planForgetting(view(), 'extra'));
+    await cluster.runFor(10_000);
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
+  });
+
+  it('a volume that a user has filled and chosen counts as data', () => {
+    const node = referenceTo(view().nodes.get('n1')!);
+    cluster.commit(planNewHome(view(), 'filled', node));
+    expect(dataNodesOf(view(), 'filled')).to.deep.equal([node]);
   });
 
   describe('a restore, an import or an undo', () => {

@@ -15,7 +15,6 @@ import {
   completeStandbysOf,
   dataMountsOf,
   dataNodesOf,
-  homeOf,
   isNode,
   isSameNode,
   isStandbyLastCopy,
@@ -28,7 +27,6 @@ import {
   standbys,
   usesAnonymousVolumes,
   volumeDataOf,
-  volumeHomes,
   volumeMoves,
   type Lease,
   type NodeReference,
@@ -50,7 +48,6 @@ import {
   groupsOf,
   isRebooting,
   isUp,
-  localVolumeNames,
   overlap,
   sourceOf,
   usersOf,
@@ -342,16 +339,6 @@ function requireOneWriter(view: ClusterView, promotion: Readonly<Promotion>, pro
     throw new EnxameError('conflict', reason ?? `node ${promotion.from.hostname} has no lease`);
 }
 
-/** A volume gets its home when a task is assigned. One that has had no data yet is in no copy, but must move too. */
-function planEmptyHomes(view: ClusterView, volumes: string[], { from, to }: Promoted): Change[] {
-  const { services = [] } = groupsOf(view).find((each) => overlap(each, { volumes })) ?? {};
-  return [...new Set(services.flatMap((service) => localVolumeNames(view, service)))].flatMap((name) => {
-    const home = homeOf(view, name);
-    const isEmpty = !volumes.includes(name) && dataNodesOf(view, name).length === 0;
-    return home && isEmpty && isNode(view, home.node, from.id) ? volumeHomes.patch(home, { node: to }) : [];
-  });
-}
-
 /** The one transaction that changes the home of all volumes. Throws if the promotion has ended meanwhile. */
 export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   const { standbyId, from, to, lastRound, nextStandbyId, ages, nowMs } = promoted;
@@ -386,7 +373,6 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       .map(({ id }) => leases.delete(id)),
     standbys.put(lastRound === undefined ? next : { ...next, node: from, handedOver: lastRound }),
   ];
-  changes.push(...planEmptyHomes(view, volumes, promoted));
   for (const id of volumes) {
     const move = { id, moveId: standbyId, from, to, replace: true };
     changes.push(...relocate(view, move), ...planFound(view, id));

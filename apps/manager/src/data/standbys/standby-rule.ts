@@ -10,6 +10,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import {
+  completeStandbysOf,
   fixedVolumesOf,
   hasTemplatedMounts,
   homeOf,
@@ -117,6 +118,16 @@ export function* sharedStandbyRule({ view, spec }: RuleInput): Objections {
   const [asker, off] = [group.find(asks), group.find((each) => label.isSetOn(each) && !asks(each))];
   if (asker !== undefined && off !== undefined)
     yield `${label.name}=off has no effect on service ${off.Name}, because it shares a standby with ${asker.Name}. Its volumes are still copied, and it moves with them`;
+}
+
+/** A takeover cannot start such a volume afresh, because a silent home may have filled it, and may still write to it. */
+export function* addedVolumeRule({ view, spec, before }: RuleInput): Objections {
+  const own = isPerNode(spec) ? [] : [...fixedVolumesOf(spec.TaskTemplate).keys()];
+  const isCopied = (name: string): boolean => completeStandbysOf(view, name).length > 0;
+  const mounted = fixedVolumesOf(before?.spec.TaskTemplate ?? {});
+  const added = own.find((name) => !mounted.has(name) && !isCopied(name));
+  if (added !== undefined && own.some(isCopied))
+    yield `volume ${added} is not in the standby until a task has used it and a round has copied it. If the home is lost before then, the services may have to wait for you, even with an automatic failover`;
 }
 
 /** Services that share volumes fail over together, so this warns if they ask for different things. */

@@ -24,7 +24,7 @@ import {
 } from '#libs/orchestrator';
 import { leaseToOutlast } from '../standbys/failover-rules.js';
 import { isCreatedAgain, originalsOf } from '../standbys/lost-originals.js';
-import { recordedNodesOf } from './move-rules.js';
+import { firstLocation, recordedNodesOf } from './move-rules.js';
 
 /** Forgets which node has the volume. The volume stays pinned if a service mounts it. */
 export function planForgetting(view: ClusterView, volume: string): Change[] {
@@ -83,6 +83,7 @@ export function planNewHome(
     ...planFound(view, volume),
     ...(isAbandoned ? planStandbysKept(view, volume) : []),
     ...(home === undefined ? [] : [volumeHomes.patch(home, { node, hasData: true })]),
+    ...(home === undefined && locations.length === 0 ? [firstLocation(volume, node)] : []),
     ...locations
       .filter(follows)
       // Writing a location again would mark the standby's copy as one of replaced data.

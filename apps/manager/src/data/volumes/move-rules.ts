@@ -198,11 +198,13 @@ export function relocate(view: ClusterView, move: MoveRequest): Change[] {
   const home = homeOf(view, move.id);
   if (home !== undefined && (!home.hasData || isNode(view, home.node, move.from.id)))
     changes.push(volumeHomes.patch(home, { node: move.to, hasData: true }));
-  if (all.length > 0 || home !== undefined) return changes;
-  // The volume has no recorded location, and both nodes now have a copy. Record the destination, so that the first
-  // service to mount it runs there.
-  const key = { volume: move.id, slot: 1, service: '' };
-  return [volumeLocations.put({ id: locationId(key), ...key, node: move.to })];
+  return all.length > 0 || home !== undefined ? changes : [firstLocation(move.id, move.to)];
+}
+
+/** Records the node of a volume that no service has used, so that the first one to mount it runs there. */
+export function firstLocation(volume: string, node: NodeReference): Change {
+  const key = { volume, slot: 1, service: '' };
+  return volumeLocations.put({ id: locationId(key), ...key, node });
 }
 
 /** Returns the nodes on which the volume is recorded, its home first. */

@@ -11,6 +11,7 @@ import { certificateRule } from '../../../traffic/certificates/own-certificate.j
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import {
+  addedVolumeRule,
   failoverRule,
   sharedFailoverRule,
   sharedStandbyRule,
@@ -42,6 +43,7 @@ export const specRules: readonly ServiceRule[] = [
   sharedStandbyRule,
   failoverRule,
   sharedFailoverRule,
+  addedVolumeRule,
   placementLabelRule,
   ambiguousNameRule,
   watchedVersionRule,
