@@ -190,7 +190,7 @@ export class Agenda {
       }
       case 'tasks': {
         const task = change.after ?? change.before;
-        if (task === undefined || needsNoDecision(change)) return;
+        if (task === undefined || needsNoDecision(change, view)) return;
         if (isPressing(task)) this.#press(task.serviceId);
         else this.#changed.add(task.serviceId);
         if (isOfMissingNode(view, task)) this.#nodesHaveLeft = true;

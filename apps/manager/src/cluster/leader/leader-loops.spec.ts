@@ -171,11 +171,14 @@ describe('the runner of the leader loops', () => {
     const told = (['accepted', 'preparing', 'ready', 'starting', 'running', 'failed'] as const).filter(
       (state) => {
         const after = { ...before, status: { ...before.status, state } };
-        return concernsLoops({
-          index: 1,
-          atMs: 0,
-          changes: [{ table: 'tasks', id: before.id as TaskId, before, after }],
-        });
+        return concernsLoops(
+          {
+            index: 1,
+            atMs: 0,
+            changes: [{ table: 'tasks', id: before.id as TaskId, before, after }],
+          },
+          world.view,
+        );
       },
     );
     expect(told).to.deep.equal(['ready', 'running', 'failed']);

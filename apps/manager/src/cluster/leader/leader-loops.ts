@@ -85,7 +85,7 @@ export class LeaderLoops {
       begin: (view) => agenda.begin(view),
       follow: (event, view) => {
         agenda.follow(view, event.changes);
-        if (concernsLoops(event)) this.reconciler.kick('the cluster changed');
+        if (concernsLoops(event, view)) this.reconciler.kick('the cluster changed');
       },
     };
     this.#unwatch = await deriveInParts(this.#options.store, derivation, lost);

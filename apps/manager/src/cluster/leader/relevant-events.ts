@@ -4,10 +4,12 @@ import {
   hasVolumeNews,
   waitingForPorts,
   type AppliedChange,
+  type ClusterView,
   type StoreEvent,
 } from '#libs/model';
+import { dataMountsOf } from '#libs/orchestrator';
 
-export function needsNoDecision(change: AppliedChange): boolean {
+export function needsNoDecision(change: AppliedChange, view: ClusterView): boolean {
   if (change.table !== 'tasks') return false;
   const { before, after } = change;
   if (before === undefined || after === undefined) return false;
@@ -17,10 +19,12 @@ export function needsNoDecision(change: AppliedChange): boolean {
   const { state, message } = after.status;
   if (message !== before.status.message && message.startsWith(waitingForPorts)) return false;
   if (compareTaskStates(before.status.state, state) === 0) return true;
-  return state === 'accepted' || state === 'preparing' || state === 'starting';
+  // A task writes to its volumes long before its health check passes, and its `ready` may never have been stored.
+  if (state === 'starting') return dataMountsOf(view, after).length === 0;
+  return state === 'accepted' || state === 'preparing';
 }
 
 /** True if the event may give the leader's loops something to do. */
-export function concernsLoops(event: StoreEvent): boolean {
-  return event.changes.some((change) => !needsNoDecision(change));
+export function concernsLoops(event: StoreEvent, view: ClusterView): boolean {
+  return event.changes.some((change) => !needsNoDecision(change, view));
 }

@@ -206,6 +206,25 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
   });
 
+  it('a volume counts as data while its first task is still starting', () => {
+    const { world } = cluster;
+    const Mounts = ['rows', 'index'].map((Source) => ({
+      Type: 'volume' as const,
+      Source,
+      Target: `/${Source}`,
+    }));
+    const serviceId = world.createService({
+      Name: 'indexer',
+      Mode: { Replicated: { Replicas: 1 } },
+      TaskTemplate: { ContainerSpec: { Image: 'demo:1', Mounts } },
+    });
+    const { id, status } = view().tasksOfService(serviceId)[0]!;
+    expect(dataNodesOf(view(), 'index')).to.deep.equal([]);
+    world.commit([{ op: 'patch', table: 'tasks', id, fields: { status: { ...status, state: 'starting' } } }]);
+    world.settle();
+    expect(dataNodesOf(view(), 'index')).to.have.length(1);
+  });
+
   it('a volume that a user has filled and chosen counts as data', () => {
     const node = referenceTo(view().nodes.get('n1')!);
     cluster.commit(planNewHome(view(), 'filled', node));
