@@ -32,14 +32,25 @@ export function takesOver(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
-/** A Traefik rule that names only a host is the same site as that host in `enxame.http`. */
+/** Names the hosts and path prefixes of a Traefik rule as `enxame.http` does. Any other rule counts as one site. */
+function sitesOfRule(rule: string): string[] {
+  const parts = rule
+    .replace(/\s/g, '')
+    .split('||')
+    .map((part) => /^Host\(([^()]+)\)(?:&&PathPrefix\([`"]([^`"]*?)\/?[`"]\))?$/.exec(part));
+  if (!parts.every((part) => part !== null)) return [rule.trim()];
+  return parts.flatMap(([, hosts = '', path = '']) =>
+    hosts.split(',').map((host) => host.slice(1, -1).toLowerCase() + path),
+  );
+}
+
 function sitesOf(spec: ServiceSpec | undefined): string[] {
   if (spec === undefined) return [];
   const routers = Object.entries(spec.Labels?.['traefik.enable'] === 'false' ? {} : (spec.Labels ?? {}));
   return [
     ...(settingsOf(spec).http.sites?.map(({ host, path }) => host + path) ?? []),
     ...routers.flatMap(([name, rule]) =>
-      /^traefik\.http\.routers\..+\.rule$/.test(name) ? rule.trim().replace(/^Host\(`([^`]+)`\)$/, '$1') : [],
+      /^traefik\.http\.routers\..+\.rule$/.test(name) ? sitesOfRule(rule) : [],
     ),
   ];
 }
@@ -57,35 +68,59 @@ function takesPort(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
-function handoverDowntime(taker: SpecChange, giver: SpecChange): string[] {
-  const { before } = giver;
-  if (!before || isJob(before) || replicasMaxOf(before) === 0 || !takesOver(taker, giver)) return [];
-  if (!takesPort(taker, giver)) return [`takes data from ${before.Name}, with downtime until it has started`];
-  // Published ports change at once, even if the tasks change in steps.
-  const gradual = [taker, giver].find(
-    (each) => each.before && each.after && settingsOf(each.after).rollout.strategy,
-  );
-  const end = gradual
-    ? `that can last until the new version of ${gradual.after!.Name} is promoted`
-    : 'until it has started';
-  return [`takes a port from ${before.Name}, with downtime ${end}`];
-}
-
-/** A route's old owner is usually updated last. It cannot be if the new owner waits for it. */
-function lateRoute(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
-  if (giver.after === undefined || !takesSite(taker, giver)) return [];
+/** The change, and all that it waits for: its dependencies, the givers of its ports and data, and the takers of its routes. */
+function awaitedBy(change: SpecChange, all: readonly SpecChange[]): SpecChange[] {
   const dependsOn = ({ after }: SpecChange, other: SpecChange): boolean | undefined =>
     after &&
     settingsOf(after).startOrder.dependencies?.some(({ name }) =>
       [name, `${after.Labels?.[stackLabel]}_${name}`].includes(other.after?.Name ?? ''),
     );
-  const awaited = new Set([taker]);
+  const awaited = new Set([change]);
   for (const each of awaited)
     for (const other of all)
       if (dependsOn(each, other) || takesOver(each, other) || takesSite(other, each)) awaited.add(other);
-  return awaited.has(giver)
+  return [...awaited];
+}
+
+function handoverDowntime(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
+  const { before } = giver;
+  if (!before || isJob(before) || replicasMaxOf(before) === 0 || !takesOver(taker, giver)) return [];
+  const isEntangled = (each: SpecChange): boolean =>
+    each === giver || all.some((other) => takesOver(each, other));
+  // The giver cannot wait for these, because they wait for it or for another handover.
+  const late = awaitedBy(taker, all).filter(
+    (each) =>
+      each !== giver && each.after && each.after !== taker.after && awaitedBy(each, all).some(isEntangled),
+  );
+  const isPort = takesPort(taker, giver);
+  // Published ports change at once, even if the tasks change in steps.
+  const gradual = [...(isPort ? [taker, giver] : []), ...late].find(
+    (each) => each.before && each.after && settingsOf(each.after).rollout.strategy,
+  );
+  const wait =
+    late.length > 0 ? `, which includes the wait for ${late.map(({ after }) => after!.Name).join(', ')}` : '';
+  const end = gradual
+    ? `that can last until the new version of ${gradual.after!.Name} is promoted`
+    : `until it has started${wait}`;
+  return [`takes ${isPort ? 'a port' : 'data'} from ${before.Name}, with downtime ${end}`];
+}
+
+/** A route's old owner usually changes last. It cannot if the new owner waits for it. */
+function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
+  if (!takesSite(taker, giver)) return [];
+  const { Name } = giver.before!;
+  if (replicasMaxOf(taker.after!) === 0)
+    return [`takes a route from ${Name}, but has no replica to serve it`];
+  if (giver.after === undefined)
+    return all.some((each) => takesOver(each, giver))
+      ? [
+          `takes a route from ${Name}, which is removed early for its port or data, so the route can be down until it has started`,
+        ]
+      : [];
+  const areBothManual = [taker, giver].every(({ after }) => settingsOf(after!).rollout.promote === 'manual');
+  return areBothManual || awaitedBy(taker, all).includes(giver)
     ? [
-        `takes a route from ${giver.after.Name} only at the end, so requests fail if the next version of ${giver.after.Name} does not serve it`,
+        `takes a route from ${Name} only at the end, so requests fail if the next version of ${Name} does not serve it`,
       ]
     : [];
 }
@@ -98,8 +133,8 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
         (text) => `takes ${what} from ${giver.before!.Name}, and ${text}`,
       );
     return [
-      ...handoverDowntime(change, giver),
-      ...lateRoute(change, giver, all),
+      ...handoverDowntime(change, giver, all),
+      ...routeGap(change, giver, all),
       ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];

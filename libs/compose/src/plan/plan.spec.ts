@@ -226,6 +226,29 @@ describe('the consequences of a plan', () => {
     const giver = { before: specOf('traefik.http.routers.r.rule: "Host(`a.test`)"'), after: specOf('') };
     expect(takesSite({ after: specOf('enxame.http: a.test') }, giver)).to.equal(true);
     expect(takesSite({ after: specOf('enxame.http: b.test') }, giver)).to.equal(false);
+    for (const rule of [
+      'Host(`b.test`) || Host(`A.test`)',
+      'Host(`b.test`, `a.test`)',
+      'Host(`a.test`) && PathPrefix(`/`)',
+    ])
+      expect(takesSite({ after: specOf(`traefik.http.routers.s.rule: "${rule}"`) }, giver), rule).to.equal(
+        true,
+      );
+  });
+
+  it('include what a port has to wait for after its old owner has given it up', () => {
+    const specOf = (Name: string, needs = '') => ({
+      Name,
+      Labels: { 'enxame.depends-on': needs },
+      TaskTemplate: {},
+    });
+    const EndpointSpec = { Ports: [{ PublishedPort: 80 }] };
+    const lineFor = (needs: string): string =>
+      takeoverConsequences({ after: { ...specOf('new', 'job'), EndpointSpec } }, [
+        { before: { ...specOf('old'), EndpointSpec }, after: specOf('old') },
+        { after: specOf('job', needs) },
+      ]).join();
+    expect(lineFor('old')).to.equal(`${lineFor('db')}, which includes the wait for job`);
   });
 
   it('include no downtime for a new ingress port beside a new placement', () => {

@@ -1,5 +1,5 @@
 /** Finds the users of a network, which prevent its removal. Pure. */
-import type { ClusterView, NetworkId } from '#libs/model';
+import { stackLabel, type ClusterView, type NetworkId } from '#libs/model';
 import { networksOfService } from '#libs/network';
 import { heldSpecOf } from '#libs/orchestrator';
 import { reserverOf } from '../../releases/deployments/deployment-table.js';
@@ -22,8 +22,11 @@ export function userOf(view: ClusterView, id: NetworkId): string | undefined {
     if (heldSpecOf(service)?.TaskTemplate.Networks?.some(({ Target }) => Target === id))
       return `service ${service.id} until its update has ended`;
   }
-  const stack = reserverOf(view, view.networks.get(id)?.spec ?? {}, ({ TaskTemplate }) =>
-    TaskTemplate.Networks?.some(({ Target }) => Target === id),
+  // A deployment prunes its own networks, and an undo creates them again.
+  const stack = reserverOf(
+    view,
+    ({ TaskTemplate }) => TaskTemplate.Networks?.some(({ Target }) => Target === id),
+    view.networks.get(id)?.spec.Labels?.[stackLabel],
   );
   if (stack !== undefined) return `stack ${stack} until its deployment has ended`;
   for (const holder of view.addressHolders(id, '0.0.0.0', '255.255.255.255')) {

@@ -1,12 +1,15 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
 import { mountedDataOf, replicasMaxOf, writes as writesData } from '#libs/compose/changes';
 import {
+  compareTaskStates,
   EnxameError,
   isJob,
   isTerminal,
   isWanted,
   settingsOf,
   type ClusterView,
+  type Objections,
+  type RuleInput,
   type Service,
   type ServiceSpec,
 } from '#libs/model';
@@ -63,3 +66,18 @@ export const secondWriterError = (rival: Rival): EnxameError =>
     'failed-precondition',
     `service ${rival.service.spec.Name} now writes to volume ${rival.volume}${rival.isExclusive ? ', which is exclusive' : ''}. Stop that service or take it back first`,
   );
+
+/** The specs do not show such a writer, so the usual warning of a second one misses it. */
+export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
+  for (const { service, volume } of rivalsOf(view, spec)) {
+    // A plan has only just written the giver, and orders the handover itself.
+    const hasBegun = view
+      .tasksOfService(service.id)
+      .some(
+        ({ revisionId, status }) =>
+          revisionId === service.revisionId && compareTaskStates(status.state, 'assigned') > 0,
+      );
+    if (hasBegun && !writes(service.spec, volume))
+      yield `an old task of service ${service.spec.Name} writes to volume ${volume} until its update has ended. If ${spec.Name} starts before then, both write to it, which corrupts a database`;
+  }
+}

@@ -4,6 +4,7 @@
  */
 import {
   EnxameError,
+  stackLabel,
   type Change,
   type ClusterView,
   type ConfigId,
@@ -63,7 +64,10 @@ export function requireNotHeld(
 ): void {
   const uses = (each?: ServiceSpec): boolean =>
     payloadIdsOf(each?.TaskTemplate.ContainerSpec ?? {}).includes(id);
-  const stack = reserverOf(view, spec, uses);
+  // `docker stack rm` removes the stack's services first, and must then be able to remove its secrets.
+  const owner = spec.Labels?.[stackLabel];
+  const isRemoved = ![...view.services.all()].some((each) => each.spec.Labels?.[stackLabel] === owner);
+  const stack = reserverOf(view, uses, isRemoved ? owner : undefined);
   if (stack !== undefined)
     throw invalid(`${noun} '${spec.Name}' is in use by stack ${stack} until its deployment has ended`);
   const holder = [...view.services.all()].find((service) => uses(heldSpecOf(service)) && !uses(service.spec));

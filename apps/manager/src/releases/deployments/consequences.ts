@@ -7,14 +7,19 @@ import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
-  const all = content.services.map(({ spec }) => ({
-    before: view.serviceByName(spec.Name)?.spec,
-    after: spec,
-  }));
+  const all = steps
+    .filter(({ kind }) => kind === 'service')
+    .map(({ name }) => ({
+      before: view.serviceByName(name)?.spec,
+      after: content.services.find(({ spec }) => spec.Name === name)?.spec,
+    }));
   return steps.flatMap(({ kind, name, action }) => {
     const live = view.serviceByName(name);
     const after = content.services.find(({ spec }) => spec.Name === name)?.spec;
-    if (kind !== 'service' || (action !== 'update' && action !== 'recreate') || !live || !after) return [];
+    if (kind !== 'service' || action === 'keep' || action === 'remove' || !after) return [];
+    const sentence = (text: string): string =>
+      `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`;
+    if (live === undefined) return takeoverConsequences({ after }, all).map(sentence);
     const tasks = view.tasksOfService(live.id).filter(isWanted);
     const slots = new Set(tasks.map((task) => task.slot || task.nodeId));
     // A task stays if the undo only names, by its digest, the image that it runs.
@@ -27,9 +32,7 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',
     });
-    return [...own, ...takeoverConsequences({ before: live.spec, after }, all)].map(
-      (text) => `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`,
-    );
+    return [...own, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence);
   });
 }
 

@@ -275,14 +275,13 @@ const reservedBy = memoized((table: ReturnType<typeof deployments.rows>) => {
   }));
 });
 
-/** The stack whose deployment needs an external object. Its own objects are not held, so that `docker stack rm` works. */
+/** The stack whose open deployment needs an object. */
 export function reserverOf(
   view: ClusterView,
-  { Labels }: Pick<ServiceSpec, 'Labels'>,
   uses: (spec: ServiceSpec) => boolean | undefined,
+  exceptStack?: string,
 ): string | undefined {
-  return reservationsIn(view).find(({ stack, specs }) => stack !== Labels?.[stackLabel] && specs.some(uses))
-    ?.stack;
+  return reservationsIn(view).find(({ stack, specs }) => stack !== exceptStack && specs.some(uses))?.stack;
 }
 
 export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Service>): boolean {

@@ -9,6 +9,7 @@ import {
   type Rival,
 } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
+import { handsOverSite } from './site-handover.js';
 
 /** Adds only waits that form no cycle, so an earlier rule wins over a later one. */
 export function withHandoverOrder(
@@ -60,7 +61,11 @@ export function successorsOf(
   if (kind !== 'deploy' || removal.stage !== 'make-way') return [];
   const giver = { before: view.serviceByName(removal.name)?.spec };
   return content.services
-    .filter(({ spec }) => takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, giver))
+    .filter(
+      ({ spec }) =>
+        takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, giver) ||
+        rivalsOf(view, spec).some(({ service }) => service.id === removal.objectId),
+    )
     .flatMap(({ spec }) => steps.filter(({ stage, name }) => stage === 'services' && name === spec.Name));
 }
 
@@ -71,7 +76,6 @@ export function independentAmong(
   successors: readonly Step[],
   steps: readonly Step[],
 ): Step[] {
-  if (successors.length === 1) return [...successors];
   const changes = steps
     .filter(({ kind }) => kind === 'service')
     .map(({ name, after: waits = [] }) => ({
@@ -87,6 +91,40 @@ export function independentAmong(
   return successors.filter(
     ({ name }) => !takers.some((other) => other.name !== name && reachedFrom(name, edges).has(other.name)),
   );
+}
+
+/** The steps that take only a route from a service that is removed early, and can be up before it goes. */
+export function routeHeirsOf(
+  view: ClusterView,
+  deployment: Readonly<Deployment>,
+  removal: Step,
+  steps: readonly Step[],
+): Step[] {
+  const heirs = steps.filter(
+    ({ stage, name }) => stage === 'services' && handsOverSite(view, deployment, removal.name, name),
+  );
+  if (heirs.length === 0) return [];
+  const after = new Map(steps.map((step) => [step.name, step.after ?? []]));
+  const held = steps.flatMap((step) => successorsOf(view, deployment, step, steps));
+  return independentAmong(view, deployment, heirs, steps).filter(
+    (heir) =>
+      !held.some(({ name }) => reachedFrom(heir.name, after).has(name)) &&
+      !steps.some((other) => handsOver(view, deployment, other, heir)),
+  );
+}
+
+/** True until the giver is written. */
+export function handsOver(
+  view: ClusterView,
+  { content }: Readonly<Deployment>,
+  giver: Step,
+  taker: Step,
+): boolean {
+  const changeOf = ({ name }: Step) => ({
+    before: view.serviceByName(name)?.spec,
+    after: content.services.find(({ spec }) => spec.Name === name)?.spec,
+  });
+  return takesOver(changeOf(taker), changeOf(giver));
 }
 
 /** The services whose spec has given up a volume that `wanted` takes, while an old task still writes, as before a promotion. */
@@ -113,8 +151,11 @@ export function requireWritersInTurn(
       'failed-precondition',
       `an old task of service ${leftOut.service.spec.Name} still writes to volume ${leftOut.volume}. Finish that service's update, or prune it`,
     );
+  const lingering = lingeringWriters(view, wanted).map(({ service }) => service);
   for (const { spec: giver } of wanted) {
-    const live = view.serviceByName(giver.Name)?.spec;
+    const live =
+      lingering.find(({ spec }) => spec.Name === giver.Name)?.previousSpec ??
+      view.serviceByName(giver.Name)?.spec;
     for (const volume of live && replicasMaxOf(live) !== 0 ? writtenOnlyBy(live, giver) : []) {
       const taker = wanted.find(
         ({ spec }) =>

@@ -217,12 +217,15 @@ function unrecordedStateNotes({ number, notes }: Readonly<Deployment>): string[]
     );
 }
 
-/** A port that the cluster chose was released with its service, and no record has its number. */
+/** A port that the cluster chose may have been released, and no record has its number. */
 function portNotes(view: ClusterView, services: readonly DeployedService[]): string[] {
   return services.flatMap(({ spec }) => {
     const live = view.serviceByName(spec.Name);
-    const hasChosenPort = spec.EndpointSpec?.Ports?.some(({ PublishedPort }) => !PublishedPort);
-    return hasChosenPort && (live === undefined || isParked(live))
+    const held = live === undefined || isParked(live) ? [] : (live.endpoint?.ports ?? []);
+    return spec.EndpointSpec?.Ports?.some(
+      ({ PublishedPort, TargetPort }) =>
+        !PublishedPort && !held.some((port) => port.TargetPort === TargetPort),
+    )
       ? `Service ${spec.Name} may get another published port than before, because the cluster chooses it.`
       : [];
   });
@@ -341,7 +344,11 @@ function withoutUnmetJobs(
   const met = all.filter(({ name, condition }) => {
     if (condition !== 'completed') return true;
     const job = findDependency(view, spec, name);
-    if (job !== undefined) return !runsOnce(view, job.spec) || isUp(view, job);
+    // An undo does not turn a service back into the job that it was.
+    if (job !== undefined)
+      return runsOnce(view, job.spec)
+        ? isUp(view, job)
+        : !jobs.some((each) => each.spec.Name === job.spec.Name);
     return !jobs.some((each) => each.spec.Name.endsWith(name));
   });
   if (met.length === all.length) return spec;
@@ -382,6 +389,11 @@ function surplus(
   wanted: readonly DeployedService[],
 ): Step[] {
   const present = contentOf(view, stack);
+  // A job that has become a service is removed too, because turning it back would run it.
+  const isAdded = (spec: ServiceSpec): boolean => {
+    const old = content.services.find((each) => each.spec.Name === spec.Name)?.spec;
+    return old === undefined || (runsOnce(view, old) && !runsOnce(view, spec));
+  };
   const isInTheWay = (added: ServiceSpec): boolean =>
     lingeringWriters(view, wanted).some(({ service }) => service.spec.Name === added.Name) ||
     wanted.some(({ spec }) =>
@@ -389,7 +401,7 @@ function surplus(
     );
   return [
     ...present.services
-      .filter(({ spec }) => !content.services.some((old) => old.spec.Name === spec.Name))
+      .filter(({ spec }) => isAdded(spec))
       .map(({ spec }) =>
         removalStep('service', spec.Name, view.serviceByName(spec.Name)!.id, isInTheWay(spec)),
       ),

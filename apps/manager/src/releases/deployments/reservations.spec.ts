@@ -58,6 +58,15 @@ describe('an open deployment', () => {
 });
 
 describe('an update by hand', () => {
+  it('gets a warning if only an old task of another service writes to its volume', () => {
+    const stage = new Stage();
+    for (const line of ['deploy p:1,volume', 'run 10', 'deploy p:2,manual', 'run 10']) stage.run(line);
+    const spec = { ...stage.world.view.serviceByName('shop_p')!.previousSpec!, Name: 'other' };
+    expect(admit(stage.world.view, rootAccess(), undefined, spec).warnings.join()).to.include(
+      'an old task of service shop_p',
+    );
+  });
+
   it('gets a warning only while a deployment holds the version back', () => {
     const stage = new Stage();
     const warningsAfter = (...lines: string[]): string => {

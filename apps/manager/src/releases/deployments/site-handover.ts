@@ -40,7 +40,7 @@ export function withOldSites(
   if (live === undefined || isJob(spec) || !Object.keys(live.Labels ?? {}).some(isRouteLabel))
     return undefined;
   const isUnready = ({ stage, state, keepsSites }: Step): boolean =>
-    stage === 'services' && (keepsSites === true || (state !== 'done' && state !== 'waiting'));
+    stage === 'services' && (keepsSites === true || state !== 'done');
   if (
     !deployment.steps.some((step) => isUnready(step) && handsOverSite(view, deployment, spec.Name, step.name))
   )

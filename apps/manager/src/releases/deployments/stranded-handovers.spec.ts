@@ -71,6 +71,20 @@ describe('a handover whose successor fails', () => {
       'remove p is skipped',
       'p',
     ],
+    [
+      "removes nothing if its route's successor cannot start",
+      'p:1,port=8080,site',
+      'm:crash,job q:2,port=8080 r:2,site,after=m prune=service:p:first',
+      'remove p is skipped',
+      'p',
+    ],
+    [
+      'does not begin if a new dependency crashes',
+      'p:1,port=8080',
+      'r:lives4s p:2 q:2,port=8080,after=r',
+      'update p is skipped',
+      'p',
+    ],
   ];
   for (const [what, before, after, said, owner] of table)
     it(what, () => {
@@ -149,6 +163,41 @@ describe('a handover whose successor fails', () => {
     expect(play('deploy p:1,port=8080', 'run 10', release, 'outsider 1,port=8081', 'run 20', 'show'))
       .to.include('remove p is refused')
       .and.include('p: demo:1 running');
+  });
+
+  for (const order of ['', ',after=q'])
+    it(`is not one whose port and route go to two services${order}`, () => {
+      const release = `deploy q:2,port=8080 r:2,site${order} prune=service:p:first`;
+      expect(play('deploy p:1,port=8080,site', 'run 10', release, 'run 40')).to.include(
+        'Deployment 2 of shop succeeded',
+      );
+    });
+
+  const lingering = (label = '') => [`deploy p:1,volume${label}`, 'run 10', 'deploy p:2,manual', 'run 10'];
+
+  it('keeps a writer that awaits its promotion if the migration fails', () => {
+    expect(
+      play(...lingering(), 'deploy m:crash,job q:2,volume,after=m prune=service:p', 'run 30'),
+    ).to.include('remove p is skipped');
+  });
+
+  it('is refused if such a writer is exclusive, and waits for its successor', () => {
+    expect(play(...lingering(',exclusive'), 'deploy q:2,volume p:2,manual,after=q')).to.include(
+      'refused: service q would write to the exclusive volume',
+    );
+  });
+
+  it('can be undone after a job has become a service', () => {
+    const first = 'deploy m:done,job p:1,needs=m:completed,after=m';
+    expect(play(first, 'run 20', 'deploy m:2 q:2 prune=service:p', 'run 30', 'undo', 'run 40'))
+      .to.include('an undo to deployment 1, succeeded')
+      .and.include('remove m is done');
+  });
+
+  it('leaves a route with its owner until the successor is promoted', () => {
+    const release = ['deploy p:1,site q:1', 'run 10', 'deploy p:2,manual q:2,manual,site', 'run 30'];
+    expect(play(...release, 'routes')).to.match(/-> p$/);
+    expect(play(...release, 'promote q', 'promote p', 'run 40', 'routes')).to.match(/-> q$/);
   });
 
   it('is named if the successor is scaled to 0', () => {

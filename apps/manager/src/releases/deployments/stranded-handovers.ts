@@ -132,7 +132,7 @@ export function unclaimedPorts(view: ClusterView, handovers: readonly Handover[]
   return handovers.flatMap(({ giver, taker }) => {
     const service = view.serviceByName(giver.step.name);
     if (service === undefined || replicasMaxOf(service.spec) === 0) return [];
-    if (giver.step.isOverridden || taker.step.isOverridden) return [];
+    if (giver.step.isOverridden) return [];
     // Any update would start a failed version again.
     if (isHalted(service) || latestRollout(view, service).stage === 'paused') return [];
     // A private port must come back private, and its limits must not replace those of the service's other ports.

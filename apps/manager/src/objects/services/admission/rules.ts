@@ -8,6 +8,7 @@ import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#l
 import { placementLabelRule } from '#libs/scheduler';
 import { scaleRouteRule } from '../../../scheduling/autoscaling/label-rules.js';
 import { certificateRule } from '../../../traffic/certificates/own-certificate.js';
+import { lingeringWriterRule } from '../exclusive-volumes.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import {
@@ -59,4 +60,5 @@ export const claimRules: readonly ServiceRule[] = [
   deploymentClaimRule,
   dependencyRule,
   volumeRule,
+  lingeringWriterRule,
 ];

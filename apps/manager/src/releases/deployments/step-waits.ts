@@ -1,0 +1,130 @@
+/** What keeps a queued step of a deployment from starting. Pure. */
+import type { ClusterView } from '#libs/model';
+import { findPortConflict } from '#libs/network';
+import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
+import { stages, type Deployment, type Step } from './deployment-table.js';
+import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
+import { awaitedPromotions } from './promotion-order.js';
+import { failureBeforePruning } from './route-outcome.js';
+import { handsOverSite } from './site-handover.js';
+import { awaitsProof } from './undo-order.js';
+
+const standbyWait = 'a standby to take over';
+export const jobWait = 'its running task to end';
+const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
+export const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
+export const hasFailed = ({ state }: Step): boolean => ['failed', 'rolled-back', 'refused'].includes(state);
+
+/** Returns what a queued step is waiting for. */
+export function awaitedBy(
+  deployment: Readonly<Deployment>,
+  step: Step,
+  steps: readonly Step[],
+  view: ClusterView,
+): string[] {
+  // A service makes way only when its successors are about to start, and holds up only its successors.
+  const successors = successorsOf(view, deployment, step, steps);
+  if (successors.length > 0) {
+    const heir = routeHeirsOf(view, deployment, step, steps).find(({ state }) => state !== 'done');
+    if (heir !== undefined) return [heir.name];
+    const others = steps.filter(({ stage }) => stage !== 'make-way');
+    const waitsOf = (each: Step): string[] => [
+      ...awaitedBy(deployment, each, others, view),
+      // A dependency that runs may still crash, and a removal cannot be rolled back.
+      ...(each.after ?? []).flatMap(({ name }) => (serviceStepOf(name, steps).state === 'ready' ? name : [])),
+    ];
+    const unready = independentAmong(view, deployment, successors, steps).find(
+      (each) => waitsOf(each).length > 0,
+    );
+    const waits = (unready ? [unready] : successors).map(waitsOf);
+    return waits.find(({ length }) => length === 0) ?? waits[0]!;
+  }
+  const holdsUp = (other: Step): boolean => {
+    if (stages.indexOf(other.stage) >= stages.indexOf(step.stage) || other.state === 'done') return false;
+    const held =
+      step.stage === 'services' && other.state === 'queued'
+        ? successorsOf(view, deployment, other, steps)
+        : [];
+    return held.length === 0 || held.includes(step);
+  };
+  if (steps.some(holdsUp))
+    return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
+  // Remove objects in order: networks, secrets and configs can be removed only after the services that use them.
+  const before = steps.slice(0, steps.indexOf(step));
+  const isInTurn = step.stage === 'prune' || deployment.kind === 'undo';
+  if (step.action === 'remove' && isInTurn && before.some(({ state }) => state === 'queued'))
+    return ['its turn'];
+  // What an undo removes may be the cause of the trouble, so that does not wait.
+  if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
+    return ['the gateway'];
+  if (awaitsEarlierRun(view, step)) return [jobWait];
+  if (awaitsStandby(view, deployment, step)) return [standbyWait];
+  const giver = portGiver(deployment, step, before, view);
+  if (giver !== undefined) return [`${giver.name} to release its port`];
+  const unpromoted = awaitedPromotions(deployment, step, steps);
+  if (unpromoted.length > 0)
+    return unpromoted.map(({ name, state }) => (state === 'waiting' ? `the promotion of ${name}` : name));
+  const rival = rivalOf(view, deployment, step)?.service;
+  const writer = rival && steps.find(({ objectId }) => objectId === rival.id);
+  if (writer?.state === 'waiting') return [`the promotion of ${writer.name}`];
+  if (writer && isBusy(writer)) return [writer.name];
+  const givesFirst = (): boolean =>
+    deployment.kind === 'deploy' &&
+    !step.inheritedPorts &&
+    steps.some((each) => handsOver(view, deployment, step, each));
+  return (step.after ?? []).flatMap(({ name, isRequired }) => {
+    const other = serviceStepOf(name, steps);
+    // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
+    if (other.state === 'ready' && handsOverSite(view, deployment, step.name, name)) return name;
+    if (other.state === 'ready' && isRequired && awaitsProof(view, deployment, step, other)) return name;
+    if (other.state === 'ready' && givesFirst()) return name;
+    return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
+  });
+}
+
+/**
+ * Returns an earlier step whose service still holds a port that `step` publishes. The leader's allocator releases the
+ * port a moment after that step's write.
+ */
+function portGiver(
+  { content }: Readonly<Deployment>,
+  step: Step,
+  before: readonly Step[],
+  view: ClusterView,
+): Step | undefined {
+  const spec = content.services.find((each) => each.spec.Name === step.name)?.spec;
+  if (step.stage !== 'services' || step.action === 'keep') return undefined;
+  const holders = (spec?.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort, Protocol = 'tcp' }) =>
+    PublishedPort ? view.servicesOfPort(`${PublishedPort}/${Protocol}`) : [],
+  );
+  if (holders.length === 0 || findPortConflict(view, { id: step.objectId, spec: spec! }) === undefined)
+    return undefined;
+  return before.find(
+    (other) => (other.state === 'queued' || isBusy(other)) && holders.some(({ id }) => id === other.objectId),
+  );
+}
+
+function serviceStepOf(name: string, steps: readonly Step[]): Step {
+  return steps.find((step) => step.stage === 'services' && step.name === name)!;
+}
+
+function isOnItsWay(step: Step, steps: readonly Step[]): boolean {
+  if (step.state !== 'queued') return step.state === 'running';
+  return (step.after ?? []).every(({ name, isRequired }) => {
+    const other = serviceStepOf(name, steps);
+    return !isRequired || isUsable(other) || isOnItsWay(other, steps);
+  });
+}
+
+export function isUnderWay(
+  deployment: Readonly<Deployment>,
+  steps: readonly Step[],
+  view: ClusterView,
+): boolean {
+  if (steps.some(isBusy)) return true;
+  if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
+  return steps.some((step) => {
+    const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
+    return awaited?.length === 0 || awaited?.[0] === jobWait || awaited?.[0] === standbyWait;
+  });
+}
