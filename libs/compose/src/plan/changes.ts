@@ -125,6 +125,19 @@ function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange
     : [];
 }
 
+/** A longer path wins as soon as it is written, so it does not wait like a route that changes hands. */
+function narrowerRoutes({ before, after }: SpecChange, other: SpecChange): string[] {
+  if (other.before?.Name === after?.Name) return [];
+  const served = sitesOf(other.before);
+  return sitesOf(after)
+    .filter((site) => served.some((wider) => site.startsWith(`${wider}/`)))
+    .filter((site) => ![...served, ...sitesOf(before)].includes(site))
+    .map(
+      (site) =>
+        `takes ${site} from ${other.before!.Name} at once, so requests there can fail until it has started`,
+    );
+}
+
 /** What it means for a service's visitors that it takes routes or published ports from other services. */
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
   return all.flatMap((giver) => {
@@ -135,6 +148,7 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
     return [
       ...handoverDowntime(change, giver, all),
       ...routeGap(change, giver, all),
+      ...narrowerRoutes(change, giver),
       ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];

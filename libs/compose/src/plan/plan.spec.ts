@@ -218,6 +218,7 @@ describe('the consequences of a plan', () => {
     const linesOf = (labels: object) =>
       takeoverConsequences({ after: specOf('new', labels) }, [giver]).join();
     expect(linesOf(route)).to.equal('');
+    expect(linesOf({ 'enxame.http': 'a.test/static' })).to.include('takes a.test/static from old at once');
     expect(linesOf({ ...route, 'enxame.depends-on': 'old' })).to.include('from old only at the end');
   });
 

@@ -71,7 +71,7 @@ export function volumeDataOf(
     .rows(view)
     .get(volume),
 ): VolumeData {
-  const current = isLostVolume(view, volume) ? [] : dataNodesOf(view, volume);
+  const current = isLostVolume(view, volume) ? [] : possibleNodesOf(view, volume);
   const others = (nodes: NodeReference[]): NodeReference[] =>
     distinctNodes(view, nodes).filter((node) => !current.some(({ id }) => id === node.id));
   const copy = (role: VolumeCopy['role'], node: NodeReference, name = volume): VolumeCopy => ({
@@ -207,6 +207,12 @@ export function describeBackup(
 ): string {
   const older = backup.laterDumper ? `, older than the dump of service ${backup.laterDumper}` : '';
   return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)}${older})`;
+}
+
+/** A silent home may have started the volume's first task without being able to report that. */
+function possibleNodesOf(view: ClusterView, volume: string): NodeReference[] {
+  const [known, home] = [dataNodesOf(view, volume), homeOf(view, volume)?.node];
+  return known.length === 0 && home && resolveNode(view, home)?.status.state !== 'ready' ? [home] : known;
 }
 
 /** Empty if the cluster has not seen data in the volume. More than one node means that the volume is split. */

@@ -201,6 +201,7 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     cluster.commit([]);
     expect(await homeAfterLoss()).to.equal('n2');
     expect(volumeHomes.rows(view()).get('extra')!.node!.hostname).to.equal('n1');
+    expect(volumeDataOf(view(), 'extra').copies[0]).to.include({ role: 'current', isReachable: false });
     cluster.commit(planForgetting(view(), 'extra'));
     await cluster.runFor(10_000);
     expect(cluster.places).to.deep.equal(['n2', 'n2']);

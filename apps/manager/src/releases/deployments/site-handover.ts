@@ -7,6 +7,7 @@
 import { takesSite } from '#libs/compose/changes';
 import { isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { Deployment, Step } from './deployment-table.js';
+import { isUp } from './judge-service.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
 /** These say where the tasks listen, which may change with the version. */
@@ -39,8 +40,13 @@ export function withOldSites(
   const live = view.serviceByName(spec.Name)?.spec;
   if (live === undefined || isJob(spec) || !Object.keys(live.Labels ?? {}).some(isRouteLabel))
     return undefined;
-  const isUnready = ({ stage, state, keepsSites }: Step): boolean =>
-    stage === 'services' && (keepsSites === true || state !== 'done');
+  const servesAlready = ({ action, name }: Step): boolean => {
+    const service = view.serviceByName(name);
+    return action === 'keep' && service !== undefined && isUp(view, service);
+  };
+  const isUnready = (step: Step): boolean =>
+    step.stage === 'services' &&
+    (step.keepsSites === true || (step.state !== 'done' && !servesAlready(step)));
   if (
     !deployment.steps.some((step) => isUnready(step) && handsOverSite(view, deployment, spec.Name, step.name))
   )
