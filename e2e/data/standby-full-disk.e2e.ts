@@ -1,6 +1,6 @@
 /** A home whose disk has no byte left keeps its standby up to date, and hands its volumes over. */
 import { expect } from 'chai';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { enxameMain, eventually, run } from '../harness/cluster.js';
@@ -15,6 +15,8 @@ describe('a database whose disk is full', function () {
   // `enxame dev up` unmounts whatever is inside its own directory.
   const diskOf = (node: number): string => `${cluster.stateDir}-disk-${node}`;
   const filler = (node: number, name: string): string => join(diskOf(node), `filler-${name}`);
+
+  let hog: ChildProcess | undefined;
 
   function fill(node: number, name: string): void {
     spawnSync('dd', ['if=/dev/zero', `of=${filler(node, name)}`, 'bs=1M', 'count=600']);
@@ -31,6 +33,7 @@ describe('a database whose disk is full', function () {
   );
 
   after(async () => {
+    hog?.kill();
     await database.end();
     for (const disk of [2, 3].map(diskOf)) spawnSync('sh', ['-c', 'umount -l "$1"; rmdir "$1"', 'sh', disk]);
   });
@@ -44,6 +47,9 @@ describe('a database whose disk is full', function () {
     process.kill(agent, 'SIGTERM');
     await eventually('a new agent', waitMs, () => cluster.agentPid(home) !== agent);
     fill(home, 'second');
+    // Whatever has filled the disk also takes any space that comes free.
+    const script = 'while :; do head -c 600M /dev/zero >> "$1"; sleep 0.02; done';
+    hog = spawn('sh', ['-c', script, 'sh', filler(home, 'second')], { stdio: 'ignore' });
     const restartedAtMs = Date.now();
     await eventually('a copy from after the restart', 80_000, async () => {
       type List = { standbys: { copiedAt: string }[] };
@@ -67,7 +73,8 @@ describe('a database whose disk is full', function () {
       acknowledged,
     );
 
-    rmSync(filler(home, 'first'));
+    hog.kill();
+    for (const name of ['second', 'first']) rmSync(filler(home, name));
     await database.untilProtected();
   });
 });

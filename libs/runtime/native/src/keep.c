@@ -168,7 +168,9 @@ static void finish_container(struct shim *shim) {
   finish_log(&shim->log);
   if (shim->main.process.external) delete_external(shim->main.process.external);
   if (read_oom_kills(shim->oom_path) > shim->oom_kills_before) shim->main.record.oom_killed = true;
-  if (write_exit_record(shim->exit_path, &shim->main.record) < 0) return;
+  if (write_exit_record(shim->exit_path, &shim->main.record) < 0 &&
+      write_exit_record(shim->spare_exit_path, &shim->main.record) < 0)
+    return;
   shim->recorded = true;
   shim->leave_at_ms = now_ms() + LEAVE_MS_MAX;
   unlink(shim->socket_path);

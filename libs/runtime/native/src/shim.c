@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <malloc.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -68,6 +69,7 @@ static int start_container(struct shim *shim, struct plan *plan, struct reader *
   set_title("enxame-shim", plan->id);
   shim->socket_path = copy_text(plan->socket_path);
   shim->exit_path = copy_text(plan->exit_path);
+  if (asprintf(&shim->spare_exit_path, "%s.exit", plan->socket_path) < 0) return fail(err, ENOMEM, "start the shim");
   const struct operation *oom_file = find_operation(plan, OP_OOM_FILE);
   if (oom_file) shim->oom_path = copy_text(oom_file->path.path);
   const struct operation *stdio = find_operation(plan, OP_STDIO);
@@ -80,6 +82,7 @@ static int start_container(struct shim *shim, struct plan *plan, struct reader *
    * run's.
    */
   if (unlink(plan->exit_path) < 0 && errno != ENOENT) return fail(err, errno, "remove %s", plan->exit_path);
+  unlink(shim->spare_exit_path);
   if (open_log(&shim->log, plan, err) < 0) return -1;
   shim->oom_kills_before = read_oom_kills(shim->oom_path);
   if (prefork && suits_plan(prefork, plan)) return start_prefork(prefork, plan, &shim->main.process, err);

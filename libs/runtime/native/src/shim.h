@@ -47,6 +47,8 @@ struct shim {
   struct log log;
   char *socket_path;
   char *exit_path;
+  /* For the record if the disk is full. It is beside the socket, which is under /run. */
+  char *spare_exit_path;
   char *oom_path;
   uint64_t oom_kills_before;
   bool stdin_once;

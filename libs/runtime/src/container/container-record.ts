@@ -151,7 +151,7 @@ export class ContainerDisk {
   async remove(id: ContainerId): Promise<void> {
     const leaving = join(this.#leaving, id);
     unlessMissing(() => renameSync(this.folderOf(id), leaving));
-    unlessMissing(() => unlinkSync(this.pathsOf(id).shimSocket));
+    for (const suffix of ['', '.exit']) unlessMissing(() => unlinkSync(this.pathsOf(id).shimSocket + suffix));
     while (this.#removals.size >= removalsMax) await Promise.race(this.#removals);
     const removal = this.#removeTree(leaving)
       .catch(() => rm(leaving, { recursive: true, force: true, maxRetries: 3 }))

@@ -135,11 +135,9 @@ class SocketShimClient implements ShimClient {
   async wait(): Promise<ContainerExit> {
     const frame = await this.#ask(frameTypes.wait);
     if (frame?.type === frameTypes.exit) return readExit(new PayloadReader(frame.payload));
-    const { exitPath, socketPath } = this.#options;
+    const { socketPath } = this.#options;
     // A killed shim leaves its socket file behind. The file is under /run, so a reboot removes it.
-    return (
-      (await readExitFile(exitPath)) ?? lostExit(existsSync(socketPath) ? 'shim killed' : 'machine restarted')
-    );
+    return (await this.#readExit()) ?? lostExit(existsSync(socketPath) ? 'shim killed' : 'machine restarted');
   }
 
   async attach(options: { stdin: boolean }): Promise<AttachSession> {
@@ -181,8 +179,14 @@ class SocketShimClient implements ShimClient {
     return { ok: true, session };
   }
 
+  /** A shim whose disk is full writes the record beside its socket. */
+  async #readExit(): Promise<ContainerExit | undefined> {
+    const { exitPath, socketPath } = this.#options;
+    return (await readExitFile(exitPath)) ?? readExitFile(`${socketPath}.exit`);
+  }
+
   async #statusFromFile(): Promise<ShimStatus> {
-    const exit = await readExitFile(this.#options.exitPath);
+    const exit = await this.#readExit();
     return exit === undefined ? { phase: 'gone' } : { phase: 'exited', exit };
   }
 
