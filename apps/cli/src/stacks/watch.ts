@@ -60,7 +60,6 @@ export async function watchToEnd(
     }
   };
   let ended = await follow(started);
-  const isCancelled = ended.state === 'cancelled' && ended.undoneBy !== undefined;
   if (ended.undoneBy !== undefined) {
     const params = { stack, number: String(ended.undoneBy) };
     const undo = await retryDuringOutage(() => api.call('getDeployment', { params }));
@@ -68,10 +67,12 @@ export async function watchToEnd(
     ended = await follow(undo);
   }
   if (ended.causedBy !== undefined) {
+    const params = { stack, number: String(ended.causedBy) };
+    const cause = await api.call('getDeployment', { params }).catch(() => undefined);
     const isBack = ended.state === 'succeeded';
     if (isBack) terminal.print(...ended.notes);
     throw new UserError(
-      `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} ${isCancelled ? 'was cancelled' : 'failed'}, and ${isBack ? `the stack ${undoResult(ended)}` : `the return to deployment ${ended.restores} did not succeed`}`,
+      `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} ${cause?.state === 'cancelled' ? 'was cancelled' : 'failed'}, and ${isBack ? `the stack ${undoResult(ended)}` : `the return to deployment ${ended.restores} did not succeed`}`,
     );
   }
   if (ended.state === 'failed')

@@ -1,9 +1,9 @@
 /** The latest requests to each service at the gateways, and those from before its stack began to change. */
+import { replicasMaxOf } from '#libs/compose/changes';
 import {
   isJob,
   isTerminal,
   isWanted,
-  scaleRangeOf,
   serviceLabels,
   stackLabel,
   trafficPeriodsMs,
@@ -83,8 +83,7 @@ export class RecentRequests {
         batch.starting = starting.map((each) => each.id);
         batch.isBesideOutage = starting.some((each) => each.id !== id && isOut(view, each));
       }
-      const isSettled = changingSinceMs(view, service) === Infinity;
-      if (isSettled && batch.errors > 0) batch.stopped = stoppedBeside(view, service);
+      const isSettled = changingSinceMs(view, service) === Infinity && !lacksBackEnd(view, service);
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         sites: sitesOf(service),
@@ -117,8 +116,7 @@ export class RecentRequests {
       recent: listed('recent'),
       current: listed('current'),
       older: listed('older'),
-      // Errors that a stopped back end explains excuse no others once that runs again.
-      before: (known?.before ?? []).filter(({ stopped }) => !stopped?.some((name) => runs(view, name))),
+      before: known?.before ?? [],
     };
   }
 }
@@ -144,16 +142,17 @@ export function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>):
 const isOut = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
   isJob(spec) || !view.tasksOfService(id).some(({ status }) => status.state === 'running');
 
-function runs(view: ClusterView, name: string): boolean {
-  const service = view.serviceByName(name);
-  return service !== undefined && !isOut(view, service);
-}
-
-function stoppedBeside(view: ClusterView, { spec: own }: Readonly<Service>): string[] {
+/** Errors from while another service of the stack is stopped or down must not excuse those of its next version. */
+function lacksBackEnd(view: ClusterView, { spec: own }: Readonly<Service>): boolean {
   const { services = [] } = historyOf(view, own.Labels?.[stackLabel] ?? '').at(-1)?.content ?? {};
-  return services.flatMap(({ spec }) => {
-    const mayRest = isJob(spec) || serviceLabels.cron.schedule.isSetOn(spec) || scaleRangeOf(spec)?.min === 0;
-    return mayRest || spec.Name === own.Name || runs(view, spec.Name) ? [] : spec.Name;
+  return services.some(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    if (live === undefined || spec.Name === own.Name || isJob(spec) || isScheduled(view, live)) return false;
+    if (replicasMaxOf(live.spec) === 0) return replicasMaxOf(spec) > 0;
+    return (
+      isOut(view, live) &&
+      view.tasksOfService(live.id).some((task) => isWanted(task) && !isTerminal(task.status.state))
+    );
   });
 }
 

@@ -182,6 +182,17 @@ describe('an outage before a deployment', () => {
       );
     });
 
+  it('keeps the errors from before a stop as the measure', () => {
+    const stage = new Stage();
+    const play = (...lines: string[]): string => lines.map((line) => stage.run(line)).join();
+    play('deploy worker:1 web:1,site', 'run 10');
+    let count = 0;
+    stage.visitors = new Visitors(3, () => (count++ % 3 === 0 ? 'ok' : 'error'));
+    expect(play('run 10', 'scale worker 0', 'run 30', 'deploy worker:1 web:2,site', 'run 120')).to.include(
+      'Deployment 2 of shop succeeded',
+    );
+  });
+
   it("does not excuse the new version's errors", () => {
     const release = `[W${'x'.repeat(8)}|${'x'.repeat(60)}`;
     expect(verdictOf('u'.repeat(20) + release)).to.equal(verdictOf('.'.repeat(20) + release));

@@ -21,8 +21,6 @@ export interface Batch {
   starting?: ServiceId[];
   /** One of those is another service, and is a job or has no running task. */
   isBesideOutage?: boolean;
-  /** For a batch with errors between deployments: the services of the stack that had no running task. */
-  stopped?: string[];
 }
 
 /** Each list has the newest first. */
