@@ -95,6 +95,15 @@ describe("a node's service volumes", () => {
     expect(await keeper.findFault(guarded, missing)).to.equal(undefined);
   });
 
+  it('do not take a volume that has come back for the old copy, after the clock was set back', async () => {
+    const move = { id: 'm1', from: nodeId, to: 'n2', sourceCreatedByMs: Date.now() + 3_600_000 };
+    const moved: PinnedVolumeItem = { kind: 'volume-homes/volume', id: 'data', isMounted: true, move };
+    await assign([], [moved]);
+    await volumes.create({ name: 'data' });
+    await assign([], [moved]);
+    expect(await keeper.findFault(guarded, undefined)).to.equal(undefined);
+  });
+
   it('remember a move that a restored cluster has forgotten, until the user chooses the old copy', async () => {
     const item: PinnedVolumeItem = { kind: 'volume-homes/volume', id: 'data', isMounted: true };
     const moved = { ...item, move: { id: 'm1', from: nodeId, to: 'n2' } };

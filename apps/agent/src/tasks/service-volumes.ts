@@ -35,6 +35,8 @@ export class ServiceVolumes {
   readonly #reconciler: Reconciler;
   #assignment: VolumeAssignment | undefined;
   #adoption: Promise<void> | undefined;
+  /** By volume: its last move, and when the volume that was here at the news of that move had been created. */
+  #sources = new Map<string, { moveId: string; createdAtMs: number | undefined }>();
 
   constructor(options: ServiceVolumesOptions) {
     this.#options = options;
@@ -57,6 +59,13 @@ export class ServiceVolumes {
 
   follow(assignment: VolumeAssignment): void {
     this.#assignment = assignment;
+    const known = this.#sources;
+    this.#sources = new Map();
+    for (const [name, { move }] of assignment.pinned) {
+      if (move === undefined) continue;
+      const present = { moveId: move.id, createdAtMs: this.#options.volumes.get(name)?.createdAtMs };
+      this.#sources.set(name, known.get(name)?.moveId === move.id ? known.get(name)! : present);
+    }
     this.#reconciler.kick('assignment');
   }
 
@@ -164,6 +173,9 @@ export class ServiceVolumes {
     const move = item?.move;
     // Record each move only once, so that it does not override a user's later choice to use the old copy.
     if (move?.from !== nodeId || move.id === notes?.leftBy) return;
+    // A volume that has arrived since then is no old copy, even if the clock was set back.
+    const source = this.#sources.get(name);
+    if (source?.moveId !== move.id || source.createdAtMs !== createdAtMs) return;
     const note = { leftBy: move.id, movedTo: move.to };
     if (move.sourceCreatedByMs === undefined) await volumes.note(name, note);
     else if (createdAtMs <= move.sourceCreatedByMs) await volumes.note(name, { ...note, isClosed: true });
