@@ -1,4 +1,4 @@
-/** A home whose disk has no byte left keeps its standby up to date, and hands its volumes over. */
+/** A home whose disk has no byte left keeps its standby up to date, and hands its volumes over. One whose disk has failed is lost. */
 import { expect } from 'chai';
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { rmSync, statfsSync } from 'node:fs';
@@ -19,14 +19,14 @@ describe('a database whose disk is full', function () {
   let hog: ChildProcess | undefined;
 
   function fill(node: number, name: string): void {
-    spawnSync('dd', ['if=/dev/zero', `of=${filler(node, name)}`, 'bs=1M', 'count=600']);
-    expect(statfsSync(diskOf(node)).bavail).to.equal(0);
+    spawnSync('dd', ['if=/dev/zero', `of=${filler(node, name)}`, 'bs=4k', 'count=153600']);
+    expect(statfsSync(diskOf(node)).bavail).to.be.below(16);
   }
 
   before(() =>
     database.start('5s', () => {
       const script =
-        'mkdir -p "$1"; mount -t tmpfs -o size=600m none "$1"; cp -a "$2/." "$1"; rm -r "$2"; ln -s "$1" "$2"';
+        'mkdir -p "$1"; mkfs.ext4 -qF -m0 "$1/image" 600M; mount -o loop "$1/image" "$1"; cp -a "$2/." "$1"; rm -r "$2"; ln -s "$1" "$2"';
       for (const node of [2, 3])
         execFileSync('sh', ['-ec', script, 'sh', diskOf(node), join(cluster.stateDir, `node-${node}`)]);
     }),
@@ -35,7 +35,8 @@ describe('a database whose disk is full', function () {
   after(async () => {
     hog?.kill();
     await database.end();
-    for (const disk of [2, 3].map(diskOf)) spawnSync('sh', ['-c', 'umount -l "$1"; rmdir "$1"', 'sh', disk]);
+    for (const disk of [2, 3].map(diskOf))
+      spawnSync('sh', ['-c', 'umount -l "$1"; rm -f "$1/image"; rmdir "$1"', 'sh', disk]);
   });
 
   it("runs on through its daemon's restart, and moves with every row", async () => {
@@ -76,5 +77,13 @@ describe('a database whose disk is full', function () {
     hog.kill();
     for (const name of ['second', 'first']) rmSync(filler(home, name));
     await database.untilProtected();
+  });
+
+  it('fails over when its disk fails', async () => {
+    const { home } = database;
+    execFileSync('mount', ['-o', 'remount,errors=remount-ro,abort', diskOf(home)]);
+    await database.nextRow(5 - home);
+    const { body } = await cluster.ask<{ Swarm: { Error: string } }>(home, 'GET', '/info');
+    expect(body.Swarm.Error).to.contain('has failed or is read-only');
   });
 });

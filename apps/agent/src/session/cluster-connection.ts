@@ -78,7 +78,7 @@ export interface ClusterConnectionOptions {
   events: NodeEvents;
   traffic: TrafficCounter;
   gateway: Pick<Gateway, 'apply' | 'watch' | 'status' | 'busyTaskIds'>;
-  leases: { follow(isOffered: boolean): void; renewNow(): void };
+  leases: { follow(isOffered: boolean): void; renewNow(): void; readonly diskFault: string | undefined };
   sessionBegun(): void;
   onDirectives(directives: NodeDirectives): void;
   nowMs(): number;
@@ -189,6 +189,7 @@ export class ClusterConnection {
       images: () => imageListOf(images),
       claims: () => options.attachments.claims(),
       startFault: () => this.#starts.fault,
+      staysAway: () => options.leases.diskFault !== undefined,
       onAssignment: (delta) => this.#consumers.update(this.#set.apply(delta)),
       onDirectives: (directives) => options.onDirectives(directives),
       onUnknownTasks: (taskIds) => taskIds.forEach((taskId) => this.#worker.forget(taskId)),
@@ -346,7 +347,7 @@ export class ClusterConnection {
 
   /** Why this node cannot start containers now. */
   get startFault(): string | undefined {
-    return this.#starts.fault;
+    return this.#options.leases.diskFault ?? this.#starts.fault;
   }
 
   /** Why the managers currently reject this node. */

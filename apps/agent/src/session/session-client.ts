@@ -281,6 +281,7 @@ export class SessionClient implements LeaderSession {
   }
 
   #connect(): void {
+    if (this.#options.staysAway?.()) return this.#reconnectLater();
     const { managers, log } = this.#options;
     const target = managers.next();
     if (target === undefined)
@@ -353,6 +354,7 @@ export class SessionClient implements LeaderSession {
   }
 
   #receive(message: session.LeaderMessage): void {
+    if (this.#options.staysAway?.()) return this.#reconnectLater();
     const { body } = message;
     if (!body) return;
     this.#restartWatchdog(this.#silenceMsMax());

@@ -48,6 +48,8 @@ export interface SessionClientOptions {
   busyTasks?(): string[];
   /** Why the node cannot start containers now; absent when it can. */
   startFault(): string | undefined;
+  /** While this is true, the node has no session, so the leader marks it as down. */
+  staysAway?(): boolean;
   onAssignment(delta: AssignmentDelta): void;
   onUnknownTasks(taskIds: TaskId[]): void;
   /** Called with this node's directives, after `managers` has been updated from them. */

@@ -42,7 +42,7 @@ export interface Standby extends ObjectMeta {
    * copy.
    */
   handedOver?: StandbyCopy | undefined;
-  /** Set until an attempt succeeds. `isFull`: the standby's node has no room. */
+  /** Set until an attempt succeeds. `isFull`: the standby's node has no room, or its disk has failed. */
   failure?: { atMs: number; error: string; code?: ErrorCode; isFull?: true } | undefined;
   /** Why the node lacks images. Read it with `missingImagesOf`, because the services may no longer use them. */
   imageError?: string | undefined;

@@ -179,10 +179,10 @@ class SocketShimClient implements ShimClient {
     return { ok: true, session };
   }
 
-  /** A shim whose disk is full writes the record beside its socket. */
+  /** A shim whose disk is full or has failed writes the record beside its socket. */
   async #readExit(): Promise<ContainerExit | undefined> {
     const { exitPath, socketPath } = this.#options;
-    return (await readExitFile(exitPath)) ?? readExitFile(`${socketPath}.exit`);
+    return (await readExitFile(`${socketPath}.exit`)) ?? readExitFile(exitPath);
   }
 
   async #statusFromFile(): Promise<ShimStatus> {

@@ -5,6 +5,8 @@ import { LeaseHolder, leaseMs, renewEveryMs, type LeaseTerms } from '#libs/lease
 import type { Log } from '#libs/log';
 import { volumeCopies } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
+import { utimes } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource } from '../volumes/live-move-routes.js';
@@ -40,6 +42,7 @@ export class LeaseKeeper {
   #isRebooting = false;
   /** An ordinary renewal tells the leader that the restart is over. */
   #isRestarting = false;
+  #diskFault: string | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: KeeperOptions) {
@@ -73,6 +76,8 @@ export class LeaseKeeper {
       this.#isOffered || !holder.isSaved || holder.renewal(() => true, false).volumes.length > 0;
     if (this.#isStopped || !hasWork) return;
     this.#timer = setTimeout(() => this.renewNow(), renewEveryMs).unref();
+    this.#attempt('write to the disk', () => this.#checkDisk());
+    if (this.diskFault !== undefined) return;
     this.#attempt('renew the leases with the leader', () => this.#askLeader());
     for (const lease of holder.leases)
       this.#attempt(`renew the lease of volume ${lease.volumes[0]} with its standby`, () =>
@@ -98,6 +103,11 @@ export class LeaseKeeper {
       if (isExtended) return;
     } while (this.#mayDelayRestart(startedAtMs));
     throw new Error('no leader has answered');
+  }
+
+  /** Set while a node with leases cannot write to its volumes. It must then count as lost, so that the standbys take over. */
+  get diskFault(): string | undefined {
+    return this.volumes.length > 0 ? this.#diskFault : undefined;
   }
 
   get volumes(): string[] {
@@ -165,6 +175,17 @@ export class LeaseKeeper {
         },
       )
       .finally(() => this.#busy.delete(what));
+  }
+
+  /** Setting a directory's times needs no free space. */
+  async #checkDisk(): Promise<void> {
+    const [directory, now] = [join(this.#options.stateDir, 'volumes'), new Date()];
+    const code = await utimes(directory, now, now).catch((error: NodeJS.ErrnoException) => error.code);
+    this.#diskFault =
+      code === 'EROFS' || code === 'EIO'
+        ? `the disk of ${directory} has failed or is read-only (${code}). This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
+        : undefined;
+    if (this.diskFault !== undefined) throw new Error(this.diskFault);
   }
 
   #askLeader(): Promise<void> {

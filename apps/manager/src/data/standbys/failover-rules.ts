@@ -71,13 +71,17 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
 }
 
+export const isDiskFailure = (error: string): boolean =>
+  /read-only file system|(input\/output|i\/o) error/i.test(error);
+
 /** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
 function whyNoRoom(
   view: ClusterView,
   group: VolumeGroup,
   { failure, node }: Readonly<Standby>,
 ): string | undefined {
-  if (failure?.isFull) return `the disk of node ${node!.hostname} is full`;
+  if (failure?.isFull)
+    return `the disk of node ${node!.hostname} ${isDiskFailure(failure.error) ? 'has failed' : 'is full'}`;
   const crowded = whyCrowded(view, group, resolveNode(view, node!)!);
   return obstacleOf({ failure }) ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
 }

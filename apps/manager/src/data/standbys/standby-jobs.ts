@@ -33,7 +33,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { CopyAges } from './copy-ages.js';
-import { leaseToOutlast, planForecast } from './failover-rules.js';
+import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
 import { imageErrorLine, imageOf } from './image-errors.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
@@ -166,7 +166,8 @@ export class StandbyJobs {
     if (code === 'unavailable' && obstacleOf(row) !== undefined)
       return [...changes, standbys.patch(row, { failure: { ...row.failure!, atMs: clock.nowMs() } })];
     const isFull =
-      kind !== 'place' && (code === 'resource-exhausted' || error.includes('No space left on device'));
+      kind !== 'place' &&
+      (code === 'resource-exhausted' || error.includes('No space left on device') || isDiskFailure(error));
     const failure = {
       atMs: clock.nowMs(),
       error,
@@ -292,7 +293,9 @@ export class StandbyJobs {
         if (reason === undefined) throw error;
         const advice = reason.includes('No space left on device')
           ? `. Free some space there, or run "enxame volume move ${group.volumes[0]} --to NODE", which needs none`
-          : '';
+          : isDiskFailure(reason)
+            ? `. If its disk has failed, switch it off and run "enxame volume promote ${group.volumes[0]}"`
+            : '';
         throw new EnxameError(
           errorCodeOf(error),
           `cannot read from the source node ${from.hostname}: ${reason}${advice}`,

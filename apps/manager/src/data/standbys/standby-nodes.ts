@@ -137,7 +137,7 @@ export function whyUnfit(
   const isAway = node.status.state === 'down' || node.status.stopping !== undefined || isInactive(node);
   if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
   return failure?.isFull
-    ? 'its disk is full'
+    ? 'its disk is full or has failed'
     : (obstacleOf({ failure }) ??
         whyUnsuitable(view, group.services, node) ??
         (copy && whyCrowded(view, group, node)));
@@ -171,7 +171,10 @@ export function candidatesOf(
     if (!takesTasks(node)) return 'it takes no tasks';
     const unsuitable = whyUnsuitable(view, group.services, node);
     const own = others.find((row) => isNode(view, row.node, node.id));
-    return unsuitable ?? (own && (obstacleOf(own) ?? whyCrowded(view, group, node) ?? 'its disk is full'));
+    return (
+      unsuitable ??
+      (own && (obstacleOf(own) ?? whyCrowded(view, group, node) ?? 'its disk is full or has failed'))
+    );
   };
   const candidates = [...view.nodes.all()]
     .filter(({ id }) => id !== home.id)
