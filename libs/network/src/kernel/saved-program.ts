@@ -15,6 +15,8 @@ const saveDelayMs = 300;
 const restPerWrite = 20;
 /** Replaces `restPerWrite` when a task cannot stop until the program is saved. See `removalsWritten`. */
 const restPerUrgentWrite = 3;
+/** A longer write has waited for the disk, which says nothing about the next one. New tasks wait during the rest. */
+const writeMsMax = 250;
 /**
  * The fsync can wait this long. An older program is good enough after a power cut, because the leader soon sends a new
  * one.
@@ -106,8 +108,9 @@ export class SavedProgram {
       return false;
     }
     const nowMs = performance.now();
-    this.#delayMs = Math.max(saveDelayMs, (nowMs - fromMs) * restPerWrite);
-    this.#urgentWriteAtMs = nowMs + (nowMs - fromMs) * restPerUrgentWrite;
+    const tookMs = Math.min(nowMs - fromMs, writeMsMax);
+    this.#delayMs = Math.max(saveDelayMs, tookMs * restPerWrite);
+    this.#urgentWriteAtMs = nowMs + tookMs * restPerUrgentWrite;
     return true;
   }
 }

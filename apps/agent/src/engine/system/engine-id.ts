@@ -13,7 +13,8 @@ export function engineIdOf(stateDir: string): string {
   try {
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
-    if (!isMissing(error)) throw error;
+    // `docker info` must still answer if the disk has failed, because it reports that.
+    if (!isMissing(error)) return '';
   }
   const id = randomUUID();
   try {

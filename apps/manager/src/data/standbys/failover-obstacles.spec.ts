@@ -207,6 +207,15 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
   });
 
+  it('a disk that has failed does, so the standby moves', async () => {
+    cluster.disturb = (step) => {
+      if (step === 'before fetch' && cluster.standby === 'n2' && !row().failure)
+        throw new Error('EROFS: read-only file system');
+    };
+    await cluster.runFor(60_000);
+    expect(cluster.standby).to.match(/n[34]/);
+  });
+
   it('a volume counts as data while its first task is still starting', () => {
     const { world } = cluster;
     const Mounts = ['rows', 'index'].map((Source) => ({

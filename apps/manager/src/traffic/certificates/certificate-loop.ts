@@ -192,7 +192,7 @@ export class CertificateLoop extends LeaderLoop {
 
 /** Planning scans every service and name, so the loop pauses in proportion to the time that it took. */
 function restAfter(startedAtMs: number): number {
-  return 4 * (performance.now() - startedAtMs);
+  return Math.min(4 * (performance.now() - startedAtMs), 10_000);
 }
 
 function problemChanges(view: ClusterView, { problems }: CertificatePlan): Change[] {
