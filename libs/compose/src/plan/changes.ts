@@ -46,12 +46,9 @@ function sitesOfRule(rule: string): string[] {
 
 function sitesOf(spec: ServiceSpec | undefined): string[] {
   if (spec === undefined) return [];
-  const routers = Object.entries(spec.Labels?.['traefik.enable'] === 'false' ? {} : (spec.Labels ?? {}));
   return [
     ...(settingsOf(spec).http.sites?.map(({ host, path }) => host + path) ?? []),
-    ...routers.flatMap(([name, rule]) =>
-      /^traefik\.http\.routers\..+\.rule$/.test(name) ? sitesOfRule(rule) : [],
-    ),
+    ...rulesOf(spec).flatMap(sitesOfRule),
   ];
 }
 
@@ -125,16 +122,32 @@ function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange
     : [];
 }
 
-/** A longer path wins as soon as it is written, so it does not wait like a route that changes hands. */
-function narrowerRoutes({ before, after }: SpecChange, other: SpecChange): string[] {
+function covers(wider: string, site: string): boolean {
+  const compared = wider.startsWith('*.') ? site.replace(/^[^./]+/, '*') : site;
+  return `${compared}/`.startsWith(`${wider}/`);
+}
+
+const rulesOf = (spec: ServiceSpec | undefined): string[] =>
+  Object.entries(spec?.Labels?.['traefik.enable'] === 'false' ? {} : (spec?.Labels ?? {})).flatMap(
+    ([name, rule]) => (/^traefik\.http\.routers\..+\.rule$/.test(name) ? rule : []),
+  );
+
+/** Only an equal route waits for its old owner. One that overlaps another gets its requests as soon as it is written. */
+function overlappingRoutes({ before, after }: SpecChange, other: SpecChange): string[] {
   if (other.before?.Name === after?.Name) return [];
-  const served = sitesOf(other.before);
+  const [served, kept] = [sitesOf(other.before), sitesOf(other.after)];
+  const ofNewRules = rulesOf(after)
+    .filter((rule) => !rulesOf(other.before).includes(rule))
+    .flatMap(sitesOfRule);
+  const overlaps = (site: string): boolean =>
+    served.includes(site)
+      ? ofNewRules.includes(site)
+      : served.some((old) => covers(old, site) || (covers(site, old) && !kept.includes(old)));
   return sitesOf(after)
-    .filter((site) => served.some((wider) => site.startsWith(`${wider}/`)))
-    .filter((site) => ![...served, ...sitesOf(before)].includes(site))
+    .filter((site) => overlaps(site) && !sitesOf(before).includes(site))
     .map(
       (site) =>
-        `takes ${site} from ${other.before!.Name} at once, so requests there can fail until it has started`,
+        `may get requests for ${site} from ${other.before!.Name} before it has started, which then fail`,
     );
 }
 
@@ -148,7 +161,7 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
     return [
       ...handoverDowntime(change, giver, all),
       ...routeGap(change, giver, all),
-      ...narrowerRoutes(change, giver),
+      ...overlappingRoutes(change, giver),
       ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];

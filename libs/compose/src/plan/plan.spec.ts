@@ -218,7 +218,22 @@ describe('the consequences of a plan', () => {
     const linesOf = (labels: object) =>
       takeoverConsequences({ after: specOf('new', labels) }, [giver]).join();
     expect(linesOf(route)).to.equal('');
-    expect(linesOf({ 'enxame.http': 'a.test/static' })).to.include('takes a.test/static from old at once');
+    for (const labels of [
+      { 'enxame.http': 'a.test/static' },
+      { 'traefik.http.routers.r.rule': 'Host(`a.test`) || Host(`b.test`)' },
+    ])
+      expect(linesOf(labels)).to.include('from old before it has started');
+    for (const [site, count] of [
+      ['*.a.test', 1],
+      ['b.a.test/x', 1],
+      ['c.a.test', 0],
+    ] as const)
+      expect(
+        takeoverConsequences({ after: specOf('new', { 'enxame.http': 'b.a.test' }) }, [
+          { before: specOf('old', { 'enxame.http': site }) },
+        ]),
+        site,
+      ).to.have.length(count);
     expect(linesOf({ ...route, 'enxame.depends-on': 'old' })).to.include('from old only at the end');
   });
 

@@ -75,7 +75,8 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
       .tasksOfService(service.id)
       .some(
         ({ revisionId, status }) =>
-          revisionId === service.revisionId && compareTaskStates(status.state, 'assigned') > 0,
+          revisionId === service.revisionId &&
+          (compareTaskStates(status.state, 'assigned') > 0 || status.error !== undefined),
       );
     if (hasBegun && !writes(service.spec, volume))
       yield `an old task of service ${service.spec.Name} writes to volume ${volume} until its update has ended. If ${spec.Name} starts before then, both write to it, which corrupts a database`;

@@ -79,5 +79,11 @@ describe('an update by hand', () => {
     const web = 'site,replicas=3,one-by-one';
     expect(warningsAfter(`deploy web:1,${web}`, 'run 10')).not.to.include('still watching');
     expect(warningsAfter('requests 2 beside', `deploy web:2,${web}`, 'run 4')).to.include('still watching');
+    // The docker command adds these empty fields to every update.
+    const held = stage.world.view.serviceByName('shop_web')!;
+    const TaskTemplate = { Placement: {}, Resources: { Limits: {} }, ...held.spec.TaskTemplate };
+    expect(
+      admit(stage.world.view, rootAccess(), held, { ...held.spec, TaskTemplate }).warnings.join(),
+    ).not.to.include('still watching');
   });
 });

@@ -6,8 +6,9 @@
  */
 import { takesSite } from '#libs/compose/changes';
 import { isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
+import { stableVersion } from '#libs/orchestrator';
 import type { Deployment, Step } from './deployment-table.js';
-import { isUp } from './judge-service.js';
+import { replicasOf } from './final-verdict.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
 /** These say where the tasks listen, which may change with the version. */
@@ -42,7 +43,13 @@ export function withOldSites(
     return undefined;
   const servesAlready = ({ action, name }: Step): boolean => {
     const service = view.serviceByName(name);
-    return action === 'keep' && service !== undefined && isUp(view, service);
+    if (action !== 'keep' || service === undefined) return false;
+    // After a rollback, its latest rollout is no success.
+    return (
+      stableVersion(view, service) !== undefined &&
+      replicasOf(view, service).running > 0 &&
+      service.rollout === undefined
+    );
   };
   const isUnready = (step: Step): boolean =>
     step.stage === 'services' &&

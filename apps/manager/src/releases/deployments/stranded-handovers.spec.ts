@@ -1,5 +1,6 @@
 import { publishedPortsOf } from '#libs/compose/changes';
 import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 
 describe('a handover whose successor fails', () => {
@@ -198,6 +199,15 @@ describe('a handover whose successor fails', () => {
     const release = ['deploy p:1,site q:1', 'run 10', 'deploy p:2,manual q:2,manual,site', 'run 30'];
     expect(play(...release, 'routes')).to.match(/-> p$/);
     expect(play(...release, 'promote q', 'promote p', 'run 40', 'routes')).to.match(/-> q$/);
+  });
+
+  it('returns a route at once to an owner that was rolled back', () => {
+    const stage = new Stage();
+    for (const line of ['deploy p:1,site,start-first q:1', 'run 10', 'deploy p:crash,start-first q:2,site'])
+      stage.run(line);
+    while (historyOf(stage.world.view, 'shop').at(-1)!.state === 'running') stage.run('run 1');
+    for (const line of ['undo', 'run 1']) stage.run(line);
+    expect(stage.run('routes')).to.match(/-> p$/);
   });
 
   it('is named if the successor is scaled to 0', () => {
