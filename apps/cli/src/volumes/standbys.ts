@@ -92,6 +92,11 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
     needsOldNodeOff ? `Is ${from} switched off, and should ${plan.to} take over?` : undefined,
   );
 
+  const present = yes ? plan : await client.call('planVolumePromotion', { params });
+  if (present.from !== from || present.to !== plan.to)
+    throw new UserError(
+      `the home is now ${present.from}, and the standby ${present.to}. Nothing was changed`,
+    );
   const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: needsOldNodeOff };
   const read = async () => {
     await sleep(pollMs);

@@ -108,6 +108,11 @@ async function reviewPromotion(name: string): Promise<Question> {
     async run(typed) {
       if (needsOldNodeOff && typed.trim() !== from)
         throw new Error(`type ${from} to confirm that this node is switched off`);
+      const present = await api.call('planVolumePromotion', { params });
+      if (present.from !== from || present.to !== to)
+        throw new Error(
+          `the home is now ${present.from}, and the standby ${present.to}. Nothing was changed`,
+        );
       const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: needsOldNodeOff === true };
       const started = await api.call('promoteVolume', { params, body });
       return {

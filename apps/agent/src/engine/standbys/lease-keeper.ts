@@ -105,7 +105,7 @@ export class LeaseKeeper {
     throw new Error('no leader has answered');
   }
 
-  /** Set while a node with leases cannot write to its volumes. It must then count as lost, so that the standbys take over. */
+  /** Set while a node with leases cannot write to its disk. It must then count as lost, so that the standbys take over. */
   get diskFault(): string | undefined {
     return this.volumes.length > 0 ? this.#diskFault : undefined;
   }
@@ -177,14 +177,10 @@ export class LeaseKeeper {
       .finally(() => this.#busy.delete(what));
   }
 
-  /** Setting a directory's times needs no free space. */
+  /** The volumes may be on another disk than the containers. */
   async #checkDisk(): Promise<void> {
-    const [directory, now] = [join(this.#options.stateDir, 'volumes'), new Date()];
-    const code = await utimes(directory, now, now).catch((error: NodeJS.ErrnoException) => error.code);
-    this.#diskFault =
-      code === 'EROFS' || code === 'EIO'
-        ? `the disk of ${directory} has failed or is read-only (${code}). This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
-        : undefined;
+    const { stateDir } = this.#options;
+    this.#diskFault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));
     if (this.diskFault !== undefined) throw new Error(this.diskFault);
   }
 
@@ -228,4 +224,13 @@ export class LeaseKeeper {
       this.#holder.markSaved(leases);
     });
   }
+}
+
+/** Setting a directory's times needs no free space. */
+async function faultOfDisk(directory: string): Promise<string | undefined> {
+  const now = new Date();
+  const code = await utimes(directory, now, now).catch((error: NodeJS.ErrnoException) => error.code);
+  return code === 'EROFS' || code === 'EIO'
+    ? `the disk of ${directory} has failed or is read-only (${code}). This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
+    : undefined;
 }

@@ -1,6 +1,6 @@
 /** Temporary copies of volumes must leave room for the services and the Raft log on the same disk. */
 import { EnxameError, formatBytes } from '#libs/model';
-import { constants, copyFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { access, constants, copyFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 const reserveShare = 0.05;
@@ -36,7 +36,8 @@ export async function canClone(source: string, scratch: string): Promise<boolean
 /** Returns how many bytes a copy can use without touching the reserve. */
 export async function spareBytes(directory: string): Promise<number> {
   const { bavail, blocks, bsize } = await statfs(directory);
-  return Math.max(0, bavail * bsize - reserveOf(blocks * bsize));
+  const code = await access(directory, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
+  return code === 'EROFS' ? 0 : Math.max(0, bavail * bsize - reserveOf(blocks * bsize));
 }
 
 /**

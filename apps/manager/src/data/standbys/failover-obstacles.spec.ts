@@ -216,6 +216,15 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect(cluster.standby).to.match(/n[34]/);
   });
 
+  it('a node that starts no containers does, so it gets no handover and the standby moves', async () => {
+    cluster.world.patchNode('n2' as NodeId, {
+      status: { ...view().nodes.get('n2')!.status, startFault: true },
+    });
+    expect(() => planPromotion(view(), 'rows')).to.throw('it cannot start containers');
+    await cluster.runFor(60_000);
+    expect(cluster.standby).to.match(/n[34]/);
+  });
+
   it('a volume counts as data while its first task is still starting', () => {
     const { world } = cluster;
     const Mounts = ['rows', 'index'].map((Source) => ({

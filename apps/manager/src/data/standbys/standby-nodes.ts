@@ -44,6 +44,7 @@ export function whyOneCannotRun(
   services: VolumeGroup['services'],
   node: Readonly<Node>,
 ): string | undefined {
+  if (node.status.startFault) return 'it cannot start containers';
   const ready: Node = {
     ...node,
     spec: { ...node.spec, Availability: 'active' },
