@@ -133,7 +133,7 @@ const rulesOf = (spec: ServiceSpec | undefined): string[] =>
   );
 
 /** Only an equal route waits for its old owner. One that overlaps another gets its requests as soon as it is written. */
-function overlappingRoutes({ before, after }: SpecChange, other: SpecChange): string[] {
+export function overlappingRoutes({ before, after }: SpecChange, other: SpecChange): string[] {
   if (other.before?.Name === after?.Name) return [];
   const [served, kept] = [sitesOf(other.before), sitesOf(other.after)];
   const ofNewRules = rulesOf(after)
@@ -147,7 +147,7 @@ function overlappingRoutes({ before, after }: SpecChange, other: SpecChange): st
     .filter((site) => overlaps(site) && !sitesOf(before).includes(site))
     .map(
       (site) =>
-        `may get requests for ${site} from ${other.before!.Name} before it has started, which then fail`,
+        `may get requests for ${site} from ${other.before!.Name} before its new version serves, which can then fail`,
     );
 }
 

@@ -222,7 +222,7 @@ describe('the consequences of a plan', () => {
       { 'enxame.http': 'a.test/static' },
       { 'traefik.http.routers.r.rule': 'Host(`a.test`) || Host(`b.test`)' },
     ])
-      expect(linesOf(labels)).to.include('from old before it has started');
+      expect(linesOf(labels)).to.include('from old before its new version serves');
     for (const [site, count] of [
       ['*.a.test', 1],
       ['b.a.test/x', 1],

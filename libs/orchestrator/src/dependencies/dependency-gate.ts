@@ -10,6 +10,7 @@ import {
   type StartCondition,
   type Task,
 } from '#libs/model';
+import { isScheduled } from '../cron/labels.js';
 import { isProven } from '../rollouts/record.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
 import { isAssigned, isLive } from '../task-predicates.js';
@@ -72,9 +73,11 @@ export class DependencyGate {
   #firstUnmet(): string | undefined {
     const { service, input } = this.#board;
     for (const { name, condition } of dependenciesOf(service.spec)) {
-      // A proven version has had the run that it needed. A later run, which may fail or be removed, must not keep it down.
-      if (condition === 'completed' && isProven(service)) continue;
       const other = findDependency(input.view, service.spec, name);
+      // A proven version has had the run that it needed. A later run, which may fail, must not keep it down. Nor must a
+      // dependency that was renamed or pruned.
+      const mayNeverRun = other === undefined || isJob(other.spec) || isScheduled(input.view, other);
+      if ((condition === 'completed' || mayNeverRun) && isProven(service)) continue;
       const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);
       if (why !== undefined) return `${waitPrefix}${other?.spec.Name ?? name} to ${verbs[condition]}: ${why}`;
     }

@@ -2,7 +2,7 @@
 import { isWanted, type Task } from '#libs/model';
 import { exitsOnPurpose } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
-import { isWorker } from '../takes-requests.js';
+import { isWorker, takesRequests } from '../takes-requests.js';
 import { endedByItself, isDisplaced, isLive, isUnplaceable } from '../task-predicates.js';
 import { crashCause, latestOf, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
@@ -55,7 +55,25 @@ export function isOfRollout({ service }: ServiceBoard, { rolloutId }: Readonly<T
 
 /** True for a task of the rollout that ended before it had proven anything. */
 export function hasFailedEarly(board: ServiceBoard, task: Readonly<Task>, proofMs: number): boolean {
-  return isOfRollout(board, task) && endedByItself(task) && !hasRunFor(board, task, proofMs);
+  return (
+    isOfRollout(board, task) &&
+    endedByItself(task) &&
+    !hasRunFor(board, task, proofMs) &&
+    !hasDoneItsWork(board, task)
+  );
+}
+
+/** Only an earlier version that has completed too tells a migration from a server that has stopped working. */
+function hasDoneItsWork(board: ServiceBoard, task: Readonly<Task>): boolean {
+  const isComplete = ({ status }: Readonly<Task>): boolean => status.state === 'complete';
+  const { service, input } = board;
+  if (!isComplete(task) || !exitsOnPurpose(board.template) || takesRequests(input.view, service))
+    return false;
+  return input.view
+    .tasksOfService(service.id)
+    .some(
+      (old) => old.revisionId === service.stableRevisionId && !isOfRollout(board, old) && isComplete(old),
+    );
 }
 
 /** As in Swarm, the first new task decides, and its restarts do not count. */

@@ -57,7 +57,8 @@ export function planDataUndo(
     .flatMap(({ content }) => content.services);
   const jobs = servicesOf(view, stack).filter(
     ({ spec }) =>
-      runsOnce(view, spec) &&
+      (runsOnce(view, spec) ||
+        target.content.services.some((old) => old.hasCompleted && old.spec.Name === spec.Name)) &&
       (written.includes(spec.Name) ||
         !atSnapshot.some((old) => old.spec.Name === spec.Name && isSameSpec(view, old.spec, spec))),
   );

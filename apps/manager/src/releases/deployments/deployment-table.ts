@@ -147,6 +147,8 @@ export interface DeployedService {
   auth?: RegistryAuth;
   /** The deployment did not include it, and no version of it had worked. An undo leaves it as it is. */
   isUnproven?: true;
+  /** It is no job, but had done its work and exited when the deployment succeeded. An undo does not run it again. */
+  hasCompleted?: true;
   /** What the spec's tag meant when the deployment succeeded, if the spec has no digest. */
   image?: TaskImage;
 }

@@ -15,6 +15,7 @@ import {
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback, rollbackTarget } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { hasCompletedBefore } from './one-off-services.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
 import { halt } from './step-writes.js';
@@ -49,7 +50,8 @@ export function endPausedUpdate(
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
-  const isLeftToUndo = willBeUndone(view, deployment, steps);
+  const isOneOff = hasCompletedBefore(view, deployment.stack, step.name);
+  const isLeftToUndo = !isOneOff && willBeUndone(view, deployment, steps);
   // An undo would first wait for a stop-first dependency to go back, although the old version has run with its new one.
   const isAwaited = ({ name, hasWritten, isJob }: Step): boolean =>
     hasWritten === true &&
@@ -60,6 +62,7 @@ export function endPausedUpdate(
   const risksData =
     proven !== undefined && !goesToOlder(view, deployment) && mayHaveUpgradedData(view, service, tasks);
   const canGoBack =
+    !isOneOff &&
     service.previousSpec !== undefined &&
     service.previousRevisionId !== service.revisionId &&
     (oldServes || (proven !== undefined && !risksData));

@@ -27,6 +27,7 @@ import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, skippedServices } from './left-out-services.js';
 import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
 import { withLostWork } from './lost-jobs.js';
+import { withCompletions } from './one-off-services.js';
 import { removeParked } from './parked-services.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
@@ -373,7 +374,7 @@ function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], vie
   const loss = whyRestoreIsLost(view, deployment);
   if (loss !== undefined)
     return { state: 'failed', reason: `${loss}. To restore it again, run "${finishCommand(deployment)}"` };
-  return { state: 'succeeded', content: withRunningImages(view, deployment.content) };
+  return { state: 'succeeded', content: withRunningImages(view, withCompletions(view, deployment.content)) };
 }
 
 /** The failure and its undo are one transaction, so no other deployment can come between them. */

@@ -3,6 +3,7 @@ import { takesOver } from '#libs/compose/changes';
 import {
   EnxameError,
   serviceLabels,
+  stackLabel,
   type Change,
   type ClusterView,
   type NetworkId,
@@ -10,6 +11,7 @@ import {
 } from '#libs/model';
 import {
   dependenciesOf,
+  exitsOnPurpose,
   findDependency,
   keptSnapshots,
   latestRollout,
@@ -43,6 +45,7 @@ import { lingeringWriters, requireWritersInTurn } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
+import { rerunWarnings } from './one-off-services.js';
 import { isParked } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
@@ -101,7 +104,7 @@ export function planUndo(
         (step) => step.kind === kind && step.name === name && step.action !== 'keep' && step.hasWritten,
       ),
     );
-  const jobs = content.services.filter(({ spec }) => runsOnce(view, spec));
+  const jobs = content.services.filter(({ spec, hasCompleted }) => hasCompleted || runsOnce(view, spec));
   const withoutJobs = new Transaction(transaction.context);
   for (const job of staleJobs) withoutJobs.add(planRemoval(withoutJobs.context, job));
   const wanted = content.services
@@ -148,7 +151,12 @@ export function planUndo(
   requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps);
   const ofMounts = mountNotes(view, steps, services, restoredVolumes);
-  notes.push(...ofMounts, ...pauseNotes(view, target, services), ...portNotes(view, services));
+  notes.push(
+    ...ofMounts,
+    ...pauseNotes(view, target, services),
+    ...portNotes(view, services),
+    ...rerunWarnings(steps, services),
+  );
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   notes.push(...digestNotes(view, target, steps, data?.stops ?? []));
   const record = addRecord(
@@ -241,7 +249,13 @@ function migrationNotes(
   const jobs = since
     .slice(restored + 1)
     .flatMap(({ steps }) => steps)
-    .filter(({ isJob, hasWritten }) => isJob && hasWritten);
+    .filter(
+      ({ isJob, hasWritten, name, action }) =>
+        hasWritten &&
+        (isJob ||
+          (action !== 'remove' &&
+            target.content.services.some(({ spec, hasCompleted }) => hasCompleted && spec.Name === name))),
+    );
   const notes = [...new Set(jobs.map(({ name }) => name))].map((name) =>
     jobs.some((step) => step.name === name && step.state === 'done')
       ? `Job ${name} has run since then. The data stays migrated: an undo does not change it.`
@@ -342,14 +356,14 @@ function withoutUnmetJobs(
 ): ServiceSpec {
   const all = dependenciesOf(spec);
   const met = all.filter(({ name, condition }) => {
-    if (condition !== 'completed') return true;
     const job = findDependency(view, spec, name);
+    const isNamed = ({ spec: { Name } }: DeployedService): boolean =>
+      [name, `${spec.Labels?.[stackLabel]}_${name}`].includes(Name);
+    const old = jobs.find(isNamed);
+    if (old === undefined && condition !== 'completed') return true;
+    if (job === undefined) return old === undefined;
     // An undo does not turn a service back into the job that it was.
-    if (job !== undefined)
-      return runsOnce(view, job.spec)
-        ? isUp(view, job)
-        : !jobs.some((each) => each.spec.Name === job.spec.Name);
-    return !jobs.some((each) => each.spec.Name.endsWith(name));
+    return runsOnce(view, job.spec) || old?.hasCompleted ? isUp(view, job) : old === undefined;
   });
   if (met.length === all.length) return spec;
   const { name: label } = serviceLabels.startOrder.dependencies;
@@ -391,8 +405,10 @@ function surplus(
   const present = contentOf(view, stack);
   // A job that has become a service is removed too, because turning it back would run it.
   const isAdded = (spec: ServiceSpec): boolean => {
-    const old = content.services.find((each) => each.spec.Name === spec.Name)?.spec;
-    return old === undefined || (runsOnce(view, old) && !runsOnce(view, spec));
+    const old = content.services.find((each) => each.spec.Name === spec.Name);
+    if (old === undefined) return true;
+    if (runsOnce(view, spec)) return false;
+    return old.hasCompleted ? !exitsOnPurpose(spec.TaskTemplate) : runsOnce(view, old.spec);
   };
   const isInTheWay = (added: ServiceSpec): boolean =>
     lingeringWriters(view, wanted).some(({ service }) => service.spec.Name === added.Name) ||

@@ -2,7 +2,13 @@
  * A service that hands over a port, a route or its data has succeeded by the time that its successor fails. No rollout
  * would then take the handover back, and nobody would serve. Pure.
  */
-import { publishedPortsOf, replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
+import {
+  overlappingRoutes,
+  publishedPortsOf,
+  replicasMaxOf,
+  takesOver,
+  takesSite,
+} from '#libs/compose/changes';
 import { serviceLabels, type ClusterView, type ServiceSpec, type TaskSpec } from '#libs/model';
 import { isHalted, latestRollout, tasksOf } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
@@ -46,7 +52,13 @@ export function strandedHandovers(
     .flatMap((taker) =>
       givers
         .filter((giver) => giver.step !== taker.step)
-        .filter((giver) => takesOver(taker, giver) || takesSite(taker, giver))
+        .filter(
+          (giver) =>
+            takesOver(taker, giver) ||
+            takesSite(taker, giver) ||
+            overlappingRoutes({ ...taker, after: view.serviceByName(taker.step.name)?.spec }, giver).length >
+              0,
+        )
         .map((giver) => ({ giver, taker })),
     );
 }

@@ -1,0 +1,49 @@
+import { expect } from 'chai';
+import { Stage } from './testing/stage.js';
+
+function play(...lines: string[]): { said: string; started: string[] } {
+  const [stage, started] = [new Stage(), new Map<string, string>()];
+  stage.world.checkers.push((_before, view) => {
+    for (const { id, revisionId, status } of view.tasks.all())
+      if (status.state === 'running')
+        started.set(id, view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
+  });
+  const said = lines.flatMap((line) => [stage.run(line), stage.run('run 30')]).join();
+  return { said, started: [...started.values()] };
+}
+
+describe('a service that runs once', () => {
+  const undone = 'an undo to deployment 1, succeeded';
+  const table: [what: string, lines: string[], outcome: string][] = [
+    ['an update', ['deploy m:done2,on-failure p:1'], 'Deployment 2 of shop succeeded'],
+    ['an update that fails', ['deploy m:crash,on-failure p:1'], 'Deployment 2 of shop failed'],
+    ['an automatic undo', ['deploy m:crash,on-failure p:2 on-failure=rollback'], undone],
+    ['an undo', ['deploy m:done2,on-failure p:2', 'undo'], undone],
+    ['an undo of its pruning', ['deploy p:2 prune=service:m', 'undo'], undone],
+  ];
+  for (const [what, lines, outcome] of table)
+    it(`does not run its old command again in ${what}`, () => {
+      const { said, started } = play('deploy m:done1,on-failure p:1', ...lines);
+      expect(said).to.include(outcome);
+      expect(started.filter((tag) => tag === 'done1')).to.have.length(1);
+    });
+
+  it('is not a server whose next version exits with code 0', () => {
+    expect(play('deploy p:1,on-failure', 'deploy p:done,on-failure').said).to.include(
+      'Deployment 2 of shop failed',
+    );
+  });
+});
+
+describe('a dependency that is gone', () => {
+  it('does not hold up an undo if it was a job', () => {
+    const { said } = play('deploy m:done,job p:1,needs=m,after=m', 'deploy p:2 prune=service:m', 'undo');
+    expect(said).to.include('an undo to deployment 1, succeeded');
+  });
+
+  it('does not hold up a rollback', () => {
+    const rename = 'deploy zz:z,volume p:crash,needs=zz,after=zz prune=service:z:first';
+    const { started } = play('deploy z:z,volume p:1,needs=z,after=z', rename);
+    expect(started.filter((tag) => tag === '1')).to.have.length(2);
+  });
+});
