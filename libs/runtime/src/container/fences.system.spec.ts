@@ -1,10 +1,12 @@
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerConfig } from '../contract.js';
 import { runtimeOfSuite } from '../testing/runtime-fixture.js';
+import { Fences } from './fences.js';
 
 describe("a volume's deadline", function () {
   this.timeout(120_000);
@@ -36,6 +38,24 @@ describe("a volume's deadline", function () {
   };
   const guardsOf = (id: string): string[] =>
     readdirSync('/proc').filter((pid) => new RegExp(`--fence\0[^\0]*${id}`).test(read(`${pid}/cmdline`)));
+
+  it('is renewed while the run directory is full', () => {
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1', 'none', source]);
+    try {
+      const open = (): Fences => {
+        const fences = new Fences({ runDir: source } as ConstructorParameters<typeof Fences>[0]);
+        fences.start();
+        return fences;
+      };
+      // The first deadline takes the only page.
+      for (const untilMs of [99_000, 102_000, 0]) {
+        open().set('data', untilMs);
+        expect(open().get('data')).to.equal(untilMs);
+      }
+    } finally {
+      execFileSync('umount', [source]);
+    }
+  });
 
   it('kills the writers but no reader while this process hangs', async () => {
     const { runtime } = fixture;

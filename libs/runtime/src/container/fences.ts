@@ -179,7 +179,13 @@ export class Fences implements VolumeFences {
   #write(file: string, number: number): void {
     const draft = join(this.#folder, 'draft');
     mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(draft, String(number));
+    try {
+      writeFileSync(draft, String(number));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC' || !existsSync(file)) throw error;
+      // On a full /run, the alternative is a certain kill. A guard reads again within 100 ms, so a torn number cannot prolong a lease.
+      return writeFileSync(file, String(number).padEnd(20), { flag: 'r+' });
+    }
     renameSync(draft, file);
   }
 }
