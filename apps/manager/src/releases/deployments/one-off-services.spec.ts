@@ -41,6 +41,11 @@ describe('a dependency that is gone', () => {
     expect(said).to.include('an undo to deployment 1, succeeded');
   });
 
+  it('comes back first if it was only stopped', () => {
+    const { started } = play('deploy z:z p:1,needs=z,after=z', 'deploy z:z,replicas=0 p:2', 'undo');
+    expect(started).to.deep.equal(['z', '1', '2', 'z', '1']);
+  });
+
   it('does not hold up a rollback', () => {
     const rename = 'deploy zz:z,volume p:crash,needs=zz,after=zz prune=service:z:first';
     const { started } = play('deploy z:z,volume p:1,needs=z,after=z', rename);

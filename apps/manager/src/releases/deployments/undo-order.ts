@@ -3,9 +3,9 @@
  * its new dependencies, but a new service may never have run with the old ones. An undo therefore uses the reverse
  * order, unless it leads to a newer deployment. Pure.
  */
-import { takesOver, takesSite } from '#libs/compose/changes';
+import { replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
 import { isWanted, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
-import { latestRollout, undoesProven } from '#libs/orchestrator';
+import { isScheduled, latestRollout, undoesProven } from '#libs/orchestrator';
 import { writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
@@ -62,10 +62,15 @@ export function withUndoOrder(
       return live === undefined || isParked(live);
     }),
   );
+  const isIdle = (spec: ServiceSpec): boolean => replicasMaxOf(spec) === 0 || isScheduled(view, { spec });
+  const isStopped = (step: Step): boolean => isIdle(changeOf(step).before!) && !isIdle(changeOf(step).after!);
   const down = new Set(
     changing.filter(
       (step) =>
-        restarts || missing.has(step) || !works(view, view.serviceByName(step.name)!, { nowMs, requests }),
+        restarts ||
+        missing.has(step) ||
+        isStopped(step) ||
+        !works(view, view.serviceByName(step.name)!, { nowMs, requests }),
     ),
   );
   // Either its own new version has broken such a service, or a dependency's has. So both go back at once, unless
