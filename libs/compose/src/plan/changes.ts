@@ -162,7 +162,9 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
       ...handoverDowntime(change, giver, all),
       ...routeGap(change, giver, all),
       ...overlappingRoutes(change, giver),
-      ...(takesSite(change, giver) ? lines('a route', lostGuards) : []),
+      ...(takesSite(change, giver) || overlappingRoutes(change, giver).length > 0
+        ? lines('a route', lostGuards)
+        : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];
   });

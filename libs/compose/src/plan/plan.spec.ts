@@ -218,6 +218,12 @@ describe('the consequences of a plan', () => {
     const linesOf = (labels: object) =>
       takeoverConsequences({ after: specOf('new', labels) }, [giver]).join();
     expect(linesOf(route)).to.equal('');
+    const guarded = specOf('old', { ...route, 'enxame.http.auth': 'users' });
+    expect(
+      takeoverConsequences({ after: specOf('new', { 'enxame.http': 'a.test/x' }) }, [
+        { before: guarded, after: guarded },
+      ]).join(),
+    ).to.include('no longer ask for a login');
     for (const labels of [
       { 'enxame.http': 'a.test/static' },
       { 'traefik.http.routers.r.rule': 'Host(`a.test`) || Host(`b.test`)' },
