@@ -83,7 +83,9 @@ export class RecentRequests {
         batch.starting = starting.map((each) => each.id);
         batch.isBesideOutage = starting.some((each) => each.id !== id && isOut(view, each));
       }
-      const isSettled = changingSinceMs(view, service) === Infinity && !lacksBackEnd(view, service);
+      const hasErrors = batch.errors + total(before, 'errors') > 0;
+      const isSettled =
+        changingSinceMs(view, service) === Infinity && !(hasErrors && lacksBackEnd(view, service));
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         sites: sitesOf(service),
