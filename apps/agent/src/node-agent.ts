@@ -133,6 +133,7 @@ export class NodeAgent {
       stateDir: config.stateDir,
       fences: runtime.fences,
       cluster: this.#cluster,
+      reportDisk: (hasFailed) => this.#gateway.setAway(hasFailed),
       log,
     });
     this.#links = new LinkCheck({

@@ -16,7 +16,11 @@ try {
   else await program.parseAsync();
 } catch (error) {
   if (error instanceof ApiError && error.status === 404 && error.message === 'page not found')
-    console.error('enxame: this command needs a newer Enxame on the cluster. Run "enxame upgrade"');
+    console.error(
+      process.argv.includes('')
+        ? 'enxame: an argument is empty. Check the variables in the command'
+        : 'enxame: this command needs a newer Enxame on the cluster. Run "enxame upgrade"',
+    );
   else if (error instanceof UserError || error instanceof ApiError || isEnxameError(error))
     console.error(`enxame: ${error.message}`);
   else {

@@ -55,6 +55,7 @@ export class GatewayReconciler {
   /** True if the assignment was saved by an earlier agent, and so may be older than HAProxy's configuration. */
   #isRestored = false;
   #isShuttingDown = false;
+  #isAway = false;
   /** Callers of `apply` whose assignment no run has picked up yet. */
   #waiting: (() => void)[] = [];
   #rendered: DesiredState | undefined;
@@ -139,6 +140,12 @@ export class GatewayReconciler {
     if (this.#assignment !== undefined) this.kick('shutdown');
   }
 
+  setAway(isAway: boolean): void {
+    if (isAway === this.#isAway) return;
+    this.#isAway = isAway;
+    if (this.#assignment !== undefined) this.kick('health path');
+  }
+
   kick(cause: string): void {
     this.#reconciler.kick(cause);
   }
@@ -181,7 +188,7 @@ export class GatewayReconciler {
       connectionsMax: connectionLimit(),
       avoided: avoided(assignment),
       ...holds,
-      isShuttingDown: this.#isShuttingDown,
+      isShuttingDown: this.#isShuttingDown || this.#isAway,
     };
     const wanted = configurationOf({ ...assignment, ...accepted }, node, this.#rendered);
     this.#rendered = wanted.state;

@@ -190,6 +190,11 @@ export class Gateway {
     await sleep(shutdownNoticeMs, undefined, { ref: false });
   }
 
+  /** The health path fails while the node stays out of its cluster, because its routes go out of date. */
+  setAway(isAway: boolean): void {
+    this.#reconciler.setAway(isAway);
+  }
+
   /** Called when the agent exits. HAProxy keeps serving, unless it was turned off first. */
   async stop(): Promise<void> {
     this.#unwatch?.();

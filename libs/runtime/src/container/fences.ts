@@ -153,7 +153,12 @@ export class Fences implements VolumeFences {
       await separate(child.pid!).catch((error: unknown) =>
         log(error, `cannot move the guard of container ${config.id} out of the daemon's cgroup`),
       );
-      this.#write(numberFile, number);
+      try {
+        this.#write(numberFile, number);
+      } catch (error) {
+        // A full /run must not keep the container from starting. Two guards do no harm.
+        log(error, `cannot stop an earlier guard of container ${config.id}`);
+      }
     });
     const guard = { volumes, ready };
     this.#guards.set(config.id, guard);

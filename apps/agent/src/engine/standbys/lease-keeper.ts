@@ -16,6 +16,8 @@ interface KeeperOptions {
   stateDir: string;
   fences: ContainerRuntime['fences'];
   cluster: ClusterAccess;
+  /** Called before each renewal, with whether there is a `diskFault`. */
+  reportDisk?(hasFailed: boolean): void;
   log: Log;
 }
 
@@ -71,6 +73,7 @@ export class LeaseKeeper {
   /** A slow leader, standby or disk holds up only its own step. */
   renewNow(): void {
     clearTimeout(this.#timer);
+    this.#options.reportDisk?.(this.diskFault !== undefined);
     const holder = this.#holder;
     const hasWork =
       this.#isOffered || !holder.isSaved || holder.renewal(() => true, false).volumes.length > 0;

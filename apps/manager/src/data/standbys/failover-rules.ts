@@ -64,7 +64,6 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
-  if (node.status.startFault) return `containers cannot start on node ${hostname}`;
   const [missing] = missingImagesOf(row, group.services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
   const unsuitable = whyOneCannotRun(view, group.services, node);
