@@ -5,6 +5,7 @@ import { rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { enxameMain, eventually, run } from '../harness/cluster.js';
 import { FailoverCluster, waitMs } from '../harness/failover-cluster.js';
+import { GatewayClient } from '../harness/gateway.js';
 import { RecordingClient } from '../harness/postgres.js';
 
 describe('a database whose disk is full', function () {
@@ -81,9 +82,18 @@ describe('a database whose disk is full', function () {
 
   it('fails over when its disk fails', async () => {
     const { home } = database;
+    const site =
+      'service create -d --no-resolve-image --replicas 0 -l enxame.http=shop.localhost enxame/postgres:1';
+    await cluster.docker(site.split(' '));
+    const health = (status: number) =>
+      new GatewayClient(cluster).until('http://shop.localhost/.well-known/enxame/health', status, {
+        node: home,
+      });
+    await health(200);
     execFileSync('mount', ['-o', 'remount,errors=remount-ro,abort', diskOf(home)]);
     await database.nextRow(5 - home);
     const { body } = await cluster.ask<{ Swarm: { Error: string } }>(home, 'GET', '/info');
     expect(body.Swarm.Error).to.contain('has failed or is read-only');
+    await health(503);
   });
 });

@@ -525,4 +525,28 @@ volumes: {data: }
     expect(stdout).to.include('\n  no compiler\n');
     expect(stderr).to.match(/^enxame: compose\.yaml:5: cannot build \.: .*non-zero code: 2\n$/);
   });
+
+  it("leaves a path with its host's service until the new one listens", async () => {
+    const service = (name: string, site: string, first: string): string => `
+  ${name}:
+    image: ${busyboxImage}
+    command: [sh, -c, "${first}; mkdir /w; echo ${name} > /w/api; exec httpd -f -h /w"]
+    labels: {enxame.http: ${site}, enxame.http.port: "80"}${quickly}`;
+    const web = `name: split\nservices:${service('web', 'split.test', 'true')}`;
+    const [project, gateway] = [projectOf({ 'compose.yaml': web }), new GatewayClient(cluster)];
+    await project.deploy('--yes');
+    await gateway.until('https://split.test/api');
+    const [answers, watch] = [new Set<string>(), { isOver: false }];
+    const watching = (async () => {
+      for (; !watch.isOver; await sleep(50)) answers.add((await gateway.send('https://split.test/api')).body);
+    })();
+    try {
+      project.write({ 'compose.yaml': web + service('api', 'split.test/api', 'sleep 3') });
+      await project.deploy('--yes');
+    } finally {
+      watch.isOver = true;
+      await watching;
+    }
+    expect([...answers]).to.deep.equal(['web\n', 'api\n']);
+  });
 });

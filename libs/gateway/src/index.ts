@@ -17,7 +17,7 @@ export { parseHtpasswd } from './labels/traefik-middlewares.js';
 export { isKeptOption, traefikSetup, widestSetup, type TraefikConfig } from './labels/traefik-setup.js';
 export { serviceNameIn } from './table/definitions.js';
 export { borrowedMiddlewares, hasTraefikLabels } from './labels/traefik-labels.js';
-export { hostsOf, matchersOf, requires, wildcardOf } from './rules/match.js';
+export { hostsOf, matchersOf, requires, wildcardOf, reduce } from './rules/match.js';
 export { addressRange, attempt, quoted } from './rules/values.js';
 export { type RouteStatus, type ServiceRoutes } from './table/resolve.js';
 export { changedListeners, hasListener, targetFor } from './table/listeners.js';

@@ -6,17 +6,13 @@ import { isJob, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
+import { sitesOf, takesRequestsFrom, type SpecChange } from './sites.js';
 
 export { mountedDataOf, replicasMaxOf, writes };
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
-
-/** A spec is undefined if the service does not exist at that time. */
-interface SpecChange {
-  before?: ServiceSpec;
-  after?: ServiceSpec;
-}
+export { hasSiteThatLacks, overlappingSites, sitesOfRule, takesRequestsFrom, takesSite } from './sites.js';
 
 export function publishedPortsOf(spec: ServiceSpec | undefined): number[] {
   return (spec?.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort }) => PublishedPort || []);
@@ -29,33 +25,6 @@ export function takesOver(taker: SpecChange, giver: SpecChange): boolean {
   return (
     publishedPortsOf(giver.before).some((port) => passes((spec) => publishedPortsOf(spec).includes(port))) ||
     (giver.before ? mountedDataOf(giver.before) : []).some(({ name }) => passes((spec) => writes(spec, name)))
-  );
-}
-
-/** Names the hosts and path prefixes of a Traefik rule as `enxame.http` does. Any other rule counts as one site. */
-function sitesOfRule(rule: string): string[] {
-  const parts = rule
-    .replace(/\s/g, '')
-    .split('||')
-    .map((part) => /^Host\(([^()]+)\)(?:&&PathPrefix\([`"]([^`"]*?)\/?[`"]\))?$/.exec(part));
-  if (!parts.every((part) => part !== null)) return [rule.trim()];
-  return parts.flatMap(([, hosts = '', path = '']) =>
-    hosts.split(',').map((host) => host.slice(1, -1).toLowerCase() + path),
-  );
-}
-
-function sitesOf(spec: ServiceSpec | undefined): string[] {
-  if (spec === undefined) return [];
-  return [
-    ...(settingsOf(spec).http.sites?.map(({ host, path }) => host + path) ?? []),
-    ...rulesOf(spec).flatMap(sitesOfRule),
-  ];
-}
-
-/** True if one service gets a route that the other one gives up. */
-export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
-  return sitesOf(giver.before).some(
-    (site) => !sitesOf(giver.after).includes(site) && sitesOf(taker.after).includes(site),
   );
 }
 
@@ -75,7 +44,8 @@ function awaitedBy(change: SpecChange, all: readonly SpecChange[]): SpecChange[]
   const awaited = new Set([change]);
   for (const each of awaited)
     for (const other of all)
-      if (dependsOn(each, other) || takesOver(each, other) || takesSite(other, each)) awaited.add(other);
+      if (dependsOn(each, other) || takesOver(each, other) || takesRequestsFrom(other, each))
+        awaited.add(other);
   return [...awaited];
 }
 
@@ -104,7 +74,7 @@ function handoverDowntime(taker: SpecChange, giver: SpecChange, all: readonly Sp
 
 /** A route's old owner usually changes last. It cannot if the new owner waits for it. */
 function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
-  if (!takesSite(taker, giver)) return [];
+  if (!takesRequestsFrom(taker, giver)) return [];
   const { Name } = giver.before!;
   if (replicasMaxOf(taker.after!) === 0)
     return [`takes a route from ${Name}, but has no replica to serve it`];
@@ -122,35 +92,6 @@ function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange
     : [];
 }
 
-function covers(wider: string, site: string): boolean {
-  const compared = wider.startsWith('*.') ? site.replace(/^[^./]+/, '*') : site;
-  return `${compared}/`.startsWith(`${wider}/`);
-}
-
-const rulesOf = (spec: ServiceSpec | undefined): string[] =>
-  Object.entries(spec?.Labels?.['traefik.enable'] === 'false' ? {} : (spec?.Labels ?? {})).flatMap(
-    ([name, rule]) => (/^traefik\.http\.routers\..+\.rule$/.test(name) ? rule : []),
-  );
-
-/** Only an equal route waits for its old owner. One that overlaps another gets its requests as soon as it is written. */
-export function overlappingRoutes({ before, after }: SpecChange, other: SpecChange): string[] {
-  if (other.before?.Name === after?.Name) return [];
-  const [served, kept] = [sitesOf(other.before), sitesOf(other.after)];
-  const ofNewRules = rulesOf(after)
-    .filter((rule) => !rulesOf(other.before).includes(rule))
-    .flatMap(sitesOfRule);
-  const overlaps = (site: string): boolean =>
-    served.includes(site)
-      ? ofNewRules.includes(site)
-      : served.some((old) => covers(old, site) || (covers(site, old) && !kept.includes(old)));
-  return sitesOf(after)
-    .filter((site) => overlaps(site) && !sitesOf(before).includes(site))
-    .map(
-      (site) =>
-        `may get requests for ${site} from ${other.before!.Name} before its new version serves, which can then fail`,
-    );
-}
-
 /** What it means for a service's visitors that it takes routes or published ports from other services. */
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
   return all.flatMap((giver) => {
@@ -161,10 +102,7 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
     return [
       ...handoverDowntime(change, giver, all),
       ...routeGap(change, giver, all),
-      ...overlappingRoutes(change, giver),
-      ...(takesSite(change, giver) || overlappingRoutes(change, giver).length > 0
-        ? lines('a route', lostGuards)
-        : []),
+      ...(takesRequestsFrom(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];
   });

@@ -228,18 +228,9 @@ describe('the consequences of a plan', () => {
       { 'enxame.http': 'a.test/static' },
       { 'traefik.http.routers.r.rule': 'Host(`a.test`) || Host(`b.test`)' },
     ])
-      expect(linesOf(labels)).to.include('from old before its new version serves');
-    for (const [site, count] of [
-      ['*.a.test', 1],
-      ['b.a.test/x', 1],
-      ['c.a.test', 0],
-    ] as const)
-      expect(
-        takeoverConsequences({ after: specOf('new', { 'enxame.http': 'b.a.test' }) }, [
-          { before: specOf('old', { 'enxame.http': site }) },
-        ]),
-        site,
-      ).to.have.length(count);
+      expect([labels, { ...labels, 'enxame.depends-on': 'old' }].map(linesOf).join('|')).to.match(
+        /^\|takes a route from old only at the end/,
+      );
     expect(linesOf({ ...route, 'enxame.depends-on': 'old' })).to.include('from old only at the end');
   });
 

@@ -33,7 +33,8 @@ const verbs = { started: 'start', healthy: 'be healthy', completed: 'complete' }
 /** Create a new gate for each planner in each pass. */
 export class DependencyGate {
   readonly #board: ServiceBoard;
-  #unmet: { text: string | undefined } | undefined;
+  /** By whether the task is a restart. */
+  readonly #unmet = new Map<boolean, string | undefined>();
   #running: Readonly<Task>[] | undefined;
 
   constructor(board: ServiceBoard) {
@@ -56,7 +57,9 @@ export class DependencyGate {
     const board = this.#board;
     if (!board.hasDependencies) return undefined;
     board.waitsForOtherService = true;
-    const { text } = (this.#unmet ??= { text: this.#firstUnmet() });
+    const isRestart = task.cause === 'restart';
+    if (!this.#unmet.has(isRestart)) this.#unmet.set(isRestart, this.#firstUnmet(isRestart));
+    const text = this.#unmet.get(isRestart);
     if (text === undefined) return undefined;
     this.#running ??= board
       .sortedSlots()
@@ -70,13 +73,17 @@ export class DependencyGate {
     return this.#running.some(keepsRunning) ? undefined : text;
   }
 
-  #firstUnmet(): string | undefined {
+  #firstUnmet(isRestart: boolean): string | undefined {
     const { service, input } = this.#board;
     for (const { name, condition } of dependenciesOf(service.spec)) {
       const other = findDependency(input.view, service.spec, name);
       // A proven version has had the run that it needed. A later run, which may fail, must not keep it down. Nor must a
-      // dependency that was renamed or pruned.
-      const mayNeverRun = other === undefined || isJob(other.spec) || isScheduled(input.view, other);
+      // dependency that was renamed or pruned, or one that was stopped while it ran on.
+      const mayNeverRun =
+        other === undefined ||
+        isJob(other.spec) ||
+        isScheduled(input.view, other) ||
+        (isRestart && wantedReplicas(other) === 0);
       if ((condition === 'completed' || mayNeverRun) && isProven(service)) continue;
       const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);
       if (why !== undefined) return `${waitPrefix}${other?.spec.Name ?? name} to ${verbs[condition]}: ${why}`;

@@ -69,16 +69,23 @@ export const secondWriterError = (rival: Rival): EnxameError =>
 
 /** The specs do not show such a writer, so the usual warning of a second one misses it. */
 export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
-  for (const { service, volume } of rivalsOf(view, spec)) {
+  for (const { service, volume, isExclusive: isRefused } of rivalsOf(view, spec)) {
     // A plan has only just written the giver, and orders the handover itself.
     const hasBegun = view
       .tasksOfService(service.id)
       .some(
         ({ revisionId, status }) =>
           revisionId === service.revisionId &&
+          !isTerminal(status.state) &&
           (compareTaskStates(status.state, 'assigned') > 0 || status.error !== undefined),
       );
-    if (hasBegun && !writes(service.spec, volume))
-      yield `an old task of service ${service.spec.Name} writes to volume ${volume} until its update has ended. If ${spec.Name} starts before then, both write to it, which corrupts a database`;
+    if (!hasBegun || writes(service.spec, volume)) continue;
+    const fact = `an old task of service ${service.spec.Name} writes to volume ${volume} until its update has ended`;
+    yield isRefused
+      ? new EnxameError(
+          'failed-precondition',
+          `${fact}, and the volume is exclusive. Wait for that, or stop the service`,
+        )
+      : `${fact}. If ${spec.Name} starts before then, both write to it, which corrupts a database`;
   }
 }

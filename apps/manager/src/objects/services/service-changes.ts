@@ -37,6 +37,7 @@ import {
 import { isDeepStrictEqual } from 'node:util';
 import { payloadGuards } from './payload-references.js';
 import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../../api/routing/access.js';
+import { hasCompletedBefore, stoppedSpecOf } from '../../releases/deployments/deployment-table.js';
 import { admit, type Admission } from './admission/admit.js';
 import { claimChanges } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
@@ -122,14 +123,13 @@ export function planUpdate(
 }
 
 /** Returns the spec that `docker service rollback` restores. */
-export function rollbackTarget(
-  view: ClusterView,
-  { id, spec, previousSpec }: Readonly<Service>,
-): Restoration {
+export function rollbackTarget(view: ClusterView, service: Readonly<Service>): Restoration {
+  const { id, spec, previousSpec } = service;
   if (previousSpec === undefined)
     throw new EnxameError('failed-precondition', `service ${id} does not have a previous spec`);
   return {
-    spec: withEarlierImage(view, restoredSpec('rollback', spec, previousSpec)),
+    spec:
+      stoppedSpecOf(view, service) ?? withEarlierImage(view, restoredSpec('rollback', spec, previousSpec)),
     action: rollbackAction,
   };
 }
@@ -187,6 +187,12 @@ function writeSpec(
         .filter(({ isExclusive }) => isExclusive)
         .map(secondWriterError),
     );
+  const restarts = !isSameTemplate(service.spec.TaskTemplate, sent.TaskTemplate);
+  if (rollback && !intent.isWithStack && restarts && hasCompletedBefore(view, sent)) {
+    const text = `going back runs the earlier command of service ${sent.Name} again, which may change the data`;
+    if (rollback.isAutomatic) admission.refusals.push(new EnxameError('failed-precondition', text));
+    else admission.warnings.push(text);
+  }
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
   let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
   if (rollback === undefined) {

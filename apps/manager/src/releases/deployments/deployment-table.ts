@@ -1,5 +1,5 @@
 /** The record of a stack's deployment. The leader executes the deployment, and clients only watch it. */
-import type { Difference } from '#libs/compose/changes';
+import { replicasMaxOf, type Difference } from '#libs/compose/changes';
 import {
   FeatureTable,
   isJob,
@@ -109,6 +109,8 @@ export interface Step {
   isOverridden?: true;
   /** The service hands routes over to another one, and keeps them until all services are up. */
   keepsSites?: true;
+  /** New sites that overlap another service's route. Gateways leave them out until the step is done, which empties this. */
+  withheldSites?: string[];
   /** The targets of the published ports that it takes from a service which served them. */
   inheritedPorts?: number[];
   warnings?: string[];
@@ -289,6 +291,36 @@ export function reserverOf(
 export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
   const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
   return steps.some(({ objectId }) => objectId === id);
+}
+
+/** After their deployment's end, sites stay withheld until the service is changed or tried again. */
+export function withheldSitesOf(view: ClusterView, { id, spec, rollouts }: Readonly<Service>): string[] {
+  for (const row of historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse()) {
+    const step = row.steps.find(({ objectId, rolloutId }) => objectId === id && rolloutId !== undefined);
+    if (step === undefined) continue;
+    const latest = rollouts?.at(-1);
+    const isUnproven = latest?.id === step.rolloutId && latest?.state !== 'succeeded';
+    return isOpen(row) || isUnproven ? (step.withheldSites ?? []) : [];
+  }
+  return [];
+}
+
+/** True for a service that ran once and exited in its stack's last successful deployment, although it is no job. */
+export function hasCompletedBefore(view: ClusterView, { Name, Labels }: ServiceSpec): boolean {
+  const served = historyOf(view, Labels?.[stackLabel] ?? '').findLast(({ state }) => state === 'succeeded');
+  return (
+    served?.content.services.some(({ spec, hasCompleted }) => spec.Name === Name && hasCompleted) ?? false
+  );
+}
+
+/** The spec with 0 replicas from which an open deployment starts the service. Its proven version may be long retired. */
+export function stoppedSpecOf(view: ClusterView, { id, spec }: Readonly<Service>): ServiceSpec | undefined {
+  const [open, ...earlier] = historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse();
+  const stepIn = ({ steps }: Readonly<Deployment>) => steps.find(({ objectId }) => objectId === id);
+  if (open === undefined || !isOpen(open) || !stepIn(open)?.hasWritten) return undefined;
+  const last = earlier.find((row) => row.state === 'succeeded' || stepIn(row)?.state === 'done');
+  const stopped = last?.content.services.find((each) => each.spec.Name === spec.Name)?.spec;
+  return spec.Mode?.Replicated && stopped && replicasMaxOf(stopped) === 0 ? stopped : undefined;
 }
 
 /** True once a service has been removed early, to free its port or data. */

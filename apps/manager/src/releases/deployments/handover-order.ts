@@ -1,6 +1,7 @@
 /** Orders the steps in which a route, a port or a volume passes from one service to another. Pure. */
-import { replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
+import { replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
 import { EnxameError, type ClusterView } from '#libs/model';
+import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import {
   isExclusive,
   rivalsOf,
@@ -37,7 +38,7 @@ export function withHandoverOrder(
   // A route is given up only after its new owner is up.
   for (const giver of changes)
     for (const taker of changes)
-      if (takesSite(taker, giver) && !takesOver(taker, giver))
+      if (takesRequestsFrom(taker, giver) && !takesOver(taker, giver))
         wait(giver.name, { name: taker.name, isRequired: true });
   // A port or a volume is given up only once its new owner has nothing else to wait for.
   const takers = changes.filter((taker) => changes.some((giver) => takesOver(taker, giver)));
@@ -47,6 +48,20 @@ export function withHandoverOrder(
       .filter(({ name }) => !takers.some((other) => reachedFrom(name, after).has(other.name)));
     for (const giver of changes)
       if (takesOver(taker, giver)) for (const need of needs) wait(giver.name, need);
+  }
+  // A service is stopped only after those that no longer depend on it, unless another waits for its port or data.
+  for (const stopped of changes) {
+    if (!stopped.before || replicasMaxOf(stopped.before) === 0 || replicasMaxOf(stopped.after) !== 0)
+      continue;
+    if (changes.some((taker) => takesOver(taker, { before: stopped.before }))) continue;
+    for (const { name, before } of changes)
+      if (
+        before &&
+        dependenciesOf(before).some(
+          (each) => findDependency(view, before, each.name)?.spec === stopped.before,
+        )
+      )
+        wait(stopped.name, { name, isRequired: true });
   }
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }

@@ -8,7 +8,7 @@ function play(...lines: string[]): { said: string; started: string[] } {
       if (status.state === 'running')
         started.set(id, view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
   });
-  const said = lines.flatMap((line) => [stage.run(line), stage.run('run 30')]).join();
+  const said = lines.flatMap((line) => [...line.split('; '), 'run 30'].map((each) => stage.run(each))).join();
   return { said, started: [...started.values()] };
 }
 
@@ -17,6 +17,8 @@ describe('a service that runs once', () => {
   const table: [what: string, lines: string[], outcome: string][] = [
     ['an update', ['deploy m:done2,on-failure p:1'], 'Deployment 2 of shop succeeded'],
     ['an update that fails', ['deploy m:crash,on-failure p:1'], 'Deployment 2 of shop failed'],
+    ['its own rollback', ['deploy m:crash,on-failure,rollback p:1'], 'Deployment 2 of shop failed'],
+    ['a cancel', ['deploy m:2,on-failure p:1; run 2; cancel'], 'cancelled'],
     ['an automatic undo', ['deploy m:crash,on-failure p:2 on-failure=rollback'], undone],
     ['an undo', ['deploy m:done2,on-failure p:2', 'undo'], undone],
     ['an undo of its pruning', ['deploy p:2 prune=service:m', 'undo'], undone],
@@ -46,9 +48,27 @@ describe('a dependency that is gone', () => {
     expect(started).to.deep.equal(['z', '1', '2', 'z', '1']);
   });
 
+  it('does not hold up a restart if it was stopped', () => {
+    const { started } = play('deploy z:z p:1,needs=z', 'deploy z:z,replicas=0 p:1,needs=z', 'crash p');
+    expect(started).to.deep.equal(['z', '1', '1']);
+  });
+
+  it('is not stopped while its dependent may still need it', () => {
+    const { said } = play('deploy z:z p:1,needs=z,after=z', 'deploy z:z,replicas=0 p:lives4s');
+    expect(said).to.include('update z is skipped');
+  });
+
   it('does not hold up a rollback', () => {
     const rename = 'deploy zz:z,volume p:crash,needs=zz,after=zz prune=service:z:first';
     const { started } = play('deploy z:z,volume p:1,needs=z,after=z', rename);
     expect(started.filter((tag) => tag === '1')).to.have.length(2);
   });
+});
+
+describe('a service with 0 replicas', () => {
+  for (const attempt of ['deploy p:crash', 'deploy p:crash,rollback', 'deploy p:3; run 2; cancel'])
+    it(`does not start its retired version after "${attempt}"`, () => {
+      const { started } = play('deploy p:1', 'deploy p:2,replicas=0', attempt);
+      expect(started.filter((tag) => tag === '1')).to.have.length(1);
+    });
 });

@@ -4,7 +4,7 @@
  */
 import type { ClusterView, ServiceSpec } from '#libs/model';
 import { isScheduled, takesRequests } from '#libs/orchestrator';
-import { historyOf, type DeployedService, type StackContent, type Step } from './deployment-table.js';
+import type { DeployedService, StackContent, Step } from './deployment-table.js';
 import { replicasOf } from './final-verdict.js';
 
 const conditionOf = ({ TaskTemplate }: ServiceSpec): string => TaskTemplate.RestartPolicy?.Condition || 'any';
@@ -19,11 +19,6 @@ export function withCompletions(view: ClusterView, content: StackContent): Stack
     return resting > 0 && running === 0 ? { ...each, hasCompleted: true } : each;
   });
   return { ...content, services };
-}
-
-export function hasCompletedBefore(view: ClusterView, stack: string, name: string): boolean {
-  const { content } = historyOf(view, stack).findLast(({ state }) => state === 'succeeded') ?? {};
-  return content?.services.some(({ spec, hasCompleted }) => spec.Name === name && hasCompleted) ?? false;
 }
 
 /** A program that outlasts its deployment cannot be told from a server, so an undo's plan warns of it. */

@@ -14,8 +14,7 @@ import {
 } from '#libs/model';
 import { isHalted, isWriter, latestRollout, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback, rollbackTarget } from '../../objects/services/service-changes.js';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { hasCompletedBefore } from './one-off-services.js';
+import { hasCompletedBefore, historyOf, type Deployment, type Step } from './deployment-table.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
 import { halt } from './step-writes.js';
@@ -50,7 +49,7 @@ export function endPausedUpdate(
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
-  const isOneOff = hasCompletedBefore(view, deployment.stack, step.name);
+  const isOneOff = hasCompletedBefore(view, service.spec);
   const isLeftToUndo = !isOneOff && willBeUndone(view, deployment, steps);
   // An undo would first wait for a stop-first dependency to go back, although the old version has run with its new one.
   const isAwaited = ({ name, hasWritten, isJob }: Step): boolean =>

@@ -121,6 +121,7 @@ export function planDeployment(
       ...verdict,
       ...(isOnTrial && !isOverdue && { text: verdict.text + trialNote }),
       ...(verdict.state === 'done' && { doneAtIndex: crashesJudgedUntil(input.view, step) }),
+      ...(verdict.state === 'done' && step.withheldSites && { withheldSites: [] }),
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });

@@ -1,6 +1,6 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
-import { takesSite } from '#libs/compose/changes';
-import { stackLabel, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import { hasSiteThatLacks } from '#libs/compose/changes';
+import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#libs/model';
 import { isScheduled, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { changingSinceMs, type RecentRequests } from './recent-requests.js';
@@ -243,6 +243,10 @@ export function uncountedRequests(
     (isEarly(requests.countedSinceMs) && servicesOf(view, steps).some(isSite)) ||
     (isEarly(sinceMs) &&
       (heirsOf(view, steps).some((service) => countAfter(service, -Infinity) < 2 * countMin) ||
+        servicesOf(
+          view,
+          steps.filter(({ withheldSites }) => withheldSites),
+        ).some((service) => countAfter(service, sinceMs) < 2 * countMin) ||
         (mayHaveBroken && servicesOf(view, steps).filter(hasMoreVisitors).some(isSite))));
   return waits ? { reason: 'no requests have been counted', waitMs: Infinity } : undefined;
 }
@@ -269,8 +273,6 @@ function heirsOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[]
     view,
     steps.filter(({ hasWritten }) => hasWritten),
   );
-  const hasSiteThatLacks = (one: ServiceSpec | undefined, other: ServiceSpec | undefined): boolean =>
-    takesSite({ before: other, after: one }, { before: one, after: other });
   const hasGiver =
     steps.some(hasPruned) || written.some(({ spec, previousSpec }) => hasSiteThatLacks(previousSpec, spec));
   // An earlier attempt may have written the route, which has only now become free.

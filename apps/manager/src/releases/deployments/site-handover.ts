@@ -4,10 +4,10 @@
  * gets its new ones when all services are up. It never has both, because its logins and allow list cover all its routes.
  * Pure.
  */
-import { takesSite } from '#libs/compose/changes';
+import { overlappingSites, takesSite } from '#libs/compose/changes';
 import { isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
 import { stableVersion } from '#libs/orchestrator';
-import type { Deployment, Step } from './deployment-table.js';
+import { withheldSitesOf, type Deployment, type Step } from './deployment-table.js';
 import { replicasOf } from './final-verdict.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
@@ -30,6 +30,18 @@ export function handsOverSite(
     after: content.services.find(({ spec }) => spec.Name === name)?.spec,
   });
   return takesSite(changeOf(taker), changeOf(giver));
+}
+
+/** The new sites in `spec` whose requests a running service answers so far. Call it before the write. */
+export function sitesToWithhold(view: ClusterView, spec: ServiceSpec): Pick<Step, 'withheldSites'> {
+  const live = view.serviceByName(spec.Name);
+  const [change, unserved] = [{ before: live?.spec, after: spec }, live && withheldSitesOf(view, live)];
+  const sites = [...view.services.all()].flatMap((other) => {
+    const overlapping = overlappingSites(change, other.spec, unserved);
+    const hasServed = overlapping.length > 0 && stableVersion(view, other) !== undefined;
+    return hasServed && replicasOf(view, other).running > 0 ? overlapping : [];
+  });
+  return sites.length > 0 ? { withheldSites: [...new Set(sites)] } : {};
 }
 
 /** Returns the spec with the live service's routes instead of its own, or undefined if it can give them up at once. */

@@ -1,4 +1,5 @@
 /** What keeps a queued step of a deployment from starting. Pure. */
+import { replicasMaxOf } from '#libs/compose/changes';
 import type { ClusterView } from '#libs/model';
 import { findPortConflict } from '#libs/network';
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
@@ -68,6 +69,10 @@ export function awaitedBy(
   const writer = rival && steps.find(({ objectId }) => objectId === rival.id);
   if (writer?.state === 'waiting') return [`the promotion of ${writer.name}`];
   if (writer && isBusy(writer)) return [writer.name];
+  const stops = (): boolean =>
+    deployment.kind === 'deploy' &&
+    step.action === 'update' &&
+    deployment.content.services.some(({ spec }) => spec.Name === step.name && replicasMaxOf(spec) === 0);
   const givesFirst = (): boolean =>
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&
@@ -76,8 +81,9 @@ export function awaitedBy(
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
     if (other.state === 'ready' && handsOverSite(view, deployment, step.name, name)) return name;
+    if (other.state === 'ready' && other.withheldSites?.length) return name;
     if (other.state === 'ready' && isRequired && awaitsProof(view, deployment, step, other)) return name;
-    if (other.state === 'ready' && givesFirst()) return name;
+    if (other.state === 'ready' && (givesFirst() || stops())) return name;
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
 }

@@ -30,8 +30,14 @@ import {
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
 import { requireNoUnseenRun } from './awaited-jobs.js';
-import { hasMadeWay, type DeployedService, type Deployment, type Step } from './deployment-table.js';
-import { doubtAbout } from './final-verdict.js';
+import {
+  hasCompletedBefore,
+  hasMadeWay,
+  type DeployedService,
+  type Deployment,
+  type Step,
+} from './deployment-table.js';
+import { doubtAbout, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { isParked, planParking } from './parked-services.js';
@@ -40,7 +46,7 @@ import { withoutRequestWarning } from './request-outcome.js';
 import { servicesOf } from './route-outcome.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored, plainly, tryOut, writeService } from './service-steps.js';
-import { withOldSites, withSitesOf } from './site-handover.js';
+import { sitesToWithhold, withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
 import { expectInheritedPorts, releaseTakenPorts, withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
@@ -102,15 +108,23 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
       text: `service ${step.name} was changed by somebody else`,
       isOverridden: true,
     };
+  const service = content.services.find(({ spec }) => spec.Name === step.name)!;
+  const withheld = sitesToWithhold(transaction.view, service.spec);
   if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live)) {
     // A crash from before the deployment counts too. It is judged at the end, so that it delays no automatic undo.
     const judged = kind === 'deploy' && { doneAtIndex: 0 };
-    return { ...step, ...judged, state: 'running', text: 'checking', rolloutId: check(transaction, live) };
+    return {
+      ...step,
+      ...judged,
+      ...withheld,
+      state: 'running',
+      text: 'checking',
+      rolloutId: check(transaction, live),
+    };
   }
   requireNoUnseenRun(transaction.view, step);
   const rival = rivalOf(transaction.view, deployment, step);
   if (rival !== undefined) throw secondWriterError(rival);
-  const service = content.services.find(({ spec }) => spec.Name === step.name)!;
   requireNode(transaction.view, live, service.spec);
   const isNew = live === undefined || step.action === 'recreate' || isHalted(live) || isParked(live);
   // A service that an undo brings back keeps trying only if the restored data needs it.
@@ -128,7 +142,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     rolloutId,
     hasWritten: true,
     ...(isNew && !step.isJob && (kind === 'deploy' || comesBack) && { isNew }),
-    ...(keeping && { keepsSites: true }),
+    ...(keeping ? { keepsSites: true } : withheld),
     warnings: [...warnings, ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec))],
   };
 }
@@ -459,6 +473,11 @@ export function withdraw(
       // The step stays open until the job's last task has ended.
       if (isOpenJob) return haltJob(draft, step);
       if (step.isJob || step.isNew || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
+      if (hasCompletedBefore(view, service.spec)) {
+        if (!cancel?.stopsJobs && replicasOf(view, service).running > 0) return ended('it runs to its end');
+        draft.add([halt(service)]);
+        return ended('it is stopped until the next deployment');
+      }
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
       const { spec, step: back } = withoutTakenPorts(
         view,

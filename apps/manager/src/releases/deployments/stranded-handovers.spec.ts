@@ -183,8 +183,8 @@ describe('a handover whose successor fails', () => {
   });
 
   it('is refused if such a writer is exclusive, and waits for its successor', () => {
-    expect(play(...lingering(',exclusive'), 'deploy q:2,volume p:2,manual,after=q')).to.include(
-      'refused: service q would write to the exclusive volume',
+    expect(play(...lingering(',exclusive'), 'deploy q:2,volume p:2,manual,after=q')).to.match(
+      /refused: service q: an old task of service p .* the volume is exclusive/,
     );
   });
 

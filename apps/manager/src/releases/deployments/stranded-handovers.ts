@@ -3,7 +3,7 @@
  * would then take the handover back, and nobody would serve. Pure.
  */
 import {
-  overlappingRoutes,
+  overlappingSites,
   publishedPortsOf,
   replicasMaxOf,
   takesOver,
@@ -56,8 +56,9 @@ export function strandedHandovers(
           (giver) =>
             takesOver(taker, giver) ||
             takesSite(taker, giver) ||
-            overlappingRoutes({ ...taker, after: view.serviceByName(taker.step.name)?.spec }, giver).length >
-              0,
+            (!taker.step.withheldSites?.length &&
+              overlappingSites({ ...taker, after: view.serviceByName(taker.step.name)?.spec }, giver.before)
+                .length > 0),
         )
         .map((giver) => ({ giver, taker })),
     );

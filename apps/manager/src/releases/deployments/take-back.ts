@@ -5,7 +5,7 @@
 import { findRollout, latestRollout } from '#libs/orchestrator';
 import { rivalsOf, secondWriterError, writes } from '../../objects/services/exclusive-volumes.js';
 import { planRestore, rollbackTarget } from '../../objects/services/service-changes.js';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { hasCompletedBefore, historyOf, type Deployment, type Step } from './deployment-table.js';
 import { isUnreleased, type TrafficFault } from './failed-versions.js';
 import { doubtAbout } from './final-verdict.js';
 import { mayHaveUpgradedData } from './paused-update.js';
@@ -33,7 +33,7 @@ export function takeBack(
       ? doubtAbout(view, service, step.doneAtIndex ?? Infinity) === 'crashed' ||
         trafficFault(step) !== undefined
       : rollout.kind === 'check' && ['running', 'ready', 'failing'].includes(step.state);
-  if (!isUnproven) return undefined;
+  if (!isUnproven || hasCompletedBefore(view, service.spec)) return undefined;
 
   const proven = servedBefore(view, service);
   const keepsVersion = service.previousRevisionId === service.revisionId;

@@ -3,7 +3,7 @@
  * its new dependencies, but a new service may never have run with the old ones. An undo therefore uses the reverse
  * order, unless it leads to a newer deployment. Pure.
  */
-import { replicasMaxOf, takesOver, takesSite } from '#libs/compose/changes';
+import { replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
 import { isWanted, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
 import { isScheduled, latestRollout, undoesProven } from '#libs/orchestrator';
 import { writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
@@ -98,7 +98,7 @@ export function withUndoOrder(
       needs.get(second.name)!.has(first.name),
     false,
   );
-  order((taker, giver) => takesSite(changeOf(taker), changeOf(giver)), false);
+  order((taker, giver) => takesRequestsFrom(changeOf(taker), changeOf(giver)), false);
   // The old versions may also need a pruned service without declaring that.
   order(needsPruned, true);
   // A service has its newer version only while its dependencies have theirs.

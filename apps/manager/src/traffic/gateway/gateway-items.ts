@@ -7,11 +7,17 @@ import { settingsOf, type AppliedChange, type ClusterView, type ServiceId } from
 import { heldServices, promotions, volumeLocks, volumeMoves } from '#libs/orchestrator';
 import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import type { ItemKind } from '../../cluster/sessions/index.js';
+import {
+  deployments,
+  withheldSitesOf,
+  type Deployment,
+} from '../../releases/deployments/deployment-table.js';
 import { newRouteTable, readingOf, settle } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
 import { isBeingReplaced, oldTaskGraceMs } from './replacement.js';
+import { withoutSites } from './withheld-routes.js';
 
 const servicesPerPart = 100;
 /** The tables that decide whether a waiting task will start soon. */
@@ -30,6 +36,8 @@ export function gatewayItemKinds(): ItemKind[] {
 
   /** Routed services that have no endpoints. Any change of their tasks may begin or end a replacement. */
   const unserved = new Set<string>();
+  /** Services with sites that a deployment withholds. */
+  const withholding = new Set<string>();
 
   function follow(change: AppliedChange, view: ClusterView): Iterable<ServiceId> {
     if (change.table === 'services') {
@@ -84,16 +92,25 @@ export function gatewayItemKinds(): ItemKind[] {
     ids: () => Array.from(table.all(), ({ service }) => service.id),
     build(view, id): RoutesItem | undefined {
       const resolved = table.get(id);
+      withholding.delete(id);
       if (!resolved?.routes.length || !gatewaySettings(view).isEnabled) return undefined;
+      const service = view.services.get(id);
+      const withheld = service ? withheldSitesOf(view, service) : [];
+      if (withheld.length > 0) withholding.add(id);
       return {
         kind: 'gateway/routes',
         id: resolved.service.id,
         name: resolved.service.name,
-        routes: resolved.routes,
+        routes: withoutSites(resolved.routes, withheld),
       };
     },
-    onChange(_change, _view, rebuild) {
-      for (const id of affected) rebuild(id);
+    onChange({ table: name, id, after }, _view, rebuild) {
+      for (const each of affected) rebuild(each);
+      if (name === 'services' && withholding.has(id)) rebuild(id);
+      if (name !== deployments.name) return;
+      const { steps = [] } = (after as Deployment | undefined) ?? {};
+      const marked = steps.flatMap(({ objectId, withheldSites }) => (withheldSites && objectId) || []);
+      for (const each of [...withholding, ...marked]) rebuild(each);
     },
   };
 

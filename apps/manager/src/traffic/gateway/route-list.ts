@@ -12,6 +12,7 @@ import { certificateStatus } from '../certificates/certificate-status.js';
 import { routesIn } from './cluster-routes.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayNodeLabel, gatewayNodes } from './gateway-nodes.js';
+import { withheldSitesOf } from '../../releases/deployments/deployment-table.js';
 import { gatewaySettings } from './gateway-settings.js';
 import type { GatewayProblemDto, RouteCertificateDto, RouteDto } from './gateway.dto.js';
 
@@ -53,7 +54,12 @@ function presentRoute(view: ClusterView, { service, routes }: ServiceRoutes, sta
         error === undefined ? [] : `certificate for ${name}: ${error}`,
       ),
     ].flat(),
-    warnings: service.warnings,
+    warnings: [
+      ...service.warnings,
+      ...withheldSitesOf(view, view.services.get(service.id)!).map(
+        (site) => `${site} stays with another service until a deployment has proven this one`,
+      ),
+    ],
   };
 }
 

@@ -1,0 +1,50 @@
+import { expect } from 'chai';
+import { routesIn } from '../../traffic/gateway/cluster-routes.js';
+import { withoutSites } from '../../traffic/gateway/withheld-routes.js';
+import { withheldSitesOf } from './deployment-table.js';
+import { Stage } from './testing/stage.js';
+
+/** Returns who has answered at shop.example.com since the first line, with the versions that ran. */
+function answerers(first: string, ...lines: string[]): string[] {
+  const [stage, seen] = [new Stage(), [] as string[]];
+  const play = (line: string): void => {
+    expect(stage.run(line)).to.not.include('refused');
+    stage.run('run 40');
+  };
+  play(first);
+  stage.world.checkers.push((_before, view) => {
+    const ownerOf = (site: string) =>
+      [...view.services.all()].find((service) =>
+        withoutSites(routesIn(view).get(service.id)?.routes ?? [], withheldSitesOf(view, service))
+          .flatMap(({ rules }) => rules)
+          .some(({ text }) => text === site),
+      );
+    const owner = ownerOf('shop.example.com') ?? ownerOf('*.example.com');
+    const tags = (owner ? view.tasksOfService(owner.id) : [])
+      .filter(({ status }) => status.state === 'running')
+      .map(
+        ({ revisionId }) =>
+          view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image.split(/[:@]/)[1],
+      );
+    const answerer = `${owner?.spec.Name.slice(-1)}:${tags.join('+')}`;
+    if (answerer !== seen.at(-1)) seen.push(answerer);
+  });
+  lines.forEach(play);
+  return seen;
+}
+
+describe("a site that overlaps another service's route", () => {
+  const [wide, failing] = ['deploy p:1,site=*', 'deploy p:1,site=* q:crash,site'];
+  const manual = [`${wide} q:1,manual`, `${wide} q:2,manual,site`];
+  const table: [what: string, lines: string[], expected: string[]][] = [
+    ['goes to a new service once that is up', [wide, 'deploy p:2,site=* q:1,site'], ['p:1', 'q:1']],
+    ['goes to the new version only', [`${wide} q:1`, 'deploy p:2,site=* q:2,site'], ['p:1', 'q:2']],
+    ['stays if the new service fails', [wide, failing, failing, 'new-leader', 'undo'], ['p:1']],
+    ['follows the fix of a failure', [wide, failing, `${wide} q:2,site`], ['p:1', 'q:2']],
+    ['waits for a promotion', [...manual, `${wide} q:3,manual,site`], ['p:1']],
+    ['returns in an undo', [`${wide} q:1`, 'deploy p:2,site=* q:2,site', 'undo'], ['p:1', 'q:2', 'p:1']],
+    ['goes to a wider route last', ['deploy q:1,site', 'deploy q:2 p:1,site=*'], ['q:1', 'p:1']],
+  ];
+  for (const [what, [first, ...lines], expected] of table)
+    it(what, () => expect(answerers(first!, ...lines)).to.deep.equal(expected));
+});
