@@ -77,6 +77,7 @@ class ShimRuntime implements ContainerRuntime {
   readonly #listeners = new Set<(event: RuntimeEvent) => void>();
   #node: Node | undefined;
   #mayRestart = false;
+  #probe: Promise<void> | undefined;
 
   constructor(options: ContainerRuntimeOptions) {
     this.#options = options;
@@ -405,7 +406,8 @@ class ShimRuntime implements ContainerRuntime {
   }
 
   probeStart(): Promise<void> {
-    return probeStart(this.#launcher, this.#options);
+    this.#probe ??= probeStart(this.#launcher, this.#options).finally(() => (this.#probe = undefined));
+    return this.#probe;
   }
 
   writtenBytes(id: ContainerId): Promise<number> {

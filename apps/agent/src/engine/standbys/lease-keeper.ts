@@ -5,12 +5,12 @@ import { LeaseHolder, leaseMs, renewEveryMs, type LeaseTerms } from '#libs/lease
 import type { Log } from '#libs/log';
 import { volumeCopies } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
-import { utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource } from '../volumes/live-move-routes.js';
 import { readLeases, writeLeases } from './lease-file.js';
+import { faultOfDisk } from './node-faults.js';
 
 interface KeeperOptions {
   stateDir: string;
@@ -110,7 +110,11 @@ export class LeaseKeeper {
 
   /** Set while a node with leases cannot write to its disk. It must then count as lost, so that the standbys take over. */
   get diskFault(): string | undefined {
-    return this.volumes.length > 0 ? this.#diskFault : undefined;
+    // No standby takes over from a lease that could never be saved, and so has no deadline.
+    const isFenced = (volume: string): boolean => this.#options.fences.get(volume) !== undefined;
+    return this.#diskFault !== undefined && this.volumes.some(isFenced)
+      ? `${this.#diskFault}. This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
+      : undefined;
   }
 
   get volumes(): string[] {
@@ -227,13 +231,4 @@ export class LeaseKeeper {
       this.#holder.markSaved(leases);
     });
   }
-}
-
-/** Setting a directory's times needs no free space. */
-async function faultOfDisk(directory: string): Promise<string | undefined> {
-  const now = new Date();
-  const code = await utimes(directory, now, now).catch((error: NodeJS.ErrnoException) => error.code);
-  return code === 'EROFS' || code === 'EIO'
-    ? `the disk of ${directory} has failed or is read-only (${code}). This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
-    : undefined;
 }

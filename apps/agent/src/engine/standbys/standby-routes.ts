@@ -32,6 +32,7 @@ export interface StandbyDependencies {
   store: StandbyStore;
   cluster: ClusterAccess;
   network: Pick<NodeNetwork, 'requireFreePorts'>;
+  whyNothingStarts(triesStart: boolean): Promise<string | undefined>;
 }
 
 class RoundDto {
@@ -78,7 +79,13 @@ class TakeOverDto {
 const keepAliveMs = 10_000;
 
 /** In these paths, `:name` is the standby's ID. */
-export function standbyRoutes({ source, store, cluster, network }: StandbyDependencies): Route[] {
+export function standbyRoutes({
+  source,
+  store,
+  cluster,
+  network,
+  whyNothingStarts,
+}: StandbyDependencies): Route[] {
   return [
     slowRoute('POST', '/:name/standby/offer', async (standbyId, request) =>
       source.offer(Object.assign(validateBody(OfferDto, await request.json()), { standbyId })),
@@ -108,8 +115,11 @@ export function standbyRoutes({ source, store, cluster, network }: StandbyDepend
     }),
     slowRoute('POST', '/:name/standby/obstacle', async (_id, request) => {
       const { ports, paths } = validateBody(NeedsDto, await request.json());
+      const fault = await whyNothingStarts(request.query.has('start'));
+      if (fault !== undefined) return fault;
       for (const path of paths)
         if (await access(path).then(() => false, isMissing)) return `the host path ${path} does not exist`;
+      if (ports.length === 0) return null;
       return network.requireFreePorts(ports).then(() => null, describeError);
     }),
     slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),

@@ -1,10 +1,14 @@
+import { hostConfigLabel } from '#libs/model';
 import { expect } from 'chai';
 import { findObstacle } from './start-obstacles.js';
 
 describe("a volume of the same name on a standby's node", () => {
   const obstacleWith = (user: object) =>
     findObstacle(
-      { facts: async () => ({ volume: { users: [{ name: 'look', ...user }] } }) } as never,
+      {
+        ask: async () => null,
+        facts: async () => ({ volume: { users: [{ name: 'look', ...user }] } }),
+      } as never,
       { group: { volumes: ['rows'], services: [] }, to: { hostname: 'n2' } } as never,
       new AbortController().signal,
     );
@@ -13,5 +17,18 @@ describe("a volume of the same name on a standby's node", () => {
     expect(await obstacleWith({ isRunning: true })).to.contain('n2: container look uses');
     expect(await obstacleWith({ isRunning: false })).to.equal(undefined);
     expect(await obstacleWith({ isRunning: true, taskId: 't' })).to.equal(undefined);
+  });
+});
+
+describe('a handover', () => {
+  it('asks for a test start and for the devices of its services', async () => {
+    const Labels = { [hostConfigLabel]: '{"Devices": [{"PathOnHost": "/dev/ttyUSB0"}]}' };
+    const services = [{ spec: { Name: 'home', TaskTemplate: { ContainerSpec: { Labels } } } }];
+    const asked = await findObstacle(
+      { ask: async (request: object) => JSON.stringify(request) } as never,
+      { kind: 'handover', group: { volumes: [], services }, to: {} } as never,
+      new AbortController().signal,
+    );
+    expect(asked).to.include('?start=1').and.include('"paths":["/dev/ttyUSB0"]');
   });
 });

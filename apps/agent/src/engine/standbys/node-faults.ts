@@ -1,0 +1,34 @@
+/** Finds what keeps this node from running any container, before a database depends on it. */
+import { describeError } from '#libs/model';
+import { statfs, utimes } from 'node:fs/promises';
+
+/** With less than this, only a test start can tell. */
+const ampleBytes = 16 * 2 ** 20;
+
+/** Setting a directory's times needs no free space. */
+export async function faultOfDisk(directory: string): Promise<string | undefined> {
+  const now = new Date();
+  const code = await utimes(directory, now, now).catch((error: NodeJS.ErrnoException) => error.code);
+  return code === 'EROFS' || code === 'EIO'
+    ? `the disk of ${directory} has failed or is read-only (${code})`
+    : undefined;
+}
+
+/** A test start writes too much to follow every round, so it runs only if it is demanded or there is a doubt. */
+export function startCheck(
+  stateDir: string,
+  probeStart: () => Promise<void>,
+): (isDemanded: boolean) => Promise<string | undefined> {
+  let fault: string | undefined;
+  return async (isDemanded) => {
+    const diskFault = await faultOfDisk(stateDir);
+    if (diskFault !== undefined) return diskFault;
+    const { bavail, bsize } = await statfs(stateDir);
+    if (isDemanded || fault !== undefined || bavail * bsize < ampleBytes)
+      fault = await probeStart().then(
+        () => undefined,
+        (error: unknown) => `it cannot start containers: ${describeError(error)}`,
+      );
+    return fault;
+  };
+}
