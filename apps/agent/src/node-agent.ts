@@ -28,6 +28,7 @@ import { attachmentRoutes } from './engine/networks/attachment-routes.js';
 import { predefinedNetworkIds } from './engine/networks/network-ids.js';
 import { networkRoutes } from './engine/networks/network-routes.js';
 import { LeaseKeeper } from './engine/standbys/lease-keeper.js';
+import { runDirectoryWarnings } from './engine/standbys/node-faults.js';
 import { engineIdOf } from './engine/system/engine-id.js';
 import { Gateway } from './gateway/gateway.js';
 import type { GatewayFolder } from './gateway/gateway-folder.js';
@@ -194,6 +195,7 @@ export class NodeAgent {
         ]);
         return [
           ...closed,
+          ...runDirectoryWarnings(config.runDir),
           ...network.subnetWarnings(),
           ...network.links.traffic().warnings,
           ...this.#links.warnings(),

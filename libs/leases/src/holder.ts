@@ -60,21 +60,18 @@ export class LeaseHolder {
   leaderAnswered({ granted, released }: RenewalAnswer, renewal: Renewal, sentAtMs: number): boolean {
     const untilMs = sentAtMs + (renewal.isLong ? longLeaseMs : leaseMs);
     let hasBegun = false;
-    for (const { id, volumes } of granted) {
+    const accepted = granted.filter(({ id, volumes }) => {
       const isEnforced = this.#isEnforced(id);
-      const begins = !isEnforced && renewal.prepared?.includes(id) === true;
-      hasBegun ||= begins;
-      // A new lease drops the deadline of the one that it replaces, which the leader has deleted.
+      if (!isEnforced && !renewal.prepared?.includes(id)) return this.#prepare(volumes);
+      hasBegun ||= !isEnforced;
       for (const volume of volumes)
-        this.#deadlines.set(
-          volume,
-          isEnforced ? Math.max(untilMs, this.#deadlines.get(volume)!) : begins ? untilMs : never,
-        );
-    }
+        this.#deadlines.set(volume, isEnforced ? Math.max(untilMs, this.#deadlines.get(volume)!) : untilMs);
+      return true;
+    });
     for (const volume of released) this.#deadlines.delete(volume);
     const settled = [...released, ...granted.flatMap(({ volumes }) => volumes)];
     const kept = this.#leases.filter(({ volumes }) => !volumes.some((name) => settled.includes(name)));
-    this.#leases = [...kept, ...granted];
+    this.#leases = [...kept, ...accepted];
     return hasBegun;
   }
 
@@ -82,6 +79,20 @@ export class LeaseHolder {
     for (const volume of this.#leases.find(({ id }) => id === leaseId)?.volumes ?? [])
       if ((this.#deadlines.get(volume) ?? Infinity) < sentAtMs + leaseMs)
         this.#deadlines.set(volume, sentAtMs + leaseMs);
+  }
+
+  /**
+   * A new lease drops the deadline of the one that it replaces, which the leader has deleted. Only a new deadline needs
+   * space. Without that, the lease stays unconfirmed, and must not hold up the others.
+   */
+  #prepare(volumes: readonly string[]): boolean {
+    try {
+      for (const volume of volumes) this.#deadlines.set(volume, never);
+      return true;
+    } catch {
+      for (const volume of volumes) this.#deadlines.delete(volume);
+      return false;
+    }
   }
 
   #isEnforced(leaseId: string): boolean {

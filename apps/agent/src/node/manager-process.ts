@@ -89,7 +89,7 @@ export class ManagerProcess {
       await this.#end(pid);
     }
     mkdirSync(this.#options.config.runDir, { recursive: true, mode: 0o700 });
-    writeFileSync(this.#buildFile, build, { mode: 0o600 });
+    if (readIfPresent(this.#buildFile) !== build) writeFileSync(this.#buildFile, build, { mode: 0o600 });
     if (this.#wanted) this.#findOrSpawn();
   }
 
@@ -161,7 +161,13 @@ export class ManagerProcess {
       this.#startAgain(startedAt);
     });
     if (child.pid === undefined) return;
-    writeFileSync(this.#pidFile, `${child.pid}\n`, { mode: 0o600 });
+    try {
+      writeFileSync(this.#pidFile, `${child.pid}\n`, { mode: 0o600 });
+    } catch (error) {
+      // Nothing could find or stop this process later.
+      child.kill('SIGKILL');
+      throw error;
+    }
     child.unref();
   }
 

@@ -11,6 +11,7 @@ import {
   type Task,
 } from '#libs/model';
 import { isScheduled } from '../cron/labels.js';
+import { isHalted } from '../job.js';
 import { isProven } from '../rollouts/record.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
 import { isAssigned, isLive } from '../task-predicates.js';
@@ -83,6 +84,7 @@ export class DependencyGate {
         other === undefined ||
         isJob(other.spec) ||
         isScheduled(input.view, other) ||
+        isHalted(other) ||
         (isRestart && wantedReplicas(other) === 0);
       if ((condition === 'completed' || mayNeverRun) && isProven(service)) continue;
       const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startCheck } from './node-faults.js';
+import { runDirectoryWarnings, startCheck } from './node-faults.js';
 
 describe("the check of a standby's node", () => {
   let disk: string;
@@ -24,6 +24,12 @@ describe("the check of a standby's node", () => {
     for (const isDemanded of [true, false]) expect(await check(isDemanded)).to.include('no overlay');
     works = true;
     expect(await check(false)).to.equal(undefined);
+  });
+
+  it('warns of a full run directory', () => {
+    expect(runDirectoryWarnings(disk)).to.deep.equal([]);
+    execFileSync('mount', ['-o', 'remount,size=4k', disk]);
+    expect(runDirectoryWarnings(disk).join()).to.include('is full');
   });
 
   for (const [option, fault] of [

@@ -1,9 +1,11 @@
 /** Finds what keeps this node from running any container, before a database depends on it. */
 import { describeError } from '#libs/model';
+import { statfsSync } from 'node:fs';
 import { statfs, utimes } from 'node:fs/promises';
 
 /** With less than this, only a test start can tell. */
 const ampleBytes = 16 * 2 ** 20;
+const ampleFiles = 100;
 
 /** Setting a directory's times needs no free space. */
 export async function faultOfDisk(directory: string): Promise<string | undefined> {
@@ -23,12 +25,22 @@ export function startCheck(
   return async (isDemanded) => {
     const diskFault = await faultOfDisk(stateDir);
     if (diskFault !== undefined) return diskFault;
-    const { bavail, bsize } = await statfs(stateDir);
-    if (isDemanded || fault !== undefined || bavail * bsize < ampleBytes)
+    const { bavail, bsize, files, ffree } = await statfs(stateDir);
+    const isTight = bavail * bsize < ampleBytes || (files > 0 && ffree < ampleFiles);
+    if (isDemanded || fault !== undefined || isTight)
       fault = await probeStart().then(
         () => undefined,
         (error: unknown) => `it cannot start containers: ${describeError(error)}`,
       );
     return fault;
   };
+}
+
+export function runDirectoryWarnings(runDir: string): string[] {
+  const { bavail, blocks, bsize } = statfsSync(runDir);
+  return blocks > 0 && bavail * bsize < 2 ** 16
+    ? [
+        `the file system of ${runDir} is full, so new routes and automatic failovers cannot be set up. Free some space there`,
+      ]
+    : [];
 }

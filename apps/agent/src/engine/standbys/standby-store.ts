@@ -284,8 +284,9 @@ export class StandbyStore {
     await this.#inTurn(id, async (folder) => {
       this.#copiedAtMs.delete(id);
       this.#received.delete(id);
-      // A copy that is partly removed must not count as complete.
-      if (existsSync(folder)) await writeState(folder, {});
+      // A copy that is partly removed must not count as complete. This must work on a full disk.
+      await rm(join(folder, 'state.json'), { force: true });
+      if (existsSync(folder)) await syncFolder(folder);
       await removeVolumeTree(folder);
     });
     this.#receiving.delete(id);
