@@ -6,7 +6,7 @@ import { isJob, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
-import { sitesOf, takesRequestsFrom, type SpecChange } from './sites.js';
+import { gainsRequests, sitesOf, takesRequestsFrom, type SpecChange } from './sites.js';
 
 export { mountedDataOf, replicasMaxOf, writes };
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
@@ -102,7 +102,7 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
     return [
       ...handoverDowntime(change, giver, all),
       ...routeGap(change, giver, all),
-      ...(takesRequestsFrom(change, giver) ? lines('a route', lostGuards) : []),
+      ...(gainsRequests(change, giver) ? lines('a route', lostGuards) : []),
       ...(takesPort(change, giver) ? lines('a port', lostPortGuards) : []),
     ];
   });

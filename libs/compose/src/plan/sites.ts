@@ -65,6 +65,12 @@ export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
+/** A service that only moves its route must not be left without one meanwhile. */
+function replaces(site: string, old: string): boolean {
+  const [[host, path], [oldHost, oldPath]] = [hostOf(site).split(/\/(.*)/), hostOf(old).split(/\/(.*)/)];
+  return covers(site, old) || host === oldHost || path === oldPath;
+}
+
 /**
  * The new sites of a service whose requests go to `other` so far, and that would win them as soon as they are written.
  * An equal rule does not, because the gateway leaves it with its first owner. `unserved` are sites of `before` that have
@@ -77,7 +83,10 @@ export function overlappingSites(
 ): string[] {
   if (other?.Name === after?.Name) return [];
   const own = sitesOf(before).filter((site) => !unserved.includes(site));
-  const won = sitesOf(after).filter((site) => fitOf(sitesOf(other), site) > fitOf(own, site));
+  const dropped = own.filter((site) => !sitesOf(after).includes(site));
+  const won = sitesOf(after).filter(
+    (site) => fitOf(sitesOf(other), site) > fitOf(own, site) && !dropped.some((old) => replaces(site, old)),
+  );
   if (won.length === 0) return [];
   const distinct = rulesOf(after).filter((rule) => !rulesOf(other).includes(rule));
   return distinct.flatMap(sitesOfRule).filter((site) => won.includes(site));
@@ -86,3 +95,10 @@ export function overlappingSites(
 /** True if requests move from one service to the other, whether or not the first keeps its route. */
 export const takesRequestsFrom = (taker: SpecChange, giver: SpecChange): boolean =>
   takesSite(taker, giver) || overlappingSites(taker, giver.before).length > 0;
+
+/** As `takesRequestsFrom`, but also for a route that only moves. */
+export const gainsRequests = (taker: SpecChange, giver: SpecChange): boolean =>
+  takesSite(taker, giver) ||
+  overlappingSites({ after: taker.after }, giver.before).some(
+    (site) => !sitesOf(taker.before).includes(site),
+  );

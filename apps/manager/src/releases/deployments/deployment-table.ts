@@ -25,6 +25,7 @@ import {
   type NodeReference,
   type RolloutHold,
 } from '#libs/orchestrator';
+import { hash } from 'node:crypto';
 import type { Access } from '../../api/routing/index.js';
 
 /** `waiting` means that only a promotion is missing. The last four states are final. */
@@ -111,6 +112,10 @@ export interface Step {
   keepsSites?: true;
   /** New sites that overlap another service's route. Gateways leave them out until the step is done, which empties this. */
   withheldSites?: string[];
+  /** The service had 0 replicas when the step wrote it. */
+  wasStopped?: true;
+  /** The `programOf` the version that the step found, if that had run once and exited. */
+  completedProgram?: string;
   /** The targets of the published ports that it takes from a service which served them. */
   inheritedPorts?: number[];
   warnings?: string[];
@@ -305,11 +310,22 @@ export function withheldSitesOf(view: ClusterView, { id, spec, rollouts }: Reado
   return [];
 }
 
-/** True for a service that ran once and exited in its stack's last successful deployment, although it is no job. */
-export function hasCompletedBefore(view: ClusterView, { Name, Labels }: ServiceSpec): boolean {
-  const served = historyOf(view, Labels?.[stackLabel] ?? '').findLast(({ state }) => state === 'succeeded');
-  return (
-    served?.content.services.some(({ spec, hasCompleted }) => spec.Name === Name && hasCompleted) ?? false
+/** Identifies what a version runs. An undo may add a digest to the image, and gives networks and secrets other IDs. */
+export function programOf({ Name, TaskTemplate: { ContainerSpec, RestartPolicy } }: ServiceSpec): string {
+  const { Image = '', Command, Args, Env } = ContainerSpec ?? {};
+  const parts = [Name, Image.split('@')[0], Command ?? [], Args ?? [], Env ?? [], RestartPolicy?.Condition];
+  return hash('sha256', JSON.stringify(parts)).slice(0, 16);
+}
+
+/** True if a deployment has seen that this version ran once and exited, although it is no job. */
+export function hasCompletedBefore(view: ClusterView, version: ServiceSpec | undefined): boolean {
+  if (version === undefined || (version.TaskTemplate.RestartPolicy?.Condition || 'any') === 'any')
+    return false;
+  const program = programOf(version);
+  return historyOf(view, version.Labels?.[stackLabel] ?? '').some(
+    ({ content, steps }) =>
+      steps.some(({ completedProgram }) => completedProgram === program) ||
+      content.services.some(({ spec, hasCompleted }) => hasCompleted && programOf(spec) === program),
   );
 }
 
@@ -317,7 +333,7 @@ export function hasCompletedBefore(view: ClusterView, { Name, Labels }: ServiceS
 export function stoppedSpecOf(view: ClusterView, { id, spec }: Readonly<Service>): ServiceSpec | undefined {
   const [open, ...earlier] = historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse();
   const stepIn = ({ steps }: Readonly<Deployment>) => steps.find(({ objectId }) => objectId === id);
-  if (open === undefined || !isOpen(open) || !stepIn(open)?.hasWritten) return undefined;
+  if (open === undefined || !isOpen(open) || !stepIn(open)?.wasStopped) return undefined;
   const last = earlier.find((row) => row.state === 'succeeded' || stepIn(row)?.state === 'done');
   const stopped = last?.content.services.find((each) => each.spec.Name === spec.Name)?.spec;
   return spec.Mode?.Replicated && stopped && replicasMaxOf(stopped) === 0 ? stopped : undefined;

@@ -30,6 +30,11 @@ describe('a service that runs once', () => {
       expect(started.filter((tag) => tag === 'done1')).to.have.length(1);
     });
 
+  it('does not run again if it completed in a deployment that failed', () => {
+    const { started } = play('deploy m:done1,on-failure p:crash', 'deploy m:crash,on-failure p:1');
+    expect(started.filter((tag) => tag === 'done1')).to.have.length(1);
+  });
+
   it('is not a server whose next version exits with code 0', () => {
     expect(play('deploy p:1,on-failure', 'deploy p:done,on-failure').said).to.include(
       'Deployment 2 of shop failed',
@@ -66,6 +71,11 @@ describe('a dependency that is gone', () => {
 });
 
 describe('a service with 0 replicas', () => {
+  it('returns to the version that was started by hand', () => {
+    const { started } = play('deploy p:1,replicas=0', 'scale p 1', 'deploy p:crash');
+    expect(started.filter((tag) => tag === '1')).to.have.length(2);
+  });
+
   for (const attempt of ['deploy p:crash', 'deploy p:crash,rollback', 'deploy p:3; run 2; cancel'])
     it(`does not start its retired version after "${attempt}"`, () => {
       const { started } = play('deploy p:1', 'deploy p:2,replicas=0', attempt);

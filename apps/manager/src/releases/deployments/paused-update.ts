@@ -49,7 +49,7 @@ export function endPausedUpdate(
   const tasks = view.tasksOfService(service.id);
   const running = tasks.filter((task) => isWanted(task) && task.status.state === 'running');
   const oldServes = running.some(({ revisionId }) => revisionId === service.previousRevisionId);
-  const isOneOff = hasCompletedBefore(view, service.spec);
+  const isOneOff = hasCompletedBefore(view, service.previousSpec);
   const isLeftToUndo = !isOneOff && willBeUndone(view, deployment, steps);
   // An undo would first wait for a stop-first dependency to go back, although the old version has run with its new one.
   const isAwaited = ({ name, hasWritten, isJob }: Step): boolean =>

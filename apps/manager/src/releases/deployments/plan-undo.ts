@@ -45,7 +45,7 @@ import { lingeringWriters, requireWritersInTurn } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
-import { rerunWarnings } from './one-off-services.js';
+import { rerunWarnings, withCompletions } from './one-off-services.js';
 import { isParked } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
@@ -82,7 +82,8 @@ export function planUndo(
   const since = historyOf(before, stack).filter(({ number }) => number > target.number);
   // An undo adjusts some labels. A repeated undo reuses the previous undo's content, so that it produces the same
   // specs.
-  const { content } = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
+  const source = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
+  const content = withCompletions(before, source.content);
   const transaction = new Transaction(context);
   const dataUndo = request.withData ? planDataUndo(context, target, request.to !== undefined) : undefined;
   const restoredVolumes = dataUndo?.volumes.map(({ name }) => name) ?? [];
@@ -155,7 +156,7 @@ export function planUndo(
     ...ofMounts,
     ...pauseNotes(view, target, services),
     ...portNotes(view, services),
-    ...rerunWarnings(steps, services),
+    ...rerunWarnings(view, steps, services),
   );
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   notes.push(...digestNotes(view, target, steps, data?.stops ?? []));

@@ -33,13 +33,21 @@ export function handsOverSite(
 }
 
 /** The new sites in `spec` whose requests a running service answers so far. Call it before the write. */
-export function sitesToWithhold(view: ClusterView, spec: ServiceSpec): Pick<Step, 'withheldSites'> {
+export function sitesToWithhold(
+  view: ClusterView,
+  { steps }: Readonly<Deployment>,
+  spec: ServiceSpec,
+): Pick<Step, 'withheldSites'> {
   const live = view.serviceByName(spec.Name);
   const [change, unserved] = [{ before: live?.spec, after: spec }, live && withheldSitesOf(view, live)];
   const sites = [...view.services.all()].flatMap((other) => {
     const overlapping = overlappingSites(change, other.spec, unserved);
     const hasServed = overlapping.length > 0 && stableVersion(view, other) !== undefined;
-    return hasServed && replicasOf(view, other).running > 0 ? overlapping : [];
+    if (!hasServed || replicasOf(view, other).running === 0) return [];
+    // A route that this deployment has only just given it does not count.
+    const isWritten = steps.some(({ objectId, hasWritten }) => hasWritten && objectId === other.id);
+    const earlier = isWritten ? overlappingSites(change, other.previousSpec, unserved) : overlapping;
+    return overlapping.filter((site) => earlier.includes(site));
   });
   return sites.length > 0 ? { withheldSites: [...new Set(sites)] } : {};
 }

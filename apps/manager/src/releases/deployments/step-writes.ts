@@ -1,4 +1,5 @@
 /** The leader's writes to start, retry and withdraw a step. Each function returns the updated step. Pure. */
+import { replicasMaxOf } from '#libs/compose/changes';
 import {
   EnxameError,
   isEnxameError,
@@ -40,6 +41,7 @@ import {
 import { doubtAbout, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
+import { completionOf } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
 import { withoutRequestWarning } from './request-outcome.js';
@@ -59,7 +61,10 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
         step.action === 'remove'
           ? remove(draft, deployment, step)
           : startService(draft, deployment, { doneAtIndex: draft.view.index, ...step });
-      return keepPause(draft, transaction.view, deployment, started);
+      return keepPause(draft, transaction.view, deployment, {
+        ...started,
+        ...(step.kind === 'service' && completionOf(transaction.view, step.name)),
+      });
     },
     (error) => {
       const verb = {
@@ -109,7 +114,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
       isOverridden: true,
     };
   const service = content.services.find(({ spec }) => spec.Name === step.name)!;
-  const withheld = sitesToWithhold(transaction.view, service.spec);
+  const withheld = sitesToWithhold(transaction.view, deployment, service.spec);
   if (live && step.action === 'keep' && !isChanged && !needsAnotherTry(transaction.view, live)) {
     // A crash from before the deployment counts too. It is judged at the end, so that it delays no automatic undo.
     const judged = kind === 'deploy' && { doneAtIndex: 0 };
@@ -142,6 +147,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     rolloutId,
     hasWritten: true,
     ...(isNew && !step.isJob && (kind === 'deploy' || comesBack) && { isNew }),
+    ...(live && replicasMaxOf(live.spec) === 0 && { wasStopped: true }),
     ...(keeping ? { keepsSites: true } : withheld),
     warnings: [...warnings, ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec))],
   };
@@ -473,7 +479,7 @@ export function withdraw(
       // The step stays open until the job's last task has ended.
       if (isOpenJob) return haltJob(draft, step);
       if (step.isJob || step.isNew || (rollout.kind !== 'update' && rollout.kind !== 'retry')) return ended();
-      if (hasCompletedBefore(view, service.spec)) {
+      if (hasCompletedBefore(view, service.previousSpec)) {
         if (!cancel?.stopsJobs && replicasOf(view, service).running > 0) return ended('it runs to its end');
         draft.add([halt(service)]);
         return ended('it is stopped until the next deployment');

@@ -33,7 +33,7 @@ export function takeBack(
       ? doubtAbout(view, service, step.doneAtIndex ?? Infinity) === 'crashed' ||
         trafficFault(step) !== undefined
       : rollout.kind === 'check' && ['running', 'ready', 'failing'].includes(step.state);
-  if (!isUnproven || hasCompletedBefore(view, service.spec)) return undefined;
+  if (!isUnproven || hasCompletedBefore(view, service.previousSpec)) return undefined;
 
   const proven = servedBefore(view, service);
   const keepsVersion = service.previousRevisionId === service.revisionId;
