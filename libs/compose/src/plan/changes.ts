@@ -6,13 +6,20 @@ import { isJob, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
-import { gainsRequests, sitesOf, takesRequestsFrom, type SpecChange } from './sites.js';
+import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange } from './sites.js';
 
 export { mountedDataOf, replicasMaxOf, writes };
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export { differences, type Difference } from './differences.js';
-export { hasSiteThatLacks, overlappingSites, sitesOfRule, takesRequestsFrom, takesSite } from './sites.js';
+export {
+  fitsBetter,
+  hasSiteThatLacks,
+  overlappingSites,
+  sitesOfRule,
+  takesRequestsFrom,
+  takesSite,
+} from './sites.js';
 
 export function publishedPortsOf(spec: ServiceSpec | undefined): number[] {
   return (spec?.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort }) => PublishedPort || []);
@@ -75,6 +82,8 @@ function handoverDowntime(taker: SpecChange, giver: SpecChange, all: readonly Sp
 /** A route's old owner usually changes last. It cannot if the new owner waits for it. */
 function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
   if (!takesRequestsFrom(taker, giver)) return [];
+  // A wider route has had no requests for a site that a third service served.
+  if (!takesSite(taker, giver) && all.some((each) => takesSite(taker, each))) return [];
   const { Name } = giver.before!;
   if (replicasMaxOf(taker.after!) === 0)
     return [`takes a route from ${Name}, but has no replica to serve it`];

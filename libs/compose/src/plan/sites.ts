@@ -5,6 +5,8 @@ import { memoized, settingsOf, type ServiceSpec } from '#libs/model';
 export interface SpecChange {
   before?: ServiceSpec;
   after?: ServiceSpec;
+  /** The sites of `before` that have had no effect yet. */
+  unserved?: readonly string[];
 }
 
 /** Names the hosts and path prefixes of a Traefik rule as `enxame.http` does. Any other rule counts as one site. */
@@ -51,6 +53,9 @@ function fitOf(sites: readonly string[], site: string): number {
   return Math.max(-1, ...sites.filter((each) => covers(each, site)).map(rank));
 }
 
+export const fitsBetter = (one: ServiceSpec, other: ServiceSpec, site: string): boolean =>
+  fitOf(sitesOf(one), site) > fitOf(sitesOf(other), site);
+
 export const hasSiteThatLacks = (one: ServiceSpec | undefined, other: ServiceSpec | undefined): boolean =>
   sitesOf(one).some((site) => !sitesOf(other).includes(site));
 
@@ -73,13 +78,11 @@ function replaces(site: string, old: string): boolean {
 
 /**
  * The new sites of a service whose requests go to `other` so far, and that would win them as soon as they are written.
- * An equal rule does not, because the gateway leaves it with its first owner. `unserved` are sites of `before` that have
- * had no effect yet.
+ * An equal rule does not, because the gateway leaves it with its first owner.
  */
 export function overlappingSites(
-  { before, after }: SpecChange,
+  { before, after, unserved = [] }: SpecChange,
   other: ServiceSpec | undefined,
-  unserved: readonly string[] = [],
 ): string[] {
   if (other?.Name === after?.Name) return [];
   const own = sitesOf(before).filter((site) => !unserved.includes(site));

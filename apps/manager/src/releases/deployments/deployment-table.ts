@@ -298,14 +298,17 @@ export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Servic
   return steps.some(({ objectId }) => objectId === id);
 }
 
-/** After their deployment's end, sites stay withheld until the service is changed or tried again. */
-export function withheldSitesOf(view: ClusterView, { id, spec, rollouts }: Readonly<Service>): string[] {
+/** After their deployment's end, sites stay withheld until the service has a proven version, and has been tried again. */
+export function withheldSitesOf(
+  view: ClusterView,
+  { id, spec, rollouts, stableRevisionId }: Readonly<Service>,
+): string[] {
   for (const row of historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse()) {
     const step = row.steps.find(({ objectId, rolloutId }) => objectId === id && rolloutId !== undefined);
     if (step === undefined) continue;
     const latest = rollouts?.at(-1);
     const isUnproven = latest?.id === step.rolloutId && latest?.state !== 'succeeded';
-    return isOpen(row) || isUnproven ? (step.withheldSites ?? []) : [];
+    return isOpen(row) || isUnproven || stableRevisionId === undefined ? (step.withheldSites ?? []) : [];
   }
   return [];
 }

@@ -10,7 +10,7 @@ import {
   type Rival,
 } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
-import { handsOverSite } from './site-handover.js';
+import { handsOverSite, specChangeOf } from './site-handover.js';
 
 /** Adds only waits that form no cycle, so an earlier rule wins over a later one. */
 export function withHandoverOrder(
@@ -24,11 +24,7 @@ export function withHandoverOrder(
     const isKnown = own.some((each) => each.name === dependency.name && each.isRequired);
     if (!isKnown && !reachedFrom(dependency.name, after).has(name)) own.push(dependency);
   };
-  const changes = wanted.map(({ spec }) => ({
-    name: spec.Name,
-    before: view.serviceByName(spec.Name)?.spec,
-    after: spec,
-  }));
+  const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
   // A volume's new writer follows the old one, even if only an old task of that one still writes.
   for (const taker of changes)
     for (const { service, volume } of rivalsOf(view, taker.after)) {

@@ -4,10 +4,10 @@
  * gets its new ones when all services are up. It never has both, because its logins and allow list cover all its routes.
  * Pure.
  */
-import { overlappingSites, takesSite } from '#libs/compose/changes';
+import { fitsBetter, overlappingSites, takesSite } from '#libs/compose/changes';
 import { isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
 import { stableVersion } from '#libs/orchestrator';
-import { withheldSitesOf, type Deployment, type Step } from './deployment-table.js';
+import { historyOf, withheldSitesOf, type Deployment, type Step } from './deployment-table.js';
 import { replicasOf } from './final-verdict.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
@@ -32,22 +32,38 @@ export function handsOverSite(
   return takesSite(changeOf(taker), changeOf(giver));
 }
 
+export function specChangeOf(view: ClusterView, after: ServiceSpec) {
+  const live = view.serviceByName(after.Name);
+  return { name: after.Name, before: live?.spec, after, unserved: live && withheldSitesOf(view, live) };
+}
+
+export const withheldWarnings = (spec: ServiceSpec, sites: readonly string[] = []): string[] =>
+  sites.length > 0 && serviceLabels.rollout.strategy.isSetOn(spec)
+    ? [
+        `it gets no request for ${sites.join(', ')} until its rollout has ended, so its steps cannot be tested there`,
+      ]
+    : [];
+
 /** The new sites in `spec` whose requests a running service answers so far. Call it before the write. */
 export function sitesToWithhold(
   view: ClusterView,
-  { steps }: Readonly<Deployment>,
+  { stack, steps }: Readonly<Deployment>,
   spec: ServiceSpec,
 ): Pick<Step, 'withheldSites'> {
-  const live = view.serviceByName(spec.Name);
-  const [change, unserved] = [{ before: live?.spec, after: spec }, live && withheldSitesOf(view, live)];
+  const change = specChangeOf(view, spec);
+  const served =
+    historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services ?? [];
+  // A wider route only stands in for a service that has made way.
+  const standsIn = (other: ServiceSpec, site: string): boolean =>
+    served.some((each) => fitsBetter(each.spec, other, site));
   const sites = [...view.services.all()].flatMap((other) => {
-    const overlapping = overlappingSites(change, other.spec, unserved);
+    const overlapping = overlappingSites(change, other.spec);
     const hasServed = overlapping.length > 0 && stableVersion(view, other) !== undefined;
     if (!hasServed || replicasOf(view, other).running === 0) return [];
     // A route that this deployment has only just given it does not count.
     const isWritten = steps.some(({ objectId, hasWritten }) => hasWritten && objectId === other.id);
-    const earlier = isWritten ? overlappingSites(change, other.previousSpec, unserved) : overlapping;
-    return overlapping.filter((site) => earlier.includes(site));
+    const earlier = isWritten ? overlappingSites(change, other.previousSpec) : overlapping;
+    return overlapping.filter((site) => earlier.includes(site) && !standsIn(other.spec, site));
   });
   return sites.length > 0 ? { withheldSites: [...new Set(sites)] } : {};
 }

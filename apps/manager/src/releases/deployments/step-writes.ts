@@ -48,7 +48,7 @@ import { withoutRequestWarning } from './request-outcome.js';
 import { servicesOf } from './route-outcome.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored, plainly, tryOut, writeService } from './service-steps.js';
-import { sitesToWithhold, withOldSites, withSitesOf } from './site-handover.js';
+import { sitesToWithhold, withheldWarnings, withOldSites, withSitesOf } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
 import { expectInheritedPorts, releaseTakenPorts, withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
@@ -149,7 +149,11 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     ...(isNew && !step.isJob && (kind === 'deploy' || comesBack) && { isNew }),
     ...(live && replicasMaxOf(live.spec) === 0 && { wasStopped: true }),
     ...(keeping ? { keepsSites: true } : withheld),
-    warnings: [...warnings, ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec))],
+    warnings: [
+      ...warnings,
+      ...(isNew ? [] : withheldWarnings(spec, withheld.withheldSites)),
+      ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec)),
+    ],
   };
 }
 
