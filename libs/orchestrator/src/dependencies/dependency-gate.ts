@@ -87,6 +87,8 @@ export class DependencyGate {
         isHalted(other) ||
         (isRestart && wantedReplicas(other) === 0);
       if ((condition === 'completed' || mayNeverRun) && isProven(service)) continue;
+      const goesBack = service.rollouts?.at(-1)?.kind === 'rollback';
+      if (goesBack && other !== undefined && wantedReplicas(other) === 0) continue;
       const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);
       if (why !== undefined) return `${waitPrefix}${other?.spec.Name ?? name} to ${verbs[condition]}: ${why}`;
     }

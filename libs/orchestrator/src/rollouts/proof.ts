@@ -69,11 +69,20 @@ function hasDoneItsWork(board: ServiceBoard, task: Readonly<Task>): boolean {
   const { service, input } = board;
   if (!isComplete(task) || !exitsOnPurpose(board.template) || takesRequests(input.view, service))
     return false;
-  return input.view
-    .tasksOfService(service.id)
-    .some(
-      (old) => old.revisionId === service.stableRevisionId && !isOfRollout(board, old) && isComplete(old),
-    );
+  const earlier = input.view.tasksOfService(service.id).filter((old) => old.rolloutId !== task.rolloutId);
+  const stable = earlier.filter(({ revisionId }) => revisionId === service.stableRevisionId);
+  // If only failed attempts are known, it is judged like a new service.
+  return stable.length > 0
+    ? stable.some(isComplete)
+    : earlier.some(({ status }) => status.state === 'failed');
+}
+
+/** An exit that has failed a rollout proves nothing later, so that a retry ends like the first try. */
+function hasCompleted({ service }: ServiceBoard, task: Readonly<Task> | undefined): boolean {
+  return (
+    task?.status.state === 'complete' &&
+    !service.rollouts!.some(({ failedTask }) => failedTask?.id === task.id)
+  );
 }
 
 /** As in Swarm, the first new task decides, and its restarts do not count. */
@@ -94,7 +103,7 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
 function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): SlotVerdict {
   const ended = slot.tasks.filter((task) => endedByItself(task) && board.isCurrent(task));
   const last = ended.at(-1);
-  if (exitsOnPurpose(board.template) && last?.status.state === 'complete') return 'proven';
+  if (exitsOnPurpose(board.template) && hasCompleted(board, last)) return 'proven';
   const hasWorked = last?.status.state === 'complete' && hasRunFor(board, last, proofMs);
   if (hasWorked && isWorker(board.input.view, board.service)) return 'proven';
   // In a crash loop, the current task must run twice as long as the previous one did.
@@ -117,7 +126,7 @@ function judgeUnproven(board: ServiceBoard, slot: Slot): SlotVerdict {
   if (!board.isFinished(slot)) return 'empty';
   const last = board.lastTask(slot)!;
   if (!board.isCurrent(last)) return 'waiting';
-  return last.status.state === 'complete' ? 'proven' : last;
+  return hasCompleted(board, last) ? 'proven' : last;
 }
 
 function judgeJobSlot(board: ServiceBoard, slot: Slot): SlotVerdict {

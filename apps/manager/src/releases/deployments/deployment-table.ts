@@ -298,7 +298,7 @@ export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Servic
   return steps.some(({ objectId }) => objectId === id);
 }
 
-/** After their deployment's end, sites stay withheld until the service has a proven version, and has been tried again. */
+/** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
 export function withheldSitesOf(
   view: ClusterView,
   { id, spec, rollouts, stableRevisionId }: Readonly<Service>,
@@ -306,8 +306,8 @@ export function withheldSitesOf(
   for (const row of historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse()) {
     const step = row.steps.find(({ objectId, rolloutId }) => objectId === id && rolloutId !== undefined);
     if (step === undefined) continue;
-    const latest = rollouts?.at(-1);
-    const isUnproven = latest?.id === step.rolloutId && latest?.state !== 'succeeded';
+    const since = rollouts?.slice(rollouts.findLastIndex(({ state }) => state === 'succeeded') + 1);
+    const isUnproven = since?.some((each) => each.id === step.rolloutId);
     return isOpen(row) || isUnproven || stableRevisionId === undefined ? (step.withheldSites ?? []) : [];
   }
   return [];

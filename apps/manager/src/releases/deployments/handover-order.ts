@@ -1,6 +1,6 @@
 /** Orders the steps in which a route, a port or a volume passes from one service to another. Pure. */
 import { replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
-import { EnxameError, type ClusterView } from '#libs/model';
+import { EnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import {
   isExclusive,
@@ -50,13 +50,15 @@ export function withHandoverOrder(
     if (!stopped.before || replicasMaxOf(stopped.before) === 0 || replicasMaxOf(stopped.after) !== 0)
       continue;
     if (changes.some((taker) => takesOver(taker, { before: stopped.before }))) continue;
+    const needsIt = (spec: ServiceSpec | undefined): boolean | undefined =>
+      spec &&
+      dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.spec === stopped.before);
+    // A dependent that is pruned serves until all services are up.
+    const isNeededToTheEnd = [...view.services.all()].some(
+      ({ spec }) => !after.has(spec.Name) && needsIt(spec),
+    );
     for (const { name, before } of changes)
-      if (
-        before &&
-        dependenciesOf(before).some(
-          (each) => findDependency(view, before, each.name)?.spec === stopped.before,
-        )
-      )
+      if (name !== stopped.name && (isNeededToTheEnd || needsIt(before)))
         wait(stopped.name, { name, isRequired: true });
   }
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));

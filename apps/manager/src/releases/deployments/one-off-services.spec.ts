@@ -35,6 +35,22 @@ describe('a service that runs once', () => {
     expect(started.filter((tag) => tag === 'done1')).to.have.length(1);
   });
 
+  it('succeeds after a first version that failed', () => {
+    expect(play('deploy m:crash,on-failure', 'deploy m:done,on-failure').said).to.include(
+      'Deployment 2 of shop succeeded',
+    );
+  });
+
+  it("is not the retry of a server's version that exits with code 0", () => {
+    const { said, started } = play(
+      'deploy p:1,on-failure',
+      'deploy p:done,on-failure',
+      'deploy p:done,on-failure',
+    );
+    expect(said).to.include('Deployment 3 of shop failed');
+    expect(started.at(-1)).to.equal('1');
+  });
+
   it('is not a server whose next version exits with code 0', () => {
     expect(play('deploy p:1,on-failure', 'deploy p:done,on-failure').said).to.include(
       'Deployment 2 of shop failed',
@@ -61,6 +77,17 @@ describe('a dependency that is gone', () => {
   it('is not stopped while its dependent may still need it', () => {
     const { said } = play('deploy z:z p:1,needs=z,after=z', 'deploy z:z,replicas=0 p:lives4s');
     expect(said).to.include('update z is skipped');
+  });
+
+  it('is not stopped before the successor of a renamed dependent is up', () => {
+    const { said } = play('deploy z:z p:1,needs=z,after=z', 'deploy z:z,replicas=0 q:crash prune=service:p');
+    expect(said).to.include('update z is skipped');
+  });
+
+  it('does not hold up a rollback if it was stopped', () => {
+    const stopped = 'deploy z:z,replicas=0';
+    const { started } = play('deploy z:z p:1,needs=z', `${stopped} p:1,needs=z`, `${stopped} p:crash`);
+    expect(started.filter((tag) => tag === '1')).to.have.length(2);
   });
 
   it('does not hold up a rollback', () => {

@@ -203,7 +203,9 @@ export function uncountedRequests(
   const isSite = (service: Readonly<Service>): boolean => isRouted(view, service);
   const hasMoreVisitors = (service: Readonly<Service>): boolean =>
     countAfter(service, sinceMs - waitsMs.usual) > 0 && countAfter(service, sinceMs + roundMs) < 2 * countMin;
+  // What is about to be pruned may need the stopped service, so that must not wait.
   const isStopped = (step: Step): boolean =>
+    !steps.some(({ stage, state }) => stage === 'prune' && state === 'queued') &&
     servicesOf(view, [step]).some((each) => wantedReplicas(each) === 0);
   const mayHaveBroken =
     !isUndo && steps.some((step) => (step.hasWritten && (step.isJob || isStopped(step))) || hasPruned(step));
