@@ -7,6 +7,7 @@ import {
   deployments,
   historyOf,
   isOpen,
+  withheldSitesOf,
   type Deployment,
   type NewDeployment,
   type Step,
@@ -149,6 +150,13 @@ function worthKeeping(view: ClusterView, history: History, next: NewDeployment):
   const needed = [
     history.findLast(({ state }) => state === 'succeeded'),
     lastOtherSuccess(view, history, next),
+    // Without its record, a failed service would get the sites that are withheld from it.
+    ...history.filter(({ steps }) =>
+      steps.some(({ objectId = '', withheldSites }) => {
+        const service = withheldSites?.length && view.services.get(objectId);
+        return service && withheldSitesOf(view, service) === withheldSites;
+      }),
+    ),
     history.find(({ number }) => number === next.restores),
     ...keptSnapshots(view, next.stack).flatMap(({ dataOf, takenBy }) =>
       history.filter(({ number }) => number === dataOf || number === takenBy),

@@ -19,6 +19,7 @@ describe('a service that runs once', () => {
     ['an update that fails', ['deploy m:crash,on-failure p:1'], 'Deployment 2 of shop failed'],
     ['its own rollback', ['deploy m:crash,on-failure,rollback p:1'], 'Deployment 2 of shop failed'],
     ['a cancel', ['deploy m:2,on-failure p:1; run 2; cancel'], 'cancelled'],
+    ['an undo of a version that runs on', ['deploy m:2,on-failure p:1', 'undo'], 'remove m is done'],
     ['an automatic undo', ['deploy m:crash,on-failure p:2 on-failure=rollback'], undone],
     ['an undo', ['deploy m:done2,on-failure p:2', 'undo'], undone],
     ['an undo of its pruning', ['deploy p:2 prune=service:m', 'undo'], undone],

@@ -34,6 +34,7 @@ import {
 } from './data-undo.js';
 import {
   historyOf,
+  programOf,
   type DeployedService,
   type Deployment,
   type ServiceChanges,
@@ -43,7 +44,7 @@ import {
 import { writtenBy } from './data-history.js';
 import { lingeringWriters, requireWritersInTurn } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
-import { isUp } from './judge-service.js';
+import { isUp, mayRunAgain } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
 import { rerunWarnings, withCompletions } from './one-off-services.js';
 import { isParked } from './parked-services.js';
@@ -409,7 +410,10 @@ function surplus(
     const old = content.services.find((each) => each.spec.Name === spec.Name);
     if (old === undefined) return true;
     if (runsOnce(view, spec)) return false;
-    return old.hasCompleted ? !exitsOnPurpose(spec.TaskTemplate) : runsOnce(view, old.spec);
+    if (!old.hasCompleted) return runsOnce(view, old.spec);
+    const live = view.serviceByName(spec.Name)!;
+    const runsOn = programOf(spec) !== programOf(old.spec) && mayRunAgain(view, live);
+    return runsOn || !exitsOnPurpose(spec.TaskTemplate);
   };
   const isInTheWay = (added: ServiceSpec): boolean =>
     lingeringWriters(view, wanted).some(({ service }) => service.spec.Name === added.Name) ||

@@ -186,9 +186,10 @@ function writeWithOldSites(
 /** Ends the handover of routes. The writes share a transaction, so that the gateways switch all routes at once. */
 export function dropOldSites(
   transaction: Transaction,
-  { kind, content }: Readonly<Deployment>,
+  deployment: Readonly<Deployment>,
   steps: readonly Step[],
 ): Step[] {
+  const { kind, content } = deployment;
   const write = (draft: Transaction, { keepsSites, ...step }: Step): Step => {
     if (!keepsSites) return step;
     const live = draft.view.services.get(step.objectId ?? '');
@@ -214,7 +215,11 @@ export function dropOldSites(
     ...step,
     warnings: [
       ...(step.warnings ?? []),
-      ...routeWarnings(draft.view.serviceByName(step.name)!.spec, draft.view),
+      ...lastingRouteWarnings(
+        draft,
+        { ...deployment, steps: steps.filter((each) => !each.keepsSites) },
+        draft.view.serviceByName(step.name)!.spec,
+      ),
     ],
   });
   return attempt<Step[]>(
