@@ -162,6 +162,7 @@ describe('a database with a standby', function () {
       alerts.notices().find(({ type }) => type === 'event'),
     );
     expect(notice.message).to.contain(`At most ${lostSeconds} seconds of writes were lost`);
+    expect(notice.message).to.contain('did not include the anonymous volumes of web');
   });
 
   it("kills the old node's database when that node returns, keeps its data, and makes it the standby", async () => {
@@ -190,5 +191,47 @@ describe('a database with a standby', function () {
     );
     const folder = `${cluster.stateDir}/node-${standby}/volumes/.standbys`;
     await eventually('no copy', waitMs, () => readdirSync(folder).length === 0);
+  });
+
+  it('stays on a drained node if a volume binds a host path, even after a time without tasks', async () => {
+    const names = ['alone', 'beside'];
+    await docker(`node update --availability pause node-${standby}`);
+    for (const name of names) {
+      await docker(`volume create -o type=none -o o=bind -o device=${cluster.stateDir} ${name}`, home);
+      const mounts = `--mount src=${name},dst=/bound${name === 'beside' ? ' --mount src=plain,dst=/plain' : ''}`;
+      await docker(
+        `service create -d --no-resolve-image --name ${name} --constraint node.role==worker -l enxame.standby=1s ${mounts} --stop-signal KILL enxame/postgres:1 sleep 9999`,
+      );
+      await cluster.allRunning(name, 1);
+    }
+    await docker('service scale -d alone=0 beside=0');
+    await docker(`node update --availability active node-${standby}`);
+    await docker(`node update --availability drain node-${home}`);
+    await eventually('the reason', 60_000, async () =>
+      (await tryEnxame('status')).stdout.includes('behind volume beside'),
+    );
+    await docker('service scale -d alone=1 beside=1');
+    for (const name of names) {
+      await cluster.allRunning(name, 1);
+      expect(await docker(`service ps -f desired-state=running --format {{.Node}} ${name}`)).to.equal(
+        `node-${home}`,
+      );
+    }
+  });
+
+  it('leaves that node once the volume is a plain one, even with an immutable file', async () => {
+    await docker('service scale -d beside=0');
+    await eventually('the removal', 60_000, () => docker('volume rm beside', home));
+    await docker(`node update --availability active node-${home}`);
+    await docker('service scale -d beside=1');
+    await cluster.allRunning('beside', 1);
+    writeFileSync(fileOn(home, 'beside', 'kept'), 'old');
+    expect(await run('chattr', ['+i', fileOn(home, 'beside', 'kept')])).to.include({ code: 0 });
+    await untilStandby('ready', Date.now());
+    await enxame('volume promote plain --yes');
+    writeFileSync(fileOn(standby, 'beside', 'kept'), ', new', { flag: 'a' });
+    await untilStandby('ready', Date.now());
+    await enxame('volume promote plain --yes');
+    expect(readFileSync(fileOn(standby, 'beside', 'kept'), 'utf8')).to.equal('old, new');
   });
 });

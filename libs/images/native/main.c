@@ -121,6 +121,7 @@ int main(int argc, char **argv) {
   if (argc == 3 && strcmp(argv[1], "describe") == 0) return transfer_describe(argv[2]);
   if (argc == 3 && strcmp(argv[1], "apply") == 0) return transfer_apply(argv[2]);
   if (argc == 3 && strcmp(argv[1], "outline") == 0) return transfer_outline(argv[2]);
+  if (argc == 3 && strcmp(argv[1], "unlock") == 0) return transfer_unlock(argv[2]);
   if (follows) return transfer_follow(argc - 2, argv + 2);
   if (growing) {
     source_grows();
@@ -147,7 +148,7 @@ int main(int argc, char **argv) {
           "       enxame-unpack mirror RESERVE SCRATCH SOURCE COPY...\n"
           "       enxame-unpack view RESERVE BUDGET SINCE SCRATCH SOURCE VIEW...\n"
           "       enxame-unpack follow RESERVE SCRATCH NAME DIRECTORY...\n"
-          "       enxame-unpack measure|send|receive|describe|apply|outline|unmount FOLDER\n"
+          "       enxame-unpack measure|send|receive|describe|apply|outline|unlock|unmount FOLDER\n"
           "       enxame-unpack clock\n");
   return exit_usage;
 }

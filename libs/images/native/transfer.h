@@ -81,6 +81,8 @@ int transfer_send(const char *directory);
 int transfer_receive(const char *folder);
 int transfer_describe(const char *folder);
 int transfer_outline(const char *folder);
+/* Clears the immutable and append-only flags in a volume that becomes a standby, because rounds must change its files. */
+int transfer_unlock(const char *folder);
 int transfer_follow(int argc, char **argv);
 int transfer_apply(const char *folder);
 

@@ -8,9 +8,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -49,5 +51,31 @@ static uint64_t outline_of(int parent, const char *directory) {
 int transfer_outline(const char *folder) {
   if (chdir(folder) < 0) fail_system("cannot enter \"%s\"", folder);
   printf("%016" PRIx64 " %016" PRIx64, outline_of(AT_FDCWD, "_data"), outline_of(AT_FDCWD, "numbered"));
+  return 0;
+}
+
+static void unlock(int parent, const char *name) {
+  struct stat status;
+  if (fstatat(parent, name, &status, AT_SYMLINK_NOFOLLOW) < 0) fail_system("cannot stat \"%s\"", name);
+  if (!S_ISDIR(status.st_mode) && !S_ISREG(status.st_mode)) return;
+  int flags, fd = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+  if (fd < 0) fail_system("cannot open \"%s\"", name);
+  if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) {
+    flags &= ~(FS_IMMUTABLE_FL | FS_APPEND_FL);
+    if (ioctl(fd, FS_IOC_SETFLAGS, &flags) < 0) fail_system("cannot make \"%s\" writable", name);
+  }
+  if (!S_ISDIR(status.st_mode)) {
+    close(fd);
+    return;
+  }
+  DIR *list = fdopendir(fd);
+  if (!list) fail_system("cannot list \"%s\"", name);
+  for (struct dirent *item; (item = readdir(list));)
+    if (strcmp(item->d_name, ".") != 0 && strcmp(item->d_name, "..") != 0) unlock(fd, item->d_name);
+  closedir(list);
+}
+
+int transfer_unlock(const char *folder) {
+  unlock(AT_FDCWD, folder);
   return 0;
 }

@@ -49,6 +49,10 @@ export interface TransferFacts {
     isEmpty: boolean;
     /** The volume's directory was deleted by hand, or its disk is not mounted. */
     hasNoDirectory?: true;
+    /** Its options name another directory or disk of the node. */
+    isOnHost?: true;
+    /** A disk is mounted or linked in place of its directory. */
+    isMountPoint?: true;
     /** Absent before version 0.6.0. */
     createdAtMs?: number;
     /** The move that brought it here. */

@@ -328,6 +328,8 @@ export interface TaskStatus {
      * this.
      */
     sharedVolumes?: string[];
+    /** Those among `sharedVolumes` that are in fact another directory or disk of the node. */
+    hostVolumes?: string[];
     /** Includes the `VOLUME` directories of its image. */
     hasAnonymousVolumes?: true;
     /** The image that the container runs. Reported from 0.8.0 on, and only if the spec names it without a digest. */

@@ -64,3 +64,6 @@ export interface CopyAge {
   /** False if the agent has restarted since, and so relies on a clock that may have been set. */
   isCounted: boolean;
 }
+
+/** In the error of a standby that cannot be promoted until it has applied its last round. */
+export const unappliedRound = 'cannot apply the last changes to the copy';

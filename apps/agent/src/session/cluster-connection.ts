@@ -212,6 +212,7 @@ export class ClusterConnection {
       // First, so that a database that was promoted elsewhere is killed before it can be reached again.
       {
         name: 'diverged volumes',
+        sendsNoTraffic: true,
         kinds: ['volume-standbys/diverged'],
         apply: (set) =>
           setDivergedAside(

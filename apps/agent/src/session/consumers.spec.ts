@@ -62,6 +62,15 @@ describe('consumers of assignments', () => {
     expect([routes.calls.length, jobs.calls.length]).to.deep.equal([1, 1]);
   });
 
+  it('acknowledges despite a failing consumer that sends no traffic, and still calls it again', async () => {
+    const { jobs, acknowledged, send } = node();
+    jobs.sendsNoTraffic = true;
+    send({ put: [job] });
+    jobs.calls[0]!.reject(new Error('busy'));
+    while (jobs.calls.length < 2) await turn();
+    expect(acknowledged).to.deep.equal([1]);
+  });
+
   it('calls a failed consumer again, and acknowledges nothing until it succeeds', async () => {
     const { routes, acknowledged, send } = node();
     send({ put: [route] });

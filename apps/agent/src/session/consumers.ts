@@ -10,6 +10,8 @@ export interface Consumer {
   /** The consumer's name in log messages. */
   name: string;
   kinds: readonly AssignmentKind[];
+  /** Its failure does not hold up the acknowledgement, for which updates on all nodes wait. */
+  sendsNoTraffic?: true;
   /**
    * Called after every change to one of `kinds`, even while an earlier call is running. If it rejects, it is retried.
    */
@@ -71,7 +73,7 @@ export class Consumers {
         this.#failing.add(consumer);
         clearTimeout(this.#retry);
         this.#retry = setTimeout(() => this.update(new Set()), retryDelayMs);
-        return false;
+        return consumer.sendsNoTraffic === true;
       },
     );
     this.#attempts.set(consumer, attempt);

@@ -1,6 +1,7 @@
 /** What a task's status says about its container. */
 import type { TaskStatus } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
+import { isOnHost } from '../engine/volumes/host-volumes.js';
 import type { TaskDependencies } from './dependencies.js';
 import { unpinnedImageOf } from './task-image.js';
 import { sharedVolumesOf } from './writable-data.js';
@@ -16,12 +17,16 @@ export function containerStatusOf(
 ): NonNullable<TaskStatus['container']> {
   const image = unpinnedImageOf(images, container.config.image);
   const sharedVolumes = sharedVolumesOf(container);
+  const hostVolumes = container.config.mounts.flatMap((mount) =>
+    mount.type === 'volume' && sharedVolumes.includes(mount.name) && isOnHost(mount) ? mount.name : [],
+  );
   const exposedPorts = exposedPortsOf(container);
   return {
     id: container.config.id,
     pid: container.pid,
     ...(exposedPorts.length > 0 ? { exposedPorts } : {}),
     ...(sharedVolumes.length > 0 ? { sharedVolumes } : {}),
+    ...(hostVolumes.length > 0 ? { hostVolumes } : {}),
     ...(volumes.hasAnonymous(container) ? { hasAnonymousVolumes: true } : {}),
     ...(image && { image }),
     ...(container.exit ? { exitCode: container.exit.exitCode } : {}),

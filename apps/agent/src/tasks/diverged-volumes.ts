@@ -37,12 +37,15 @@ export async function setDivergedAside(
         ),
     );
   await Promise.all(users.map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })));
+  // One volume that cannot be renamed must not keep the others' names.
+  const errors: unknown[] = [];
   for (const { name, keptAs, createdByMs } of diverged)
-    if (await volumes.setAside(name, keptAs, createdByMs))
+    if (await volumes.setAside(name, keptAs, createdByMs).catch((error: unknown) => void errors.push(error)))
       log('warn', 'a standby of this volume was promoted; keeping its data under another name', {
         volume: name,
         keptAs,
       });
+  if (errors.length > 0) throw errors[0];
 }
 
 /**

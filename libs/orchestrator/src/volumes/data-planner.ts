@@ -18,7 +18,7 @@ import { hasEnded, isAssigned } from '../task-predicates.js';
 import { abandonedLeaseOf } from './abandoned-leases.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
 import { isHandingOver } from './handovers.js';
-import { hostPathClaimsOf } from './host-paths.js';
+import { behindVolume, hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
@@ -335,7 +335,7 @@ function howToRecover(view: ClusterView, volume: string): string {
 function howToMove({ kind, name }: Tie, target: string): string {
   return kind === 'volume'
     ? `move the data: enxame volume move ${name} --to ${target}`
-    : `copy ${name} yourself and add the constraint node.hostname==${target}`;
+    : `copy ${name.startsWith(behindVolume) ? 'the files ' : ''}${name} yourself and add the constraint node.hostname==${target}`;
 }
 
 function waitForFormerHome(view: ClusterView, volumes: readonly TaskVolume[]): DataPlacement | undefined {

@@ -4,6 +4,7 @@
  */
 import { standbysFeature, type ClusterView, type NodeId, type Task } from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
+import { hostPathClaimsOf } from './host-paths.js';
 import { isPerNode } from './pins.js';
 import { standbyOwners } from './standby-groups.js';
 import { standbys } from './standbys.js';
@@ -23,6 +24,9 @@ function volumesHandedOver(view: ClusterView, task: Readonly<Task>, nodeId: Node
   const volumes = [...owners].flatMap(([name, owner]) =>
     own.some((each) => owners.get(each) === owner) && !volumeHomes.rows(view).get(name)?.isShared ? name : [],
   );
+  // Volumes that bind a host path get no standby, so their task can only stay.
+  if (own.length > 0 && volumes.length === 0)
+    return hostPathClaimsOf(view, task).some(({ node }) => isNode(view, node, nodeId)) ? own : [];
   // A service that had a copy before the label pinned the volume is tied to that one.
   const spec = view.services.get(task.serviceId)?.spec;
   const hasOwnCopy = (name: string): boolean =>
@@ -54,6 +58,8 @@ export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string 
   if (task.status.state !== 'running' || !isDrained(view, task.nodeId)) return undefined;
   const volumes = volumesHandedOver(view, task, task.nodeId);
   if (volumes.length === 0) return undefined;
+  if (volumeHomes.rows(view).get(volumes[0]!)?.isShared)
+    return `the node is drained, but volume ${volumes[0]} is on a host path, which no standby copies`;
   const apart = volumes.find((name) => !isOn(view, name, task.nodeId));
   if (apart !== undefined)
     return `the node is drained, but volume ${apart} is on another node, so no standby can take over (see enxame status)`;

@@ -22,12 +22,16 @@ import {
   isNode,
   referenceTo,
   resolveNode,
+  volumeHomes,
   type HostPath,
   type NodeReference,
 } from './tables.js';
 
 /** System paths, which exist on every machine and hold no service data. */
-const systemPaths = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)\//;
+export const systemPaths = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)\//;
+
+/** Stands for the path, which the leader does not know, in a claim for a volume that binds one. */
+export const behindVolume = 'behind volume ';
 
 export interface HostPathClaim {
   /** The ID of the service's own row in `hostPaths`. */
@@ -42,7 +46,7 @@ export interface HostPathClaim {
 /** `chosen`: rows that are planned, but not stored yet. */
 export function hostPathClaimsOf(
   view: ClusterView,
-  task: Readonly<Task>,
+  task: Pick<Task, 'id' | 'serviceId' | 'revisionId' | 'slot' | 'nodeId'> & Partial<Pick<Task, 'status'>>,
   chosen: readonly Draft<HostPath>[] = [],
 ): HostPathClaim[] {
   const spec = view.services.get(task.serviceId)?.spec;
@@ -54,9 +58,9 @@ export function hostPathClaimsOf(
       ? !excludesByName(constraints, node)
       : satisfiesConstraints(known, constraints);
   };
-  return dataMountsOf(view, task).flatMap(({ key, isWritable }) => {
-    const path = key.slice('bind:'.length);
-    if (!isWritable || !key.startsWith('bind:') || systemPaths.test(path)) return [];
+  return dataMountsOf(view, task).flatMap(({ key, isWritable, localVolume }) => {
+    const path = localVolume === undefined ? key.slice('bind:'.length) : `${behindVolume}${localVolume}/`;
+    if (!isWritable || !(localVolume || key.startsWith('bind:')) || systemPaths.test(path)) return [];
     const prefix = `${spec.Labels?.[stackLabel] ?? ''}:${path}:`;
     const id = prefix + spec.Name;
     if (!hasPinLabel(spec) && hostPaths.rows(view).get(id) === undefined) return [];
@@ -64,6 +68,9 @@ export function hostPathClaimsOf(
       .rows(view)
       .startingWith(prefix)
       .toSorted((a, b) => b.version - a.version);
+    // Only its node knows that a volume which was created beforehand binds a host path.
+    const isKnown = stored.length > 0 && volumeHomes.rows(view).get(localVolume ?? '')?.isShared;
+    if (localVolume && !isKnown && !task.status?.container?.hostVolumes?.includes(localVolume)) return [];
     const rows = [
       ...chosen.filter((row) => row.id.startsWith(prefix)),
       ...stored.filter((row) => counts(view, row)),
@@ -119,10 +126,18 @@ export function planHostPaths(view: ClusterView, services: Iterable<ServiceId>):
       );
     const node = view.nodes.get(task?.nodeId ?? '');
     if (task === undefined || node === undefined) continue;
-    for (const { id } of hostPathClaimsOf(view, task)) {
+    for (const { id, path } of hostPathClaimsOf(view, task)) {
       const row = hostPaths.rows(view).get(id);
       const place = { node: referenceTo(node) };
-      if (row === undefined) changes.set(id, hostPaths.put({ id, ...place }));
+      const { container } = task.status;
+      // The volume has been created again with other options.
+      if (
+        path.startsWith(behindVolume) &&
+        container &&
+        !container.hostVolumes?.includes(path.slice(behindVolume.length))
+      ) {
+        if (row !== undefined) changes.set(id, hostPaths.delete(id));
+      } else if (row === undefined) changes.set(id, hostPaths.put({ id, ...place }));
       else if (row.firstTask !== undefined || !isNode(view, row.node, node.id))
         changes.set(id, hostPaths.patch(row, { ...place, firstTask: undefined }));
     }

@@ -4,7 +4,7 @@ export * from './task-volumes.js';
 export { volumeRule } from './volume-rule.js';
 export { carriesAnonymousVolumes, planReplicaNodes, usesAnonymousVolumes } from './anonymous-volumes.js';
 export { dataPlacementOf, DataPlanner } from './data-planner.js';
-export { hostPathClaimsOf, planHostPaths } from './host-paths.js';
+export { hostPathClaimsOf, planHostPaths, systemPaths } from './host-paths.js';
 export { isPerNode, needsSeveralNodes, pinsVolumes } from './pins.js';
 export { isLostVolume, lostVolumes, planFound } from './lost-volumes.js';
 export { planVolumeHomes } from './record-homes.js';

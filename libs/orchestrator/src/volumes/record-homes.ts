@@ -99,6 +99,16 @@ function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Chan
   const atHome = tasks.filter(({ nodeId }) => isHome(nodeId));
   if (!stored?.isShared && atHome.some(({ status }) => status.container?.sharedVolumes?.includes(volume)))
     fields.isShared = true;
+  // The user has replaced it with a plain volume.
+  const running = tasks.filter((task) => isLive(task) && task.status.container !== undefined);
+  const present = stored?.isShared && view.nodes.get(running[0]?.nodeId ?? '');
+  if (present && (owner !== undefined || isHome(present.id)))
+    if (
+      running.every(
+        ({ nodeId, status }) => nodeId === present.id && !status.container!.sharedVolumes?.includes(volume),
+      )
+    )
+      Object.assign(fields, { isShared: undefined, node: referenceTo(present) });
   if (
     !stored?.hasData &&
     (atHome.length > 0 || locationsOfVolume(view, volume).some(({ node }) => isHome(node.id)))

@@ -295,7 +295,6 @@ class FolderVolumeStore implements VolumeStore {
   }
 
   async #rename(name: string, newName: string): Promise<void> {
-    await this.#refuseMounted(name);
     await rename(join(this.#folder, name), join(this.#folder, newName));
     this.#volumes.delete(name);
     await this.#load(newName);
@@ -310,6 +309,7 @@ class FolderVolumeStore implements VolumeStore {
     const files = await readdir(this.sourceOf(name)).catch(unlessMissing);
     const time = new Date(this.#nowMs()).toISOString().replace(/\D/g, '');
     const keptAs = files?.length ? `${name}-replaced-${time}` : undefined;
+    await this.#refuseMounted(name);
     await (keptAs === undefined ? this.#remove(name) : this.#rename(name, keptAs));
     await rename(staged, join(this.#folder, name));
     await this.#load(name);

@@ -45,6 +45,8 @@ export class LeaseKeeper {
   /** An ordinary renewal tells the leader that the restart is over. */
   #isRestarting = false;
   #diskFault: string | undefined;
+  /** The leader and the standbys wait for a machine that reboots, so they must hear from it even if its disk has failed. */
+  #renewalsOwed = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: KeeperOptions) {
@@ -55,6 +57,7 @@ export class LeaseKeeper {
   start(): void {
     const { stateDir, fences } = this.#options;
     this.#holder = new LeaseHolder(fences, readLeases(stateDir), (volume) => fences.isWritten(volume));
+    if (this.volumes.some((volume) => fences.get(volume) === 0)) this.#renewalsOwed = 2;
     this.renewNow();
   }
 
@@ -112,7 +115,7 @@ export class LeaseKeeper {
   get diskFault(): string | undefined {
     // No standby takes over from a lease that could never be saved, and so has no deadline.
     const isFenced = (volume: string): boolean => this.#options.fences.get(volume) !== undefined;
-    return this.#diskFault !== undefined && this.volumes.some(isFenced)
+    return this.#diskFault !== undefined && this.#renewalsOwed <= 0 && this.volumes.some(isFenced)
       ? `${this.#diskFault}. This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
       : undefined;
   }
@@ -200,6 +203,7 @@ export class LeaseKeeper {
         const sentAtMs = fences.nowMs();
         const answer = await cluster.session?.renewLeases(renewal);
         if (answer === undefined) throw new Error('no leader has answered');
+        this.#renewalsOwed--;
         mustConfirm = this.#holder.leaderAnswered(answer, renewal, sentAtMs);
         if (!this.#holder.isSaved)
           this.#attempt('save the leases', () => this.#save().then(() => this.renewNow()));

@@ -10,16 +10,19 @@ import { defaultUnpackProgram } from '#libs/images';
 import { Grants, Witness } from '#libs/leases';
 import {
   copyDamage,
+  describeError,
   EnxameError,
+  errorCodeOf,
   formatBytes,
   promotedAlready,
+  unappliedRound,
   type CopiedVolume,
   type CopyAge,
 } from '#libs/model';
-import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
+import { mountedPaths, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
 import { spawn } from 'node:child_process';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
-import { readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
@@ -268,6 +271,8 @@ export class StandbyStore {
           labels: isOriginal ? requireIdle(this.#deps, name).labels : {},
         };
       });
+      for (const { name, isOriginal } of copies)
+        if (isOriginal) await makeReusable(volumes.get(name)!.source);
       makeFolderSync(join(folder, '_data'));
       for (const { name, isOriginal } of copies) if (isOriginal) await volumes.takeOut(name, copyOf(name));
       // The last writes of the tasks may still be in memory only.
@@ -306,6 +311,19 @@ export class StandbyStore {
   }
 }
 
+/** Rounds overwrite a standby and may delete it, which must never reach a user's other file system. */
+async function makeReusable(source: string): Promise<void> {
+  // An earlier attempt has moved it.
+  if (!existsSync(source)) return;
+  const path = await realpath(source);
+  const hasMount = [...(await mountedPaths())].some((each) => `${each}/`.startsWith(`${path}/`));
+  if (hasMount || (await lstat(source)).isSymbolicLink())
+    throw new EnxameError('conflict', `${source} is a link, or has a file system mounted in it`);
+  const program = spawn(defaultUnpackProgram(), ['unlock', source], { env: {} });
+  program.stdout.resume();
+  await finished(program, new AbortController().signal);
+}
+
 async function readState(folder: string): Promise<State> {
   try {
     return JSON.parse(await readFile(join(folder, 'state.json'), 'utf8')) as State;
@@ -323,7 +341,9 @@ async function settle(folder: string, { isFirstTry = false } = {}): Promise<Stat
   const { hasJournal, ...state } = await readState(folder);
   const journal = join(folder, 'journal');
   if (hasJournal) {
-    await apply(folder, createReadStream(journal), new AbortController().signal);
+    await apply(folder, createReadStream(journal), new AbortController().signal).catch((error: unknown) => {
+      throw new EnxameError(errorCodeOf(error), `${unappliedRound}: ${describeError(error)}`);
+    });
     state.outline = await outlineOf(folder);
     // No outline covers the time since a crash, so the next round must compare the files.
     if (!isFirstTry) state.roundId = undefined;

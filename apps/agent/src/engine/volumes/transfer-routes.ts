@@ -12,12 +12,13 @@ import {
   type TransferFacts,
   type VolumeUser,
 } from '#libs/model';
-import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
+import { volumeSource, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
 import { IsBoolean, IsObject, IsOptional, IsString } from 'class-validator';
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { spareBytes } from './disk-space.js';
+import { hasOwnMount, isOnHost } from './host-volumes.js';
 import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
@@ -127,6 +128,7 @@ async function readFacts(
   const { labels, moveId, source, notes: { movedTo } = {} } = volume;
   const diskBytes = facts.isLocal ? await diskUsage(source, signal) : 0;
   const hasNoDirectory = facts.isLocal && !existsSync(source);
+  const isMountPoint = facts.isLocal && !hasNoDirectory && (await hasOwnMount(source).catch(() => false));
   const isEmpty = hasNoDirectory || (facts.isLocal && (await readdir(source)).length === 0);
   return {
     freeBytes,
@@ -135,6 +137,8 @@ async function readFacts(
       labels,
       diskBytes,
       isEmpty,
+      ...(!facts.isLocal && isOnHost(volumeSource(volume)) && { isOnHost: true }),
+      ...(isMountPoint && { isMountPoint }),
       ...(hasNoDirectory && { hasNoDirectory }),
       createdAtMs: volume.createdAtMs,
       ...(moveId ? { moveId } : {}),

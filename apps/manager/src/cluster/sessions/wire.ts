@@ -227,6 +227,9 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
               ...(Array.isArray(container.exposedPorts)
                 ? { exposedPorts: container.exposedPorts.slice(0, exposedPortsMax).filter(isPort) }
                 : {}),
+              ...(Array.isArray(container.hostVolumes) && {
+                hostVolumes: container.hostVolumes.slice(0, namesMax).map((name) => text(name)),
+              }),
               ...(Array.isArray(container.sharedVolumes)
                 ? { sharedVolumes: container.sharedVolumes.slice(0, namesMax).map((name) => text(name)) }
                 : {}),

@@ -60,6 +60,19 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     expect([cluster.standby, cluster.findings]).to.deep.equal(['n2', []]);
   });
 
+  it('a volume on a disk of its own does, even without tasks', () => {
+    const { spec: own } = [...view().services.all()][0]!;
+    const VolumeOptions = { DriverConfig: { Options: { type: 'ext4', device: '/dev/sdb1' } } };
+    const Mounts = [{ Type: 'volume' as const, Source: 'big', Target: '/big', VolumeOptions }];
+    update(own.Name, () => ({
+      Mode: { Replicated: { Replicas: 0 } },
+      TaskTemplate: { ContainerSpec: { Image: 'db', Mounts } },
+    }));
+    expect(whyUnsuitable(view(), [...view().services.all()], view().nodes.get('n2')!)).to.include(
+      '/dev/sdb1',
+    );
+  });
+
   it("a jump of the leader's clock does not, nor does it hide the next promotion", async () => {
     cluster.clockErrorMs = 600_000;
     expect(await homeAfterLoss()).to.equal('n2');

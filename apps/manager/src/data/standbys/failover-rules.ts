@@ -81,7 +81,7 @@ function whyNoRoom(
   { failure, node }: Readonly<Standby>,
 ): string | undefined {
   if (failure?.isFull)
-    return `the disk of node ${node!.hostname} ${isDiskFailure(failure.error) ? 'has failed' : 'is full'}`;
+    return `the disk of node ${node!.hostname} ${isDiskFailure(failure.error) ? 'has failed' : /space|fill/.test(failure.error) ? 'is full' : 'does not take the changes'}`;
   const crowded = whyCrowded(view, group, resolveNode(view, node!)!);
   return obstacleOf({ failure }) ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
 }

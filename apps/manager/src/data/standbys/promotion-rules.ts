@@ -25,7 +25,6 @@ import {
   replacedVolumesOf,
   resolveNode,
   standbys,
-  usesAnonymousVolumes,
   volumeDataOf,
   volumeMoves,
   type Lease,
@@ -44,6 +43,7 @@ import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
 import { obstacleOf, takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
+import { uncopiedDataOf } from './uncopied-data.js';
 import {
   groupsOf,
   isRebooting,
@@ -122,11 +122,8 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
   const { restarting, waits } = outcomeFor(view, group?.services ?? services, request);
   const plan = { services: restarting, copiedAtMs: row.copy.atMs };
   const leftBehind = services
-    .filter(({ id }) => usesAnonymousVolumes(view, id))
-    .map(
-      ({ spec }) =>
-        `the anonymous volumes of ${spec.Name} are not copied, and stay on ${source.home.hostname}`,
-    );
+    .flatMap((service) => uncopiedDataOf(view, service, source.state === 'usable'))
+    .map((data) => `${data} are not copied, and stay on ${source.home.hostname}`);
   if (source.state === 'usable') {
     if (obstacle !== undefined) throw refuse(cannotRun);
     const [job] = jobsCutShortBy(view, services);
@@ -138,7 +135,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       ...plan,
       request: { ...request, cause: 'request' },
       needsOldNodeOff: false,
-      warnings: waits,
+      warnings: [...leftBehind, ...waits],
     };
   }
   const stranded = strandedOutcome(view, { group, services }, node);

@@ -7,6 +7,7 @@ import {
   formatBytes,
   isWanted,
   promotedAlready,
+  unappliedRound,
   type Change,
   type ClusterStore,
   type CopyAge,
@@ -33,6 +34,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { CopyAges } from './copy-ages.js';
+import { FailedStops } from './failed-stops.js';
 import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
 import { imageErrorLine, imageOf } from './image-errors.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
@@ -90,6 +92,7 @@ export class StandbyJobs {
   /** By standby: the revisions whose images were last pulled, and when to look again. */
   readonly #pulls = new Map<string, { revisions: string; untilMs: number }>();
   readonly #endings = new LeaseEndings();
+  readonly #stops = new FailedStops(() => this.#deps.steadyClock.nowMs());
 
   constructor(deps: JobDependencies) {
     this.#deps = deps;
@@ -167,7 +170,10 @@ export class StandbyJobs {
       return [...changes, standbys.patch(row, { failure: { ...row.failure!, atMs: clock.nowMs() } })];
     const isFull =
       kind !== 'place' &&
-      (code === 'resource-exhausted' || error.includes('No space left on device') || isDiskFailure(error));
+      (code === 'resource-exhausted' ||
+        error.includes('No space left on device') ||
+        error.includes(unappliedRound) ||
+        isDiskFailure(error));
     const failure = {
       atMs: clock.nowMs(),
       error,
@@ -357,6 +363,8 @@ export class StandbyJobs {
       // Even if the handover is refused, this copy may be all that is left of a machine that shuts down.
       const sendsFirst = isShuttingDown();
       if (sendsFirst) await catchUp();
+      else if (promotions.rows(store.view()).get(job.standbyId)?.cause === 'drain')
+        this.#stops.requireTurn(job.standbyId);
       for (const node of [from, to])
         for (const name of group.volumes)
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
@@ -371,9 +379,11 @@ export class StandbyJobs {
       await lock.stopTasks([from, to], async () => {
         if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
       });
-      const lastRound = await this.#sendRound(job, 'last', signal);
-      await sendAnonymousVolumes(nodes, store.view(), job, signal);
-      await this.#promote(job, lock, group.volumes, { lastRound });
+      await this.#stops.attempt(job.standbyId, async () => {
+        const lastRound = await this.#sendRound(job, 'last', signal);
+        await sendAnonymousVolumes(nodes, store.view(), job, signal);
+        await this.#promote(job, lock, group.volumes, { lastRound });
+      });
     });
   }
 

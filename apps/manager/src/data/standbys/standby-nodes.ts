@@ -1,6 +1,15 @@
 /** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
-import { features, isTerminal, isWanted, standbysFeature, type ClusterView, type Node } from '#libs/model';
 import {
+  features,
+  isTerminal,
+  isWanted,
+  standbysFeature,
+  type ClusterView,
+  type Node,
+  type TaskId,
+} from '#libs/model';
+import {
+  dataMountsOf,
   dataNodesOf,
   hasTemplatedMounts,
   hostPathClaimsOf,
@@ -67,9 +76,12 @@ export function whyOneCannotRun(
     const refusal = whyNodeRefuses(view, { serviceId, revisionId, ...(own && { id: own.id }) }, ready);
     // Ignore `enxame.near`, because the service that it names may move to this node too.
     if (refusal !== undefined && refusal.filter !== 'near') return `${refusal.reason} (service ${spec.Name})`;
-    const claim = view
-      .tasksOfService(serviceId)
-      .filter(isWanted)
+    // A service without tasks keeps its ties.
+    const next = { id: '' as TaskId, serviceId, revisionId, slot: 1 };
+    const disk = dataMountsOf(view, next).find(({ key }) => key.startsWith('device:/dev/'));
+    if (disk !== undefined)
+      return `service ${spec.Name} also has a volume on the disk ${disk.key.slice('device:'.length, -1)}, which is not copied`;
+    const claim = [next, ...view.tasksOfService(serviceId).filter(isWanted)]
       .flatMap((task) => hostPathClaimsOf(view, task))
       .find((each) => each.isOwn && !isNode(view, each.node, node.id));
     if (claim !== undefined)

@@ -34,7 +34,9 @@ import { rebootWarning } from './promotion-rules.js';
 import { splitOf } from './split-groups.js';
 import { isInactive, takesTasks, whyTooOld } from './standby-nodes.js';
 import { activation, whyStranded } from './stranded-standbys.js';
+import { uncopiedDataOf } from './uncopied-data.js';
 import {
+  groupsIn,
   groupsOf,
   isUp,
   labelledServices,
@@ -233,7 +235,16 @@ export function standbyFindings(view: ClusterView, nowMs: number): Identified[] 
       const what = `Service ${name} has the label ${serviceLabels.standby.intervalMs.name}, but no named volume on its node's own disk.`;
       return about('standby', { type: 'service', name }, { ...problem(what), service: name });
     });
-  return [...ofVolumes, ...idle, ...divergedFindings(view)];
+  // Admission cannot warn a new service, because only its node reads the image.
+  const uncopied = groupsIn(view)
+    .flatMap(({ services }) => services)
+    .flatMap((service) => {
+      const [name, data] = [service.spec.Name, uncopiedDataOf(view, service)];
+      if (data.length === 0) return [];
+      const what = `The standby leaves out ${data.join(' and ')}. If that is data which must outlive its node, mount a named volume there.`;
+      return about('standby', { type: 'service', name }, { ...advice(what), service: name }, 'uncopied');
+    });
+  return [...ofVolumes, ...idle, ...uncopied, ...divergedFindings(view)];
 }
 
 function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found | undefined {

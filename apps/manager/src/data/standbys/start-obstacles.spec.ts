@@ -3,17 +3,22 @@ import { expect } from 'chai';
 import { findObstacle } from './start-obstacles.js';
 
 describe("a volume of the same name on a standby's node", () => {
-  const obstacleWith = (user: object) =>
+  const obstacleWith = (user: object, more = {}) =>
     findObstacle(
       {
         ask: async () => null,
-        facts: async () => ({ volume: { users: [{ name: 'look', ...user }] } }),
+        facts: async () => ({ volume: { users: [{ name: 'look', ...user }], ...more } }),
       } as never,
       { group: { volumes: ['rows'], services: [] }, to: { hostname: 'n2' } } as never,
       new AbortController().signal,
     );
 
-  it('is an obstacle only while a plain container runs with it', async () => {
+  it('is an obstacle if it cannot be set aside', async () => {
+    for (const more of [{ isLocal: false }, { isMountPoint: true }])
+      expect(await obstacleWith({}, more)).to.contain('it has another volume named rows');
+  });
+
+  it('is otherwise an obstacle only while a plain container runs with it', async () => {
     expect(await obstacleWith({ isRunning: true })).to.contain('n2: container look uses');
     expect(await obstacleWith({ isRunning: false })).to.equal(undefined);
     expect(await obstacleWith({ isRunning: true, taskId: 't' })).to.equal(undefined);
@@ -31,4 +36,27 @@ describe('a handover', () => {
     );
     expect(asked).to.include('?start=1').and.include('"paths":["/dev/ttyUSB0"]');
   });
+});
+
+describe('a volume that was created with options', () => {
+  const table: [home: object, standby: object | undefined, obstacle: RegExp][] = [
+    [{ isOnHost: true }, { isLocal: false }, /is not copied/],
+    [{}, undefined, /must first be created/],
+    [{}, { isLocal: true }, /must first be created/],
+    [{}, { isLocal: false }, /^none$/],
+  ];
+  for (const [home, standby, expected] of table)
+    it(`is judged from ${JSON.stringify([home, standby])}`, async () => {
+      const spec = { TaskTemplate: { ContainerSpec: { Mounts: [{ Type: 'volume', Source: 'files' }] } } };
+      const obstacle = await findObstacle(
+        { ask: async () => null, facts: async (node: object) => node } as never,
+        {
+          group: { volumes: [], services: [{ spec }] },
+          from: { volume: home },
+          to: { volume: standby },
+        } as never,
+        new AbortController().signal,
+      );
+      expect(obstacle ?? 'none').to.match(expected);
+    });
 });

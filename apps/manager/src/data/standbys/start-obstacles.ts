@@ -1,6 +1,6 @@
 /** Asks a standby's node what would keep the services from starting there. */
 import { errorCodeOf, hostConfigLabel, type ServiceSpec } from '#libs/model';
-import { isPerNode, type NodeReference } from '#libs/orchestrator';
+import { fixedVolumesOf, isPerNode, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { cannotStart } from './standby-nodes.js';
 import type { VolumeGroup } from './volume-groups.js';
@@ -8,16 +8,33 @@ import type { VolumeGroup } from './volume-groups.js';
 /** The scheduler knows neither host paths nor the ports of other programs, and a pinned task cannot try another node. */
 export async function findObstacle(
   nodes: Pick<NodeVolumes, 'ask' | 'facts'>,
-  { kind, standbyId, group, to }: { kind?: string; standbyId: string; group: VolumeGroup; to: NodeReference },
+  {
+    kind,
+    standbyId,
+    group,
+    from,
+    to,
+  }: { kind?: string; standbyId: string; group: VolumeGroup; from: NodeReference; to: NodeReference },
   signal: AbortSignal,
 ): Promise<string | undefined> {
   for (const name of group.volumes) {
-    const { users = [] } = (await nodes.facts(to, name, signal)).volume ?? {};
+    const { users = [], isLocal, isMountPoint } = (await nodes.facts(to, name, signal)).volume ?? {};
+    if (isLocal === false || isMountPoint)
+      return `${cannotStart} ${to.hostname}: it has another volume named ${name}, ${isMountPoint ? 'on a disk of its own. Unmount or unlink that' : 'with a plugin or a device. Remove that'}`;
     const user = users.find(({ isRunning, taskId }) => isRunning && taskId === undefined);
     if (user)
       return `${cannotStart} ${to.hostname}: container ${user.name} uses another volume named ${name}`;
   }
   const specs = group.services.flatMap(({ spec }) => (isPerNode(spec) ? [] : spec));
+  // A volume that was created beforehand with options is not copied, and the node would create a plain one instead.
+  for (const [name, isWritable] of specs.flatMap(({ TaskTemplate }) => [...fixedVolumesOf(TaskTemplate)])) {
+    const { volume } = group.volumes.includes(name) ? {} : await nodes.facts(from, name, signal);
+    if (volume === undefined || volume.isLocal) continue;
+    if (volume.isOnHost && isWritable)
+      return `${cannotStart} ${to.hostname}: volume ${name} is on a host path or another disk of ${from.hostname}, which is not copied`;
+    if ((await nodes.facts(to, name, signal)).volume?.isLocal !== false)
+      return `${cannotStart} ${to.hostname}: volume ${name} must first be created there, with the options that it has on ${from.hostname}`;
+  }
   // The node maps templates, sockets and Docker's own directories to other paths.
   const paths = specs
     .flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? [])

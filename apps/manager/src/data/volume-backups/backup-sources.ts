@@ -15,13 +15,14 @@ import {
 } from '#libs/model';
 import {
   dataMountsOf,
-  fixedVolumesOf,
-  hasTemplatedMounts,
   dataNodesOf,
   distinctNodes,
   dumpVolumeOf,
-  isPerNode,
+  fixedVolumesOf,
+  hasTemplatedMounts,
+  homeOf,
   isLostVolume,
+  isPerNode,
   lostVolumes,
   resolveNode,
   servicesMounting,
@@ -52,7 +53,13 @@ export function volumeSetsOf(view: ClusterView, service: Readonly<Service>): str
 
 /** Volumes that look local in the spec, but that a node has reported as a device, a network share or a plugin's. */
 export function sharedVolumesOf(view: ClusterView, { id, spec }: Readonly<Service>): string[] {
-  const reported = view.tasksOfService(id).flatMap(({ status }) => status.container?.sharedVolumes ?? []);
+  // Earlier tasks may have had another volume of that name.
+  const reported = view
+    .tasksOfService(id)
+    .filter(({ status }) => status.container)
+    .sort((a, b) => Number(isWanted(b)) - Number(isWanted(a)) || b.version - a.version)
+    .flatMap((task, at) => (at === 0 || isWanted(task) ? (task.status.container!.sharedVolumes ?? []) : []))
+    .filter((name) => !homeOf(view, name)?.hasData);
   const recorded = [...fixedVolumesOf(spec.TaskTemplate).keys()].filter(
     (name) => volumeHomes.rows(view).get(name)?.isShared,
   );

@@ -4,10 +4,11 @@ import {
   isActiveMove,
   lostSecondsOf,
   promotions,
+  usersOf,
   volumeMoves,
+  withDrillsOfDetail,
   type Promotion,
   type VolumeMove,
-  withDrillsOfDetail,
 } from '#libs/orchestrator';
 import {
   backupOperations,
@@ -15,6 +16,7 @@ import {
   type BackupOperation,
   type BackupRecord,
 } from '../../data/volume-backups/tables.js';
+import { uncopiedDataOf } from '../../data/standbys/uncopied-data.js';
 
 export interface VolumeWork {
   volume: string;
@@ -30,7 +32,7 @@ export function describeVolumeWork(change: AppliedChange, view: ClusterView): Vo
   const changes = [change];
   return [
     ...volumeMoves.changesIn({ changes }).flatMap(ofMove),
-    ...promotions.changesIn({ changes }).flatMap(ofPromotion),
+    ...promotions.changesIn({ changes }).flatMap((each) => ofPromotion(view, each)),
     ...backupRecords.changesIn({ changes }).flatMap((record) => [...ofRecord(record)]),
     ...backupOperations.changesIn({ changes }).flatMap(ofRestore),
   ].map((work) => ({ ...work, service: work.service ?? serviceWith(view, work.volume) }));
@@ -51,16 +53,18 @@ function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
   return [{ volume, message: `${subject} ${state === 'done' ? 'is complete' : 'started'}.` }];
 }
 
-function ofPromotion({ before, after }: RowChange<Promotion>): VolumeWork[] {
+function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>): VolumeWork[] {
   if (after === undefined || after.state === before?.state || after.state === 'running') return [];
   const { volumes, from, to, state, error = '', loss, isAutomatic } = after;
   const volume = volumes[0]!;
   const subject = `The standby of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')} on ${to.hostname}`;
   if (state === 'failed') return [{ volume, message: `${subject} could not be promoted.`, error }];
   const promoted = `${subject} has taken over from ${from.hostname}${isAutomatic ? ' by itself, because that node is down' : ''}.`;
-  if (loss === undefined) return [{ volume, message: `${promoted} Nothing was lost.` }];
+  const uncopied = usersOf(view, volumes).flatMap((service) => uncopiedDataOf(view, service, !loss));
+  const rest = uncopied.length > 0 ? ` The standby did not include ${uncopied.join(' or ')}.` : '';
+  if (loss === undefined) return [{ volume, message: `${promoted} Nothing was lost.${rest}` }];
   const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
-  const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.`;
+  const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.${rest}`;
   return [{ volume, message, alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }];
 }
 

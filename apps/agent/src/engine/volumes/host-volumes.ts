@@ -1,0 +1,34 @@
+/** Tells a volume on another of this node's directories or disks from one that other nodes can mount too. */
+import { mountedPaths, type volumeSource } from '#libs/runtime';
+import { readFileSync } from 'node:fs';
+import { realpath, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+
+/** File systems whose files do not belong to one node, or do not last. */
+const unowned =
+  /^(nfs|cifs|smb|ceph|gfs2|ocfs2|lustre|gpfs|beegfs|glusterfs|9p|virtiofs|autofs|tmpfs|fuse(\.|$))/;
+
+/** For a volume with a plugin or options. It reads the mount table, because `statfs` hangs with a lost NFS server. */
+export function isOnHost(
+  { source, filesystem, driver }: ReturnType<typeof volumeSource>,
+  readMounts = (): string => readFileSync('/proc/self/mounts', 'utf8'),
+): boolean {
+  if (driver !== undefined) return false;
+  if (filesystem !== undefined) return !unowned.test(filesystem.type);
+  const path = `${source.replaceAll(' ', '\\040')}/`;
+  const [, , type = ''] =
+    readMounts()
+      .split('\n')
+      .map((line) => line.split(' '))
+      .filter(([, target]) => target === '/' || path.startsWith(`${target}/`))
+      .sort((a, b) => a[1]!.length - b[1]!.length)
+      .at(-1) ?? [];
+  return !unowned.test(type);
+}
+
+/** True if somebody has mounted or linked a disk in place of a plain volume's directory. It cannot be renamed then. */
+export async function hasOwnMount(source: string): Promise<boolean> {
+  const [mounted, folder] = [await mountedPaths(), await realpath(dirname(source))];
+  if (mounted.has(folder) || mounted.has(`${folder}/_data`)) return true;
+  return (await stat(source)).dev !== (await stat(folder)).dev;
+}
