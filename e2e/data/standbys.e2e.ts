@@ -163,6 +163,9 @@ describe('a database with a standby', function () {
     );
     expect(notice.message).to.contain(`At most ${lostSeconds} seconds of writes were lost`);
     expect(notice.message).to.contain('did not include the anonymous volumes of web');
+    // This node still has the one from before the drain.
+    const [web] = await cluster.allRunning('web', 1, waitMs);
+    expect(readdirSync(`/proc/${web!.Status.ContainerStatus!.PID}/root/cache`)).to.deep.equal([]);
   });
 
   it("kills the old node's database when that node returns, keeps its data, and makes it the standby", async () => {

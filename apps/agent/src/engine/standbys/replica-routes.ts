@@ -24,6 +24,11 @@ export function replicaRoutes(deps: Omit<TransferDependencies, 'log'>): Route[] 
       );
   return [
     slowRoute('GET', '/:name/replica-volumes', async (serviceId) => volumesOf(serviceId)),
+    // The volumes stay until a prune.
+    slowRoute('POST', '/:name/disown-replica-volumes', async (serviceId) => {
+      for (const { name } of volumesOf(serviceId)) await volumes.note(name, { replica: undefined });
+      return null;
+    }),
     // Makes the staged copy the replica's volume. If the replica left a volume here earlier, that one stays until a
     // prune.
     slowRoute('POST', '/:name/replica-volume', async (name, request) => {

@@ -1,8 +1,25 @@
 /** A handover takes the services' anonymous volumes along. They have no standby, so they are copied whole while the tasks are stopped. */
 import { describeError, type ClusterView, type ReplicaVolume } from '#libs/model';
-import { needsSeveralNodes, usesAnonymousVolumes, type NodeReference } from '#libs/orchestrator';
+import { needsSeveralNodes, usersOf, usesAnonymousVolumes, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { VolumeGroup } from './volume-groups.js';
+
+const unlessOlderNode = (error: unknown): Promise<undefined> =>
+  describeError(error).endsWith('page not found') ? Promise.resolve(undefined) : Promise.reject(error);
+
+/** Before a failover. What the replicas left on a former home can be of any age, so they must not start on it. */
+export async function disownAnonymousVolumes(
+  nodes: Pick<NodeVolumes, 'ask'>,
+  view: ClusterView,
+  { volumes, to }: { volumes: readonly string[]; to: NodeReference },
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { id, spec } of usersOf(view, volumes))
+    if (!needsSeveralNodes(spec) && usesAnonymousVolumes(view, id))
+      await nodes
+        .ask({ node: to, method: 'POST', path: `/${id}/disown-replica-volumes`, signal })
+        .catch(unlessOlderNode);
+}
 
 export async function sendAnonymousVolumes(
   nodes: Pick<NodeVolumes, 'ask' | 'copy'>,
@@ -21,9 +38,7 @@ export async function sendAnonymousVolumes(
     const listOn = (node: NodeReference): Promise<ReplicaVolume[] | undefined> =>
       nodes
         .ask<ReplicaVolume[]>({ node, method: 'GET', path: `/${id}/replica-volumes`, signal })
-        .catch((error: unknown) =>
-          describeError(error).endsWith('page not found') ? undefined : Promise.reject(error),
-        );
+        .catch(unlessOlderNode);
     const [volumes, there] = await Promise.all([listOn(from), listOn(to)]);
     if (volumes === undefined || there === undefined) continue;
     for (const { name, ...rest } of volumes) {

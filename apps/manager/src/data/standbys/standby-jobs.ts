@@ -32,7 +32,7 @@ import type { Clock } from '../../timing/clock.js';
 import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
-import { sendAnonymousVolumes } from './anonymous-volumes.js';
+import { disownAnonymousVolumes, sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { CopyAges } from './copy-ages.js';
 import { FailedStops } from './failed-stops.js';
 import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
@@ -404,6 +404,7 @@ export class StandbyJobs {
     return this.#hold(volumes, cancelled, async (lock) => {
       await lock.stopTasks([job.from, job.to]);
       while (hasEndpoint()) await sleep(pollMs, lock.signal);
+      await disownAnonymousVolumes(this.#deps.nodes, store.view(), { volumes, to: job.to }, lock.signal);
       await this.#promote(job, lock, volumes, { endedLeaseId: lease?.id });
     });
   }
