@@ -186,6 +186,15 @@ describe('a database with a standby', function () {
     expect(alerts.notices().filter(({ key }) => key.startsWith('promoted/'))).to.have.length(1);
   });
 
+  it('takes its anonymous volumes along in a move', async () => {
+    const file = async (): Promise<string> =>
+      `/proc/${(await cluster.allRunning('web', 1, waitMs))[0]!.Status.ContainerStatus!.PID}/root/cache/file`;
+    writeFileSync(await file(), 'latest');
+    await enxame(`volume move data uploads --to node-${standby}`);
+    await untilStandby('ready', Date.now());
+    expect(readFileSync(await file(), 'utf8')).to.equal('latest');
+  });
+
   it('is backed up from its new home, and its standby is deleted with the label', async () => {
     await enxame(`backup target set ${directory}/target`);
     await enxame('volume backup data');
@@ -213,12 +222,11 @@ describe('a database with a standby', function () {
     await eventually('the reason', 60_000, async () =>
       (await tryEnxame('status')).stdout.includes('behind volume beside'),
     );
-    await docker('service scale -d alone=1 beside=1');
+    await docker('service scale -d alone=2 beside=1');
     for (const name of names) {
-      await cluster.allRunning(name, 1);
-      expect(await docker(`service ps -f desired-state=running --format {{.Node}} ${name}`)).to.equal(
-        `node-${home}`,
-      );
+      await cluster.allRunning(name, name === 'alone' ? 2 : 1);
+      const nodes = await docker(`service ps -f desired-state=running --format {{.Node}} ${name}`);
+      expect([...new Set(nodes.split('\n'))]).to.deep.equal([`node-${home}`]);
     }
   });
 

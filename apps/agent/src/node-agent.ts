@@ -134,6 +134,8 @@ export class NodeAgent {
       stateDir: config.stateDir,
       fences: runtime.fences,
       cluster: this.#cluster,
+      disksOf: (name) =>
+        (options.volumes.get(name)?.notes?.mounts ?? []).map((path) => options.volumes.sourceOf(name) + path),
       reportDisk: (hasFailed) => this.#gateway.setAway(hasFailed),
       log,
     });

@@ -73,7 +73,11 @@ export class ServiceVolumes {
     this.#reconciler.kick('a task was removed');
   }
 
-  findFault(task: TaskItem, earlier: VolumeFault | undefined): Promise<VolumeFault | undefined> {
+  async findFault(task: TaskItem, earlier: VolumeFault | undefined): Promise<VolumeFault | undefined> {
+    const { volumes } = this.#options;
+    // The user has given up the data, and with it any disk that it was on.
+    for (const { name, mustExist } of task.guardedVolumes ?? [])
+      if (!mustExist && volumes.get(name)?.notes?.mounts) await volumes.note(name, { mounts: undefined });
     return findVolumeFault(this.#options, task.guardedVolumes ?? [], earlier);
   }
 

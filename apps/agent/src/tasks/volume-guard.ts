@@ -1,8 +1,8 @@
 /** The node's last check of a task's pinned volumes. The leader's records may be out of date: after a restore, or with a replaced disk. */
 import type { GuardedVolume, VolumeFault } from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
-import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
+import { lacksItsData } from '../engine/volumes/host-volumes.js';
 
 export interface GuardDependencies {
   volumes: Pick<VolumeStore, 'get'>;
@@ -20,7 +20,7 @@ export async function findVolumeFault(
     const movedTo = volume?.notes?.movedTo;
     if (movedTo !== undefined) return { volume: name, movedTo };
     if (!mustExist) continue;
-    if (volume === undefined || !existsSync(volume.source)) return { volume: name };
+    if (volume === undefined || (await lacksItsData(volume))) return { volume: name };
     const hasReappeared = earlier?.volume === name && earlier.movedTo === undefined;
     if (!hasReappeared || (volume.driver ?? volume.options) !== undefined) continue;
     // If a user is copying the data back, the task must not start on a partial copy.

@@ -124,7 +124,8 @@ export class DependencyGate {
     const node = view.nodes.get(task.nodeId ?? '');
     if (!states.includes(task.status.state) || node?.status.state !== 'ready') return false;
     const settledAtMs = node.updatedAtMs + reconnectSettleMs;
-    if (task.version > node.version || settledAtMs <= nowMs) return true;
+    // A time in the future is from another leader's clock.
+    if (task.version > node.version || Math.abs(nowMs - node.updatedAtMs) >= reconnectSettleMs) return true;
     this.#board.wakeAt(settledAtMs);
     return false;
   }

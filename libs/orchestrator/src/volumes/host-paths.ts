@@ -6,6 +6,7 @@
 import {
   parseConstraint,
   satisfiesConstraints,
+  settingsOf,
   stackLabel,
   type Change,
   type ClusterView,
@@ -50,7 +51,10 @@ export function hostPathClaimsOf(
   chosen: readonly Draft<HostPath>[] = [],
 ): HostPathClaim[] {
   const spec = view.services.get(task.serviceId)?.spec;
-  if (spec === undefined || !keepsEarlierPins(spec) || replicasMaxOf(spec) > 1) return [];
+  if (spec === undefined || !keepsEarlierPins(spec)) return [];
+  // The standby label keeps all replicas on one node, with their volumes.
+  const isSingle = replicasMaxOf(spec) <= 1;
+  if (!isSingle && settingsOf(spec).standby.intervalMs === undefined) return [];
   const constraints = view.revisions.get(task.revisionId)?.taskTemplate.Placement?.Constraints ?? [];
   const allows = ({ node }: Draft<HostPath>): boolean => {
     const known = resolveNode(view, node);
@@ -60,7 +64,8 @@ export function hostPathClaimsOf(
   };
   return dataMountsOf(view, task).flatMap(({ key, isWritable, localVolume }) => {
     const path = localVolume === undefined ? key.slice('bind:'.length) : `${behindVolume}${localVolume}/`;
-    if (!isWritable || !(localVolume || key.startsWith('bind:')) || systemPaths.test(path)) return [];
+    if (!isWritable || !(localVolume || (isSingle && key.startsWith('bind:'))) || systemPaths.test(path))
+      return [];
     const prefix = `${spec.Labels?.[stackLabel] ?? ''}:${path}:`;
     const id = prefix + spec.Name;
     if (!hasPinLabel(spec) && hostPaths.rows(view).get(id) === undefined) return [];

@@ -102,7 +102,11 @@ function planHome(view: ClusterView, volume: string, uses: readonly Use[]): Chan
   // The user has replaced it with a plain volume.
   const running = tasks.filter((task) => isLive(task) && task.status.container !== undefined);
   const present = stored?.isShared && view.nodes.get(running[0]?.nodeId ?? '');
-  if (present && (owner !== undefined || isHome(present.id)))
+  // Another node creates an empty one by itself, so that counts only if the user has sent the service there.
+  const isSent = owner?.spec.TaskTemplate.Placement?.Constraints?.some((each) =>
+    /^node\.(id|hostname)\s*==/.test(each),
+  );
+  if (present && (isSent || isHome(present.id)))
     if (
       running.every(
         ({ nodeId, status }) => nodeId === present.id && !status.container!.sharedVolumes?.includes(volume),

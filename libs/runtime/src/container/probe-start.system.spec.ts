@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { describeError } from '#libs/model';
-import { runtimeOfSuite } from '../testing/runtime-fixture.js';
+import { createLauncherClient } from '../launcher/client.js';
+import { launcherPath, runtimeOfSuite } from '../testing/runtime-fixture.js';
 import { probeStart } from './probe-start.js';
 
 describe('the start probe', function () {
@@ -13,6 +14,24 @@ describe('the start probe', function () {
     await fixture.runtime.probeStart();
     await fixture.runtime.probeStart();
     expect(existsSync(join(fixture.folder, 'state', 'start-probe'))).to.equal(false);
+  });
+
+  it('ends a probe that a killed agent has left', async () => {
+    const folders = { stateDir: join(fixture.folder, 'state'), runDir: join(fixture.folder, 'run') };
+    const launcher = createLauncherClient({
+      binaryPath: launcherPath,
+      socketPath: join(folders.runDir, 'other.sock'),
+      logPath: join(fixture.folder, 'other.log'),
+    });
+    await new Promise((killed) => {
+      void probeStart(
+        { launch: (request) => launcher.launch(request).then(() => new Promise(killed)) },
+        folders,
+      );
+    });
+    await launcher.shutdown();
+    expect(existsSync(join(folders.runDir, 'start-probe.sock'))).to.equal(true);
+    await fixture.runtime.probeStart();
   });
 
   it('reports the kernel error', async () => {

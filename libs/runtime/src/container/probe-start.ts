@@ -3,6 +3,7 @@
  * its own namespaces and an overlay root. It shows whether a failed start is the node's fault or the container's.
  */
 import { EnxameError } from '#libs/model';
+import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LauncherClient } from '../launcher/client.js';
@@ -23,6 +24,14 @@ export async function probeStart(
     join(folder, name),
   ) as [string, string, string, string];
   const shim = { socketPath: join(runDir, 'start-probe.sock'), exitPath: join(folder, 'exit.json') };
+  const end = async (): Promise<void> => {
+    const client = createShimClient(shim);
+    await client.signal(sigkill);
+    await client.wait();
+  };
+  // An agent that was killed may have left its probe running.
+  if (existsSync(shim.socketPath)) await end().catch(() => undefined);
+  await rm(shim.socketPath, { force: true });
   await rm(folder, { recursive: true, force: true });
   try {
     for (const made of [lowerDir, upperDir, workDir, mountPoint]) await mkdir(made, { recursive: true });
@@ -30,9 +39,7 @@ export async function probeStart(
     const operations = planProbe({ lowerDirs: [lowerDir], upperDir, workDir, mountPoint });
     const launched = await launcher.launch({ id: 'start-probe', shim: { ...shim, held: true }, operations });
     if (!launched.ok) throw new EnxameError('failed-precondition', launched.message);
-    const client = createShimClient(shim);
-    await client.signal(sigkill);
-    await client.wait();
+    await end();
   } finally {
     await rm(folder, { recursive: true, force: true });
     await rm(shim.socketPath, { force: true });

@@ -99,6 +99,8 @@ export interface VolumeNotes {
   replica?: { serviceId: string; slot: number; target: string } | undefined;
   /** By service name: the image of the last task that became healthy on these files. */
   images?: Record<string, { id: string; reference: string }>;
+  /** The `mountsIn` the volume at its standby's last round. Without one of them, its data counts as missing. */
+  mounts?: string[] | undefined;
   /** The move that left this copy behind. */
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */

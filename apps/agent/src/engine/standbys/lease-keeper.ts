@@ -18,6 +18,8 @@ interface KeeperOptions {
   cluster: ClusterAccess;
   /** Called before each renewal, with whether there is a `diskFault`. */
   reportDisk?(hasFailed: boolean): void;
+  /** The mount points in a volume. */
+  disksOf?(volume: string): string[];
   log: Log;
 }
 
@@ -38,6 +40,8 @@ export class LeaseKeeper {
   /** What is under way, and what has failed since it last succeeded. */
   readonly #busy = new Set<string>();
   readonly #failing = new Set<string>();
+  /** The volumes' own disks that have been writable. Any other may be read-only on purpose. */
+  readonly #writable = new Set<string>();
   #holder!: LeaseHolder;
   #isOffered = false;
   #isStopped = false;
@@ -190,7 +194,13 @@ export class LeaseKeeper {
   /** The volumes may be on another disk than the containers. */
   async #checkDisk(): Promise<void> {
     const { stateDir } = this.#options;
-    this.#diskFault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));
+    let fault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));
+    for (const disk of this.volumes.flatMap((name) => this.#options.disksOf?.(name) ?? [])) {
+      const own = await faultOfDisk(disk);
+      if (own === undefined) this.#writable.add(disk);
+      else if (this.#writable.has(disk)) fault ??= own;
+    }
+    this.#diskFault = fault;
     if (this.diskFault !== undefined) throw new Error(this.diskFault);
   }
 

@@ -1,16 +1,15 @@
 /** Finds what keeps this node from running any container, before a database depends on it. */
 import { describeError } from '#libs/model';
 import { statfsSync } from 'node:fs';
-import { statfs, utimes } from 'node:fs/promises';
+import { chown, statfs } from 'node:fs/promises';
 
 /** With less than this, only a test start can tell. */
 const ampleBytes = 16 * 2 ** 20;
 const ampleFiles = 100;
 
-/** Setting a directory's times needs no free space. */
+/** A change of owner that changes nothing still writes the inode, needs no free space, and keeps a user's times. */
 export async function faultOfDisk(directory: string): Promise<string | undefined> {
-  const now = new Date();
-  const code = await utimes(directory, now, now).catch((error: NodeJS.ErrnoException) => error.code);
+  const code = await chown(directory, -1, -1).catch((error: NodeJS.ErrnoException) => error.code);
   return code === 'EROFS' || code === 'EIO'
     ? `the disk of ${directory} has failed or is read-only (${code})`
     : undefined;
@@ -28,10 +27,13 @@ export function startCheck(
     const { bavail, bsize, files, ffree } = await statfs(stateDir);
     const isTight = bavail * bsize < ampleBytes || (files > 0 && ffree < ampleFiles);
     if (isDemanded || fault !== undefined || isTight)
-      fault = await probeStart().then(
-        () => undefined,
-        (error: unknown) => `it cannot start containers: ${describeError(error)}`,
-      );
+      // One failure may be chance, and would end the leases and refuse a shutdown's handover.
+      fault = await probeStart()
+        .catch(probeStart)
+        .then(
+          () => undefined,
+          (error: unknown) => `it cannot start containers: ${describeError(error)}`,
+        );
     return fault;
   };
 }

@@ -15,7 +15,7 @@ describe("an anonymous volume that arrives with a replica's handover", () => {
   it('replaces the volume that the replica left on this node earlier, also after a restart', async () => {
     const volumes = createVolumeStore({ stateDir, nowMs: Date.now, usedBy: () => [] });
     const staging = new VolumeStaging(volumes);
-    const [list, adopt] = replicaRoutes({ volumes, staging, runtime: { list: () => [] } });
+    const [list, , adopt] = replicaRoutes({ volumes, staging, runtime: { list: () => [] } });
     const call = async (route: typeof list, name: string, body?: object): Promise<unknown> => {
       let text = '';
       const output = { write: (line: string) => (text += line), end: () => undefined };

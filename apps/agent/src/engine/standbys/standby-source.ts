@@ -17,6 +17,7 @@ import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { reserveBytesOf } from '../volumes/disk-space.js';
+import { lacksItsData, mountsIn } from '../volumes/host-volumes.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import { copyLive } from '../volumes/snapshots.js';
 import { requireIdle, requireLocal } from '../volumes/transfer-routes.js';
@@ -86,6 +87,7 @@ export class StandbySource {
       if (isNew && (await readdir(source)).length === 0)
         throw new EnxameError('not-found', `volume ${name} was removed and is empty now`);
     }
+    for (const volume of volumes) await this.#followMounts(volume, Object.hasOwn(copiedVolumes, volume.name));
     const sender = this.#senders.get(standbyId);
     const goesOn = sender?.names.join() === names.join() && !sender.follower.isClosed;
     const follows = goesOn ? sender.lastRoundId : undefined;
@@ -111,6 +113,18 @@ export class StandbySource {
     this.#offers.delete(offer.standbyId);
     return (description: Readable | undefined, output: Writable, signal: AbortSignal): Promise<RoundResult> =>
       this.#send(offer, description, output, signal);
+  }
+
+  /** A round must not overwrite the copy with a bare mount point, nor with an empty disk that hides the files. */
+  async #followMounts(volume: LocalVolume, isCopied: boolean): Promise<void> {
+    const { name, source, notes: { mounts: known = [] } = {} } = volume;
+    if (await lacksItsData(volume))
+      throw new EnxameError('not-found', `a disk of volume ${name} is no longer mounted`);
+    const mounts = await mountsIn(source);
+    if (mounts.length === known.length) return;
+    if (isCopied && mounts[0] === '' && (await readdir(source)).every((file) => file === 'lost+found'))
+      throw new EnxameError('conflict', `an empty disk has been mounted on volume ${name}`);
+    await this.#deps.volumes.note(name, { mounts });
   }
 
   async #send(

@@ -1,6 +1,6 @@
 /** Tells a volume on another of this node's directories or disks from one that other nodes can mount too. */
-import { mountedPaths, type volumeSource } from '#libs/runtime';
-import { readFileSync } from 'node:fs';
+import { mountedPaths, type LocalVolume, type volumeSource } from '#libs/runtime';
+import { existsSync, readFileSync } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
@@ -31,4 +31,25 @@ export async function hasOwnMount(source: string): Promise<boolean> {
   const [mounted, folder] = [await mountedPaths(), await realpath(dirname(source))];
   if (mounted.has(folder) || mounted.has(`${folder}/_data`)) return true;
   return (await stat(source)).dev !== (await stat(folder)).dev;
+}
+
+/** Where a plain volume has other disks, such as `/wal`. The empty path is its directory itself. */
+export async function mountsIn(source: string): Promise<string[]> {
+  const path = await realpath(source);
+  const below = [...(await mountedPaths())].filter((each) => each.startsWith(`${path}/`));
+  return [
+    ...((await hasOwnMount(source)) ? [''] : []),
+    ...below.map((each) => each.slice(path.length)).sort(),
+  ];
+}
+
+/** A disk that is not mounted leaves a bare directory, on which a database would start afresh. */
+export async function lacksItsData({
+  source,
+  notes,
+}: Pick<LocalVolume, 'source' | 'notes'>): Promise<boolean> {
+  if (!existsSync(source)) return true;
+  if (!notes?.mounts?.length) return false;
+  const present = await mountsIn(source);
+  return notes.mounts.some((each) => !present.includes(each));
 }

@@ -18,7 +18,7 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { spareBytes } from './disk-space.js';
-import { hasOwnMount, isOnHost } from './host-volumes.js';
+import { hasOwnMount, isOnHost, lacksItsData } from './host-volumes.js';
 import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
@@ -59,7 +59,7 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     slowRoute('PUT', '/:name/copy', receive),
     slowRoute('DELETE', '/:name/copy', (name) => staging.discard(name).then(() => null)),
     slowRoute('POST', '/:name/reinstate', (name) =>
-      volumes.note(name, { movedTo: undefined }).then(() => null),
+      volumes.note(name, { movedTo: undefined, mounts: undefined }).then(() => null),
     ),
     slowRoute('POST', '/:name/commit', async (name, request) => {
       const body = validateBody(CommitDto, await request.json());
@@ -127,9 +127,9 @@ async function readFacts(
   const facts = describe(deps, volume);
   const { labels, moveId, source, notes: { movedTo } = {} } = volume;
   const diskBytes = facts.isLocal ? await diskUsage(source, signal) : 0;
-  const hasNoDirectory = facts.isLocal && !existsSync(source);
+  const hasNoDirectory = facts.isLocal && (await lacksItsData(volume));
   const isMountPoint = facts.isLocal && !hasNoDirectory && (await hasOwnMount(source).catch(() => false));
-  const isEmpty = hasNoDirectory || (facts.isLocal && (await readdir(source)).length === 0);
+  const isEmpty = facts.isLocal && (!existsSync(source) || (await readdir(source)).length === 0);
   return {
     freeBytes,
     volume: {

@@ -61,7 +61,7 @@ export function* standbyRule({ view, spec, before }: RuleInput): Objections {
     container?.Mounts?.some(({ Type, Source }) => Type === 'volume' && !Source) ||
     (before !== undefined && usesAnonymousVolumes(view, before.id));
   if (hasAnonymous && !isJob(spec))
-    yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. A drain takes them along, but they are lost with the node. Mount a named volume there if it holds data`;
+    yield `the standby of ${spec.Name} leaves out its anonymous volumes, such as the image's VOLUME. A drain takes them along, but they are lost with the node. If they hold data, copy it into a named volume, and mount that there`;
   if ([...view.nodes.all()].filter((node) => satisfiesConstraints(node, placement?.Constraints)).length < 2)
     yield `service ${spec.Name} gets no standby until a second node can run it`;
 }

@@ -241,7 +241,7 @@ export function standbyFindings(view: ClusterView, nowMs: number): Identified[] 
     .flatMap((service) => {
       const [name, data] = [service.spec.Name, uncopiedDataOf(view, service)];
       if (data.length === 0) return [];
-      const what = `The standby leaves out ${data.join(' and ')}. If that is data which must outlive its node, mount a named volume there.`;
+      const what = `The standby leaves out ${data.join(' and ')}. If that is data which must outlive its node, copy it into a named volume, and mount that there.`;
       return about('standby', { type: 'service', name }, { ...advice(what), service: name }, 'uncopied');
     });
   return [...ofVolumes, ...idle, ...uncopied, ...divergedFindings(view)];

@@ -26,6 +26,7 @@ import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { planInspected } from '../volume-backups/replaced-data.js';
 import { hasCaughtUp, LiveCopy, NoDirectWay } from './live-copy.js';
 import { canTransfer, checkNodes, checkTarget, checkVolumes, relocate } from './move-rules.js';
+import { movedWith, sendAnonymousVolumes } from '../standbys/anonymous-volumes.js';
 import { NodeVolumes } from './node-volumes.js';
 
 const pollMs = 50;
@@ -117,6 +118,8 @@ export class VolumeMover extends LeaderLoop {
     await this.#update(move, { ...start, copiedBytes: 0, totalBytes: diskBytes }, signal);
     const digest =
       (isLive && (await this.#copyLive(move, signal))) || (await this.#copyStopped(move, signal));
+    const group = { services: movedWith(this.store.view(), move) };
+    await sendAnonymousVolumes(this.nodes, this.store.view(), { standbyId: moveId, group, from, to }, signal);
     // No volume leaves before all are copied, so that a failed copy does not split them.
     this.#copied.add(signal);
     while (!this.#haveOthers(move, this.#copied, isActiveMove)) await sleep(pollMs, undefined, { signal });

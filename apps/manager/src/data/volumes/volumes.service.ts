@@ -265,7 +265,7 @@ export class VolumesService {
       ...planChosen(this.store.view(), volume, { node, copy, nowMs: this.clock.nowMs() }),
     ];
     if (plan().length > 0) await proposeInSequence(this.store, plan);
-    if (copy.movedTo !== undefined) await this.nodes.reinstate(node, volume, signal);
+    if (copy.movedTo !== undefined || copy.hasNoDirectory) await this.nodes.reinstate(node, volume, signal);
   }
 
   /** Returns the volume's recorded node, or else the only node that has the volume. */

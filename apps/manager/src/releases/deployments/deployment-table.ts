@@ -116,6 +116,8 @@ export interface Step {
   wasStopped?: true;
   /** The `programOf` the version that the step found, if that had run once and exited. */
   completedProgram?: string;
+  /** The same, if it may exit for good but was running. */
+  runningProgram?: string;
   /** The targets of the published ports that it takes from a service which served them. */
   inheritedPorts?: number[];
   warnings?: string[];
@@ -320,16 +322,18 @@ export function programOf({ Name, TaskTemplate: { ContainerSpec, RestartPolicy }
   return hash('sha256', JSON.stringify(parts)).slice(0, 16);
 }
 
-/** True if a deployment has seen that this version ran once and exited, although it is no job. */
+/** True if this version, which is no job, had run once and exited when a deployment last saw it. */
 export function hasCompletedBefore(view: ClusterView, version: ServiceSpec | undefined): boolean {
   if (version === undefined || (version.TaskTemplate.RestartPolicy?.Condition || 'any') === 'any')
     return false;
   const program = programOf(version);
-  return historyOf(view, version.Labels?.[stackLabel] ?? '').some(
-    ({ content, steps }) =>
-      steps.some(({ completedProgram }) => completedProgram === program) ||
-      content.services.some(({ spec, hasCompleted }) => hasCompleted && programOf(spec) === program),
-  );
+  for (const { content, steps } of historyOf(view, version.Labels?.[stackLabel] ?? '').reverse()) {
+    if (content.services.some(({ spec, hasCompleted }) => hasCompleted && programOf(spec) === program))
+      return true;
+    const seen = steps.find((step) => (step.completedProgram ?? step.runningProgram) === program);
+    if (seen !== undefined) return seen.completedProgram !== undefined;
+  }
+  return false;
 }
 
 /** The spec with 0 replicas from which an open deployment starts the service. Its proven version may be long retired. */

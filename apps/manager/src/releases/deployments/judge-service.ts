@@ -27,12 +27,12 @@ import {
   rolloutSettings,
   rolloutWaitOf,
   stableVersion,
-  takesRequests,
   TemplateComparison,
 } from '#libs/orchestrator';
 import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { jobsAwaitedBy, type Step } from './deployment-table.js';
 import { hasCrashedSince, replicasOf } from './final-verdict.js';
+import { isServer } from './one-off-services.js';
 import { runsOnce } from './stack-content.js';
 
 export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
@@ -129,7 +129,7 @@ function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boole
   if (wantedReplicas(service) === 0 || !hasCompletedTask(view, service)) return false;
   const { wanted, resting } = replicasOf(view, service);
   const left = view.tasksOfService(service.id).filter(isWanted).length;
-  return (left === 0 || (resting > 0 && left < wanted)) && takesRequests(view, service);
+  return (left === 0 || (resting > 0 && left < wanted)) && isServer(view, service.spec);
 }
 
 /** Judges a global service or job if none of its nodes can take a task. Its rollout would wait for them forever. */

@@ -19,7 +19,11 @@ describe('a service that runs once', () => {
     ['an update that fails', ['deploy m:crash,on-failure p:1'], 'Deployment 2 of shop failed'],
     ['its own rollback', ['deploy m:crash,on-failure,rollback p:1'], 'Deployment 2 of shop failed'],
     ['a cancel', ['deploy m:2,on-failure p:1; run 2; cancel'], 'cancelled'],
-    ['an undo of a version that runs on', ['deploy m:2,on-failure p:1', 'undo'], 'remove m is done'],
+    [
+      'an undo of a version that runs on',
+      ['deploy m:2,on-failure p:1', 'undo'],
+      'Service m does not go back',
+    ],
     ['an automatic undo', ['deploy m:crash,on-failure p:2 on-failure=rollback'], undone],
     ['an undo', ['deploy m:done2,on-failure p:2', 'undo'], undone],
     ['an undo of its pruning', ['deploy p:2 prune=service:m', 'undo'], undone],
@@ -34,6 +38,16 @@ describe('a service that runs once', () => {
   it('does not run again if it completed in a deployment that failed', () => {
     const { started } = play('deploy m:done1,on-failure p:crash', 'deploy m:crash,on-failure p:1');
     expect(started.filter((tag) => tag === 'done1')).to.have.length(1);
+  });
+
+  it('is not up if another waits for its health', () => {
+    expect(play('deploy z:done,on-failure p:1,needs=z:healthy').said).to.include('leaves it down');
+  });
+
+  it('does not run again if it is global', () => {
+    const first = 'deploy m:done1,on-failure,global';
+    const runs = (...lines: string[]) => play(...lines).started.filter((tag) => tag === 'done1');
+    expect(runs(first, 'deploy m:crash,on-failure,global')).to.deep.equal(runs(first));
   });
 
   it('succeeds after a first version that failed', () => {

@@ -2,12 +2,20 @@
  * Compose files often run a migration or a seed as an ordinary service with `restart: "no"`. Going back to its earlier
  * version would run that again, so a service that was seen to complete counts as a job there. Pure.
  */
-import { isJob, type ClusterView, type ServiceSpec } from '#libs/model';
-import { isScheduled, stableVersion, takesRequests } from '#libs/orchestrator';
+import { isJob, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import {
+  dependenciesOf,
+  findDependency,
+  isScheduled,
+  stableVersion,
+  takesRequests,
+} from '#libs/orchestrator';
 import {
   hasCompletedBefore,
+  historyOf,
   programOf,
   type DeployedService,
+  type Deployment,
   type StackContent,
   type Step,
 } from './deployment-table.js';
@@ -15,29 +23,74 @@ import { replicasOf } from './final-verdict.js';
 
 const conditionOf = ({ TaskTemplate }: ServiceSpec): string => TaskTemplate.RestartPolicy?.Condition || 'any';
 
-const mayRunOnce = (view: ClusterView, spec: ServiceSpec): boolean =>
-  !isJob(spec) &&
-  conditionOf(spec) !== 'any' &&
-  !isScheduled(view, { spec }) &&
-  !takesRequests(view, { spec });
-
-/** A server's broken version may exit with code 0 too, but is never proven. */
-export function completionOf(view: ClusterView, name: string): Pick<Step, 'completedProgram'> {
-  const live = view.serviceByName(name);
-  if (!live?.spec.Mode?.Replicated || !mayRunOnce(view, live.spec)) return {};
-  if (stableVersion(view, live)?.revisionId !== live.revisionId) return {};
-  const { resting, running } = replicasOf(view, live);
-  return resting > 0 && running === 0 ? { completedProgram: programOf(live.spec) } : {};
+/** True if even exit code 0 is an outage. A migration may share a health check with its site, but nobody waits for that. */
+export function isServer(view: ClusterView, spec: ServiceSpec): boolean {
+  const awaitsHealth = ({ spec: other }: Readonly<Service>): boolean =>
+    dependenciesOf(other).some(
+      ({ name, condition }) =>
+        condition === 'healthy' && findDependency(view, other, name)?.spec.Name === spec.Name,
+    );
+  return (
+    takesRequests(view, { spec }) ||
+    (!isJob(spec) && !isScheduled(view, { spec }) && [...view.services.all()].some(awaitsHealth))
+  );
 }
 
-/** For a deployment that succeeds, and again for an undo to it, because a program can outlast its deployment. */
-export function withCompletions(view: ClusterView, content: StackContent): StackContent {
-  const hasCompleted = ({ spec }: DeployedService): boolean =>
-    hasCompletedBefore(view, spec) || completionOf(view, spec.Name).completedProgram === programOf(spec);
+const mayRunOnce = (view: ClusterView, spec: ServiceSpec): boolean =>
+  !isJob(spec) && conditionOf(spec) !== 'any' && !isScheduled(view, { spec }) && !isServer(view, spec);
+
+/** A server's broken version may exit with code 0 too, but is never proven. */
+export function completionOf(
+  view: ClusterView,
+  name: string,
+): Pick<Step, 'completedProgram' | 'runningProgram'> {
+  const live = view.serviceByName(name);
+  if (live === undefined || !mayRunOnce(view, live.spec)) return {};
+  if (stableVersion(view, live)?.revisionId !== live.revisionId) return {};
+  const { resting, running } = replicasOf(view, live);
+  if (running > 0) return { runningProgram: programOf(live.spec) };
+  return resting > 0 ? { completedProgram: programOf(live.spec) } : {};
+}
+
+function marked(content: StackContent, isDone: (spec: ServiceSpec) => boolean | undefined): StackContent {
   const services = content.services.map(
-    (each): DeployedService => (hasCompleted(each) ? { ...each, hasCompleted: true } : each),
+    (each): DeployedService => (isDone(each.spec) ? { ...each, hasCompleted: true } : each),
   );
   return { ...content, services };
+}
+
+const hasExited = (view: ClusterView, spec: ServiceSpec): boolean =>
+  completionOf(view, spec.Name).completedProgram === programOf(spec);
+
+/** For a deployment that succeeds. Marks the programs that had exited by the end of the deployment that started them. */
+export function withCompletions(
+  view: ClusterView,
+  { stack, content, steps }: Readonly<Deployment>,
+): StackContent {
+  const earlier = historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services;
+  return marked(
+    content,
+    (spec) =>
+      hasExited(view, spec) &&
+      (steps.some(({ name, hasWritten }) => name === spec.Name && hasWritten) ||
+        earlier?.some((each) => each.hasCompleted && programOf(each.spec) === programOf(spec))),
+  );
+}
+
+/** For an undo. A program that exited later may be a server that once shut down cleanly, as it is if it runs again now. */
+export function withLateCompletions(view: ClusterView, content: StackContent): StackContent {
+  return marked(content, (spec) => {
+    const live = view.serviceByName(spec.Name);
+    if (!mayRunOnce(view, spec)) return false;
+    if (
+      live &&
+      !isJob(live.spec) &&
+      stableVersion(view, live)?.revisionId === live.revisionId &&
+      replicasOf(view, live).running > 0
+    )
+      return false;
+    return hasCompletedBefore(view, spec) || hasExited(view, spec);
+  });
 }
 
 /** A program that was never seen to exit cannot be told from a server, so an undo's plan warns of it. */

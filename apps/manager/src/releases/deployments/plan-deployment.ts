@@ -375,7 +375,7 @@ function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], vie
   const loss = whyRestoreIsLost(view, deployment);
   if (loss !== undefined)
     return { state: 'failed', reason: `${loss}. To restore it again, run "${finishCommand(deployment)}"` };
-  return { state: 'succeeded', content: withRunningImages(view, withCompletions(view, deployment.content)) };
+  return { state: 'succeeded', content: withRunningImages(view, withCompletions(view, deployment)) };
 }
 
 /** The failure and its undo are one transaction, so no other deployment can come between them. */

@@ -45,7 +45,7 @@ import { requireWritersInTurn, withHandoverOrder } from './handover-order.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
-import { withCompletions } from './one-off-services.js';
+import { withLateCompletions } from './one-off-services.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { planSnapshot } from './snapshot-rules.js';
 import {
@@ -236,7 +236,7 @@ function recordExisting(
     notes: [],
     steps: [],
     changes: [],
-    content: withRunningImages(view, withCompletions(view, contentOf(view, stack))),
+    content: withRunningImages(view, withLateCompletions(view, contentOf(view, stack))),
   });
   return [];
 }

@@ -34,7 +34,6 @@ import {
 } from './data-undo.js';
 import {
   historyOf,
-  programOf,
   type DeployedService,
   type Deployment,
   type ServiceChanges,
@@ -46,7 +45,7 @@ import { lingeringWriters, requireWritersInTurn } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp, mayRunAgain } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
-import { rerunWarnings, withCompletions } from './one-off-services.js';
+import { rerunWarnings, withLateCompletions } from './one-off-services.js';
 import { isParked } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
@@ -84,7 +83,7 @@ export function planUndo(
   // An undo adjusts some labels. A repeated undo reuses the previous undo's content, so that it produces the same
   // specs.
   const source = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
-  const content = withCompletions(before, source.content);
+  const content = withLateCompletions(before, source.content);
   const transaction = new Transaction(context);
   const dataUndo = request.withData ? planDataUndo(context, target, request.to !== undefined) : undefined;
   const restoredVolumes = dataUndo?.volumes.map(({ name }) => name) ?? [];
@@ -107,6 +106,13 @@ export function planUndo(
       ),
     );
   const jobs = content.services.filter(({ spec, hasCompleted }) => hasCompleted || runsOnce(view, spec));
+  for (const { spec, hasCompleted } of jobs) {
+    const live = view.serviceByName(spec.Name);
+    if (hasCompleted && live && exitsOnPurpose(live.spec.TaskTemplate) && mayRunAgain(view, live))
+      notes.push(
+        `Service ${spec.Name} does not go back: it is still running, and may be a migration. To stop it, run: docker service rm ${spec.Name}`,
+      );
+  }
   const withoutJobs = new Transaction(transaction.context);
   for (const job of staleJobs) withoutJobs.add(planRemoval(withoutJobs.context, job));
   const wanted = content.services
@@ -410,10 +416,7 @@ function surplus(
     const old = content.services.find((each) => each.spec.Name === spec.Name);
     if (old === undefined) return true;
     if (runsOnce(view, spec)) return false;
-    if (!old.hasCompleted) return runsOnce(view, old.spec);
-    const live = view.serviceByName(spec.Name)!;
-    const runsOn = programOf(spec) !== programOf(old.spec) && mayRunAgain(view, live);
-    return runsOn || !exitsOnPurpose(spec.TaskTemplate);
+    return old.hasCompleted ? !exitsOnPurpose(spec.TaskTemplate) : runsOnce(view, old.spec);
   };
   const isInTheWay = (added: ServiceSpec): boolean =>
     lingeringWriters(view, wanted).some(({ service }) => service.spec.Name === added.Name) ||

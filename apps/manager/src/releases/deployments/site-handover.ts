@@ -55,7 +55,13 @@ export function sitesToWithhold(
     historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services ?? [];
   // A wider route only stands in for a service that has made way.
   const standsIn = (other: ServiceSpec, site: string): boolean =>
-    served.some((each) => fitsBetter(each.spec, other, site));
+    served.some(
+      (each) =>
+        fitsBetter(each.spec, other, site) &&
+        steps.some(
+          ({ hasWritten, stage, name }) => hasWritten && (stage === 'make-way' || name === each.spec.Name),
+        ),
+    );
   const sites = [...view.services.all()].flatMap((other) => {
     const overlapping = overlappingSites(change, other.spec);
     const hasServed = overlapping.length > 0 && stableVersion(view, other) !== undefined;
