@@ -19,6 +19,7 @@ export {
   sitesOfRule,
   takesRequestsFrom,
   takesSite,
+  widensRoute,
 } from './sites.js';
 
 export function publishedPortsOf(spec: ServiceSpec | undefined): number[] {

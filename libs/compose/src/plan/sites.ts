@@ -105,3 +105,7 @@ export const gainsRequests = (taker: SpecChange, giver: SpecChange): boolean =>
   overlappingSites({ after: taker.after }, giver.before).some(
     (site) => !sitesOf(taker.before).includes(site),
   );
+
+/** True if the service gives up a site for a wider one. */
+export const widensRoute = (before: ServiceSpec, after: ServiceSpec): boolean =>
+  sitesOf(before).some((site) => !sitesOf(after).includes(site) && fitOf(sitesOf(after), site) >= 0);

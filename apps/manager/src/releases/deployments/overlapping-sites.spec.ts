@@ -48,6 +48,8 @@ describe("a site that overlaps another service's route", () => {
       ['q:1', 'p:1', 'r:', 'r:1'],
     ],
     ['stays when the failure is long past', [wide, failing, ...Array<string>(11).fill(wide)], ['p:1']],
+    ['stays if the failed service is stopped', [wide, failing, `${failing},replicas=0`], ['p:1']],
+    ['stays in a later retry', [wide, failing, wide, failing], ['p:1']],
     ['waits for a promotion', [...manual, `${wide} q:3,manual,site`], ['p:1']],
     ['returns in an undo', [`${wide} q:1`, 'deploy p:2,site=* q:2,site', 'undo'], ['p:1', 'q:2', 'p:1']],
     ['stays while its service takes the wider route', [`${wide} q:1,site`, 'deploy p:2 q:1,site=*'], ['q:1']],

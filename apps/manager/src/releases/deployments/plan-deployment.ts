@@ -3,7 +3,7 @@
  * leader neither repeats nor skips a write. Pure.
  */
 import { isEnxameError, isJob, isWanted, type Change, type ClusterView, type IdSource } from '#libs/model';
-import { hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
+import { findRollout, hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
@@ -121,7 +121,9 @@ export function planDeployment(
       ...verdict,
       ...(isOnTrial && !isOverdue && { text: verdict.text + trialNote }),
       ...(verdict.state === 'done' && { doneAtIndex: crashesJudgedUntil(input.view, step) }),
-      ...(verdict.state === 'done' && step.withheldSites && { withheldSites: [] }),
+      ...(step.withheldSites &&
+        verdict.state === 'done' &&
+        findRollout(input.view, step.rolloutId ?? '')?.state === 'succeeded' && { withheldSites: [] }),
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });

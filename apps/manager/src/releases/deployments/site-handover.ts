@@ -4,7 +4,7 @@
  * gets its new ones when all services are up. It never has both, because its logins and allow list cover all its routes.
  * Pure.
  */
-import { fitsBetter, hasSiteThatLacks, overlappingSites, takesSite } from '#libs/compose/changes';
+import { fitsBetter, widensRoute, overlappingSites, takesSite } from '#libs/compose/changes';
 import { isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
 import { stableVersion } from '#libs/orchestrator';
 import { historyOf, withheldSitesOf, type Deployment, type Step } from './deployment-table.js';
@@ -99,7 +99,7 @@ export function withOldSites(
   // The route that it takes stays with its old owner for now, so it would have neither.
   const awaitsRoute = ({ name, state, keepsSites }: Step): boolean =>
     (state === 'queued' || keepsSites === true) &&
-    hasSiteThatLacks(live, spec) &&
+    widensRoute(live, spec) &&
     handsOverSite(view, deployment, name, spec.Name);
   if (
     !deployment.steps.some(awaitsRoute) &&
