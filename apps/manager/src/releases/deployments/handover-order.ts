@@ -53,9 +53,11 @@ export function withHandoverOrder(
     const needsIt = (spec: ServiceSpec | undefined): boolean | undefined =>
       spec &&
       dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.spec === stopped.before);
-    // A dependent that is pruned serves until all services are up.
+    // A dependent that is pruned or stopped too may serve until all services are up.
     const isNeededToTheEnd = [...view.services.all()].some(
-      ({ spec }) => !after.has(spec.Name) && needsIt(spec),
+      ({ spec }) =>
+        needsIt(spec) &&
+        !wanted.some((each) => each.spec.Name === spec.Name && replicasMaxOf(each.spec) !== 0),
     );
     for (const { name, before } of changes)
       if (name !== stopped.name && (isNeededToTheEnd || needsIt(before)))

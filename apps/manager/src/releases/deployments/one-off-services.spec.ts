@@ -105,6 +105,14 @@ describe('a dependency that is gone', () => {
     expect(started.filter((tag) => tag === '1')).to.have.length(2);
   });
 
+  it('is not stopped while it is needed through another that stops', () => {
+    const { said } = play(
+      'deploy z:z q:q,needs=z p:1,needs=q',
+      'deploy z:z,replicas=0 q:q,needs=z,after=z,replicas=0 p:crash',
+    );
+    expect(said).to.include('update z is skipped');
+  });
+
   it('does not hold up a rollback', () => {
     const rename = 'deploy zz:z,volume p:crash,needs=zz,after=zz prune=service:z:first';
     const { started } = play('deploy z:z,volume p:1,needs=z,after=z', rename);
