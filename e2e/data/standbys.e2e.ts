@@ -245,4 +245,28 @@ describe('a database with a standby', function () {
     await enxame('volume promote plain --yes');
     expect(readFileSync(fileOn(standby, 'beside', 'kept'), 'utf8')).to.equal('old, new');
   });
+
+  it('notices a volume with other options, and goes back if a mount fails', async () => {
+    await untilStandby('ready', Date.now());
+    const tmpfs = 'volume create -o type=tmpfs -o device=tmpfs';
+    await docker('volume create scratch', standby);
+    await docker(`${tmpfs} share`, home);
+    await docker(`${tmpfs} -o o=size=wrong share`, standby);
+    await docker(
+      'service update -d --no-resolve-image --restart-delay 1s --mount-add src=share,dst=/share --mount-add src=scratch,dst=/scratch,volume-opt=type=tmpfs,volume-opt=device=tmpfs beside',
+    );
+    await eventually('the reason', 60_000, async () =>
+      (await tryEnxame('status')).stdout.includes('has other options'),
+    );
+    await docker('volume rm scratch', standby);
+    await untilStandby('ready', Date.now());
+    expect(await tryEnxame('volume promote plain --yes')).to.include({ code: 1 });
+    await eventually('the alert', 90_000, () =>
+      alerts.notices().some(({ message }) => message.includes('A service could not start')),
+    );
+    await cluster.allRunning('beside', 1);
+    expect(await docker('service ps -f desired-state=running --format {{.Node}} beside')).to.equal(
+      `node-${home}`,
+    );
+  });
 });

@@ -135,7 +135,9 @@ export class NodeAgent {
       fences: runtime.fences,
       cluster: this.#cluster,
       disksOf: (name) =>
-        (options.volumes.get(name)?.notes?.mounts ?? []).map((path) => options.volumes.sourceOf(name) + path),
+        Object.keys(options.volumes.get(name)?.notes?.mounts ?? {}).map(
+          (path) => options.volumes.sourceOf(name) + path,
+        ),
       reportDisk: (hasFailed) => this.#gateway.setAway(hasFailed),
       log,
     });

@@ -121,9 +121,13 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   const shownErrors = new Set<string>();
   for (
     const untilMs = performance.now() + startWaitMs;
-    promotion.waitingTasks.length > 0;
+    promotion.waitingTasks.length > 0 || promotion.to !== to;
     promotion = await read()
   ) {
+    if (promotion.to !== to)
+      throw new UserError(
+        `not all tasks have started on ${to}, and the volumes are moving to ${promotion.to}`,
+      );
     const [task] = promotion.waitingTasks.toSorted(
       (a, b) => Number(b.needsUser ?? 0) - Number(a.needsUser ?? 0),
     );

@@ -87,6 +87,8 @@ export interface Promotion extends ObjectMeta {
   diverged?: { createdByMs: number; volumes: { name: string; keptAs: string }[] } | undefined;
   /** `from` is back, and has renamed the volumes. */
   isSetAside?: true | undefined;
+  /** It takes back the previous promotion, after which a service could not start. */
+  isReturn?: true | undefined;
 }
 
 export const promotions = new FeatureTable<Promotion>({ name: `${standbysFeature}/promotion` });

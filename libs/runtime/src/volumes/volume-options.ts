@@ -100,7 +100,7 @@ export interface VolumeNotes {
   /** By service name: the image of the last task that became healthy on these files. */
   images?: Record<string, { id: string; reference: string }>;
   /** The `mountsIn` the volume at its standby's last round. Without one of them, its data counts as missing. */
-  mounts?: string[] | undefined;
+  mounts?: Record<string, number> | undefined;
   /** The move that left this copy behind. */
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */

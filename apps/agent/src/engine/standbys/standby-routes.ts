@@ -60,6 +60,7 @@ class PromoteDto {
 }
 
 class NeedsDto {
+  @IsOptional() @IsArray() volumes?: { name: string; options: Record<string, string> }[];
   @IsString({ each: true }) paths!: string[];
   @IsArray() ports!: Pick<PortConflict, 'protocol' | 'port'>[];
 }
@@ -114,11 +115,13 @@ export function standbyRoutes({
       return null;
     }),
     slowRoute('POST', '/:name/standby/obstacle', async (_id, request) => {
-      const { ports, paths } = validateBody(NeedsDto, await request.json());
+      const { ports, paths, volumes = [] } = validateBody(NeedsDto, await request.json());
       const fault = await whyNothingStarts(request.query.has('start'));
       if (fault !== undefined) return fault;
       for (const path of paths)
         if (await access(path).then(() => false, isMissing)) return `the host path ${path} does not exist`;
+      const other = volumes.find((each) => store.hasOtherVolume(each));
+      if (other !== undefined) return `its volume ${other.name} has other options than the service asks for`;
       if (ports.length === 0) return null;
       return network.requireFreePorts(ports).then(() => null, describeError);
     }),

@@ -117,12 +117,12 @@ export class StandbySource {
 
   /** A round must not overwrite the copy with a bare mount point, nor with an empty disk that hides the files. */
   async #followMounts(volume: LocalVolume, isCopied: boolean): Promise<void> {
-    const { name, source, notes: { mounts: known = [] } = {} } = volume;
+    const { name, source, notes: { mounts: known = {} } = {} } = volume;
     if (await lacksItsData(volume))
       throw new EnxameError('not-found', `a disk of volume ${name} is no longer mounted`);
     const mounts = await mountsIn(source);
-    if (mounts.length === known.length) return;
-    if (isCopied && mounts[0] === '' && (await readdir(source)).every((file) => file === 'lost+found'))
+    if (Object.keys(mounts).length === Object.keys(known).length) return;
+    if (isCopied && '' in mounts && (await readdir(source)).every((file) => file === 'lost+found'))
       throw new EnxameError('conflict', `an empty disk has been mounted on volume ${name}`);
     await this.#deps.volumes.note(name, { mounts });
   }

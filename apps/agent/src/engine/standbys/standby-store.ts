@@ -27,6 +27,7 @@ import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
 import { finished, syncTree } from '../volumes/tree-archive.js';
@@ -146,6 +147,17 @@ export class StandbyStore {
       this.#witness.resume(id);
       this.#copiedAtMs.set(id, beganAtMs);
     });
+  }
+
+  /** True if a task that asks for this volume would be rejected here. */
+  hasOtherVolume({ name, options }: { name: string; options: Record<string, string> }): boolean {
+    const volume = this.#deps.volumes.get(name);
+    return (
+      volume !== undefined &&
+      volume.driver === undefined &&
+      Object.keys(options).length > 0 &&
+      !isDeepStrictEqual({ ...volume.options }, { ...options })
+    );
   }
 
   async ageOf(id: string): Promise<CopyAge> {

@@ -162,11 +162,15 @@ describe('a standby', function () {
     });
 
   for (const path of ['', '/wal'])
-    it(`is not overwritten once the disk at _data${path} is unmounted`, async () => {
+    it(`is not overwritten once the disk at _data${path} is unmounted or replaced`, async () => {
       const disk = home.sourceOf('data') + path;
       sh(`mkdir -p ${disk}; mount -t tmpfs none ${disk}; echo row > ${disk}/rows`, root);
       await round().finally(() => sh(`umount -l ${disk}`, root));
       expect(await failureOf(round())).to.include('no longer mounted');
+      sh(`mount -t tmpfs none ${disk}`, root);
+      expect(await failureOf(round()).finally(() => sh(`umount -l ${disk}`, root))).to.include(
+        'no longer mounted',
+      );
       expect(readFileSync(join(folder(), '_data/data', path, 'rows'), 'utf8')).to.equal('row\n');
     });
 

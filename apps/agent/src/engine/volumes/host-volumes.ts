@@ -33,23 +33,26 @@ export async function hasOwnMount(source: string): Promise<boolean> {
   return (await stat(source)).dev !== (await stat(folder)).dev;
 }
 
-/** Where a plain volume has other disks, such as `/wal`. The empty path is its directory itself. */
-export async function mountsIn(source: string): Promise<string[]> {
+/**
+ * Where a plain volume has other disks, such as `/wal`. The empty path is its directory itself. Each is identified by the
+ * creation time of its root, because device numbers change with a reboot.
+ */
+export async function mountsIn(source: string): Promise<Record<string, number>> {
   const path = await realpath(source);
   const below = [...(await mountedPaths())].filter((each) => each.startsWith(`${path}/`));
-  return [
-    ...((await hasOwnMount(source)) ? [''] : []),
-    ...below.map((each) => each.slice(path.length)).sort(),
-  ];
+  const mounts: Record<string, number> = {};
+  for (const each of (await hasOwnMount(source)) ? [path, ...below] : below)
+    mounts[each.slice(path.length)] = (await stat(each)).birthtimeMs;
+  return mounts;
 }
 
-/** A disk that is not mounted leaves a bare directory, on which a database would start afresh. */
+/** A disk that is not mounted, or was replaced, leaves a bare directory, on which a database would start afresh. */
 export async function lacksItsData({
   source,
   notes,
 }: Pick<LocalVolume, 'source' | 'notes'>): Promise<boolean> {
   if (!existsSync(source)) return true;
-  if (!notes?.mounts?.length) return false;
+  if (notes?.mounts === undefined) return false;
   const present = await mountsIn(source);
-  return notes.mounts.some((each) => !present.includes(each));
+  return Object.entries(notes.mounts).some(([path, bornMs]) => present[path] !== bornMs);
 }

@@ -30,6 +30,7 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
+import { mustReturn } from './failed-arrivals.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
@@ -342,6 +343,17 @@ function planGroup(
     const request = { id: active.id, volumes, from, to: referenceTo(target), cause: 'drain' } as const;
     return void plan.changes.push(storePromotion(view, request));
   }
+  if (isComplete && takesTasks(target) && mustReturn(view, group, active, nowMs))
+    return void plan.changes.push(
+      storePromotion(view, {
+        id: active.id,
+        volumes,
+        from,
+        to: referenceTo(target),
+        cause: 'request',
+        isReturn: true,
+      }),
+    );
   if (active.node === undefined)
     plan.jobs.push({
       kind: 'place',

@@ -57,7 +57,7 @@ import {
 
 export type PromotionRequest = Pick<
   Promotion,
-  'id' | 'volumes' | 'from' | 'to' | 'cause' | 'isDataMissing' | 'isAutomatic'
+  'id' | 'volumes' | 'from' | 'to' | 'cause' | 'isDataMissing' | 'isAutomatic' | 'isReturn'
 >;
 
 export interface PromotionPlan {
@@ -303,7 +303,13 @@ export function storePromotion(view: ClusterView, request: PromotionRequest): Ch
   const row = { ...request, state: 'running', startIndex: view.index } as const;
   return last === undefined
     ? promotions.put(row)
-    : promotions.patch(last, { isDataMissing: undefined, isAutomatic: undefined, ...row, error: undefined });
+    : promotions.patch(last, {
+        isDataMissing: undefined,
+        isAutomatic: undefined,
+        isReturn: undefined,
+        ...row,
+        error: undefined,
+      });
 }
 
 export const timeInName = (atMs: number): string =>

@@ -35,16 +35,26 @@ export async function findObstacle(
     if ((await nodes.facts(to, name, signal)).volume?.isLocal !== false)
       return `${cannotStart} ${to.hostname}: volume ${name} must first be created there, with the options that it has on ${from.hostname}`;
   }
-  // The node maps templates, sockets and Docker's own directories to other paths.
-  const paths = specs
-    .flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? [])
-    .flatMap(({ Type, Source = '', BindOptions }) =>
-      Type === 'bind' &&
-      !BindOptions?.CreateMountpoint &&
-      !/\{\{|^\/var\/lib\/docker(\/|$)|\.sock$/.test(Source)
-        ? Source
-        : [],
-    );
+  const mounts = specs.flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? []);
+  for (const { Source = '' } of mounts) {
+    const name = /^\/var\/lib\/docker\/volumes\/([\w.-]+)\/_data/.exec(Source)?.[1];
+    if (name && !group.volumes.includes(name) && !(await nodes.facts(to, name, signal)).volume)
+      return `${cannotStart} ${to.hostname}: the host path ${Source} does not exist`;
+  }
+  const volumes = mounts.flatMap(({ Source: name, VolumeOptions }) => {
+    const { Options: options = {} } = VolumeOptions?.DriverConfig ?? {};
+    return name && VolumeOptions?.DriverConfig && !JSON.stringify(options).includes('{{')
+      ? { name, options }
+      : [];
+  });
+  // The node maps templates and Docker's own socket and directories to other paths.
+  const paths = mounts.flatMap(({ Type, Source = '', BindOptions }) =>
+    Type === 'bind' &&
+    !BindOptions?.CreateMountpoint &&
+    !/\{\{|^\/var\/lib\/docker(\/|$)|\/docker\.sock$/.test(Source)
+      ? Source
+      : [],
+  );
   paths.push(...specs.flatMap(devicesOf));
   const ports = specs
     .flatMap(({ EndpointSpec }) => EndpointSpec?.Ports ?? [])
@@ -54,7 +64,7 @@ export async function findObstacle(
   const path = `/${standbyId}/standby/obstacle${kind === 'handover' ? '?start=1' : ''}`;
   // Nodes up to 0.9.0 lack the route.
   const obstacle = await nodes
-    .ask<string | null>({ node: to, method: 'POST', path, body: { ports, paths }, signal })
+    .ask<string | null>({ node: to, method: 'POST', path, body: { ports, paths, volumes }, signal })
     .catch((error: unknown) => (errorCodeOf(error) === 'not-found' ? null : Promise.reject(error)));
   return obstacle ? `${cannotStart} ${to.hostname}: ${obstacle}` : undefined;
 }

@@ -62,6 +62,16 @@ function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>)
   const promoted = `${subject} has taken over from ${from.hostname}${isAutomatic ? ' by itself, because that node is down' : ''}.`;
   const uncopied = usersOf(view, volumes).flatMap((service) => uncopiedDataOf(view, service, !loss));
   const rest = uncopied.length > 0 ? ` The standby did not include ${uncopied.join(' or ')}.` : '';
+  if (after.isReturn && loss === undefined) {
+    const message = `${promoted} A service could not start on ${from.hostname}, so a failover to it would not work either.`;
+    return [
+      {
+        volume,
+        message,
+        alert: { key: `promoted/volume/${volume}`, commands: [`docker node ps --no-trunc ${from.hostname}`] },
+      },
+    ];
+  }
   if (loss === undefined) return [{ volume, message: `${promoted} Nothing was lost.${rest}` }];
   const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
   const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.${rest}`;
