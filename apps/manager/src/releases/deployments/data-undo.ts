@@ -110,7 +110,10 @@ export function planDataUndo(
       ),
   );
   const time = new Date(snapshot.takenAtMs).toISOString().slice(0, 19).replace('T', ' ');
-  const span = formatSpan(Math.max(0, nowMs - snapshot.takenAtMs), Math.ceil);
+  const span =
+    nowMs < snapshot.takenAtMs
+      ? 'an unknown stretch (the clocks differ)'
+      : formatSpan(nowMs - snapshot.takenAtMs, Math.ceil);
   const lasting = [...(migrated === undefined ? [] : [`${migrated}.`]), ...lastingMigrations(view, target)];
   const doubt =
     migration !== undefined && lasting.length === 0

@@ -79,6 +79,7 @@ export class RecentRequests {
         ofCurrent.stuck += traffic.revisions[service.revisionId]?.waiting ?? 0;
       const { recent, current, older, before } = this.#listsOf(view, service, nowMs);
       if (batch.errors > 0) {
+        batch.deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
         const starting = startingBeside(view, service);
         batch.starting = starting.map((each) => each.id);
         batch.isBesideOutage = starting.some((each) => each.id !== id && isOut(view, each));

@@ -103,7 +103,7 @@ function failureOf(
     counted.older.some(({ atMs, errors }) => atMs === failed.atMs && errors > 0);
   if (step.hasWritten && isOldOnly && successesIn(counted.current) >= countMin) return undefined;
   const isOwn = step.hasWritten && failed.hasOwnError;
-  const isInherited = isUndo || failed.atMs <= (history.at(-1)?.createdAtMs ?? 0);
+  const isInherited = isUndo || failed.deployment !== history.at(-1)?.number;
   const cures = isInherited
     ? [step, ...written]
     : neededBy(steps, step).filter((each) => each === step || each.hasWritten);
@@ -122,9 +122,9 @@ export function withFailingWarning({ view, nowMs, requests, isUndo }: RequestInp
   if (whyBroken(service, counted, failingShare({ isUndo })) === undefined)
     return hasSuccess(counted.recent) ? withoutRequestWarning(step) : step;
   const failed = counted.recent.find(({ errors }) => errors > 0)!;
-  const beganAtMs = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.createdAtMs ?? 0;
+  const latestNumber = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
   const isOwn = failed.hasOwnError && !failed.isBesideOutage;
-  const isNew = !isUndo && failed.atMs > beganAtMs && (failed.hasOwnError || !step.hasWritten);
+  const isNew = !isUndo && failed.deployment === latestNumber && (failed.hasOwnError || !step.hasWritten);
   const warning = isOwn ? warningsOf.own : isNew ? warningsOf.other : undefined;
   return warning === undefined || step.warnings?.includes(warning)
     ? step

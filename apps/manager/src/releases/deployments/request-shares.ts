@@ -3,6 +3,8 @@ import { trafficPeriodsMs, type Service, type ServiceId } from '#libs/model';
 
 /** What one gateway has reported for one period. */
 export interface Batch {
+  /** For errors: the number of the stack's latest deployment. Its start time is from another manager's clock. */
+  deployment?: number | undefined;
   /** By the leader's clock. */
   atMs: number;
   requests: number;
