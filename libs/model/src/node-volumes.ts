@@ -49,6 +49,8 @@ export interface TransferFacts {
     isEmpty: boolean;
     /** The volume's directory was deleted by hand, or its disk is not mounted. */
     hasNoDirectory?: true;
+    /** The cause of `hasNoDirectory` is a disk that is no longer mounted there. */
+    lacksMount?: true;
     /** Its options name another directory or disk of the node. */
     isOnHost?: true;
     /** A disk is mounted or linked in place of its directory. */

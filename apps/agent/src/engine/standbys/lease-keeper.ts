@@ -18,7 +18,7 @@ interface KeeperOptions {
   cluster: ClusterAccess;
   /** Called before each renewal, with whether there is a `diskFault`. */
   reportDisk?(hasFailed: boolean): void;
-  /** The mount points in a volume. */
+  /** The mount points in a volume that have been writable. */
   disksOf?(volume: string): string[];
   log: Log;
 }
@@ -40,8 +40,6 @@ export class LeaseKeeper {
   /** What is under way, and what has failed since it last succeeded. */
   readonly #busy = new Set<string>();
   readonly #failing = new Set<string>();
-  /** The volumes' own disks that have been writable. Any other may be read-only on purpose. */
-  readonly #writable = new Set<string>();
   #holder!: LeaseHolder;
   #isOffered = false;
   #isStopped = false;
@@ -195,11 +193,8 @@ export class LeaseKeeper {
   async #checkDisk(): Promise<void> {
     const { stateDir } = this.#options;
     let fault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));
-    for (const disk of this.volumes.flatMap((name) => this.#options.disksOf?.(name) ?? [])) {
-      const own = await faultOfDisk(disk);
-      if (own === undefined) this.#writable.add(disk);
-      else if (this.#writable.has(disk)) fault ??= own;
-    }
+    for (const disk of this.volumes.flatMap((name) => this.#options.disksOf?.(name) ?? []))
+      fault ??= await faultOfDisk(disk);
     this.#diskFault = fault;
     if (this.diskFault !== undefined) throw new Error(this.diskFault);
   }

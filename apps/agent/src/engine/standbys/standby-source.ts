@@ -21,6 +21,7 @@ import { lacksItsData, mountsIn } from '../volumes/host-volumes.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import { copyLive } from '../volumes/snapshots.js';
 import { requireIdle, requireLocal } from '../volumes/transfer-routes.js';
+import { faultOfDisk } from './node-faults.js';
 import { TreeFollower } from './tree-follower.js';
 
 export interface SourceDependencies {
@@ -121,6 +122,9 @@ export class StandbySource {
     if (await lacksItsData(volume))
       throw new EnxameError('not-found', `a disk of volume ${name} is no longer mounted`);
     const mounts = await mountsIn(source);
+    // Nothing is written to a mount that was read-only from the start, so it may go again.
+    for (const path of Object.keys(mounts))
+      if (!(path in known) && (await faultOfDisk(source + path))) delete mounts[path];
     if (Object.keys(mounts).length === Object.keys(known).length) return;
     if (isCopied && '' in mounts && (await readdir(source)).every((file) => file === 'lost+found'))
       throw new EnxameError('conflict', `an empty disk has been mounted on volume ${name}`);

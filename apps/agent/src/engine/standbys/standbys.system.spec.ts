@@ -161,6 +161,12 @@ describe('a standby', function () {
       }
     });
 
+  it('goes on after a read-only mount in its volume has been removed', async () => {
+    sh('mkdir import; mount -t tmpfs -o ro none import');
+    await round().finally(() => sh('umount -l import'));
+    await round();
+  });
+
   for (const path of ['', '/wal'])
     it(`is not overwritten once the disk at _data${path} is unmounted or replaced`, async () => {
       const disk = home.sourceOf('data') + path;

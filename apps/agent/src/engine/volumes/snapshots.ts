@@ -11,6 +11,7 @@ import { statSync } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { canClone, requireSpace, reserveBytesOf, spareBytes } from './disk-space.js';
+import { lacksItsData } from './host-volumes.js';
 import { readTopAttributes } from './tree-archive.js';
 import { measureTree, removeVolumeTree } from './volume-tree.js';
 
@@ -273,6 +274,11 @@ export class Snapshots {
     const volumes = trees.map(async ({ name, copy, identity }, index): Promise<VolumeSnapshot> => {
       if (this.#sourceOf(name).identity !== identity)
         throw new EnxameError('conflict', `cannot ${action}: ${name} was replaced meanwhile`);
+      if (await lacksItsData(this.#deps.volumes.get(name)!))
+        throw new EnxameError(
+          'failed-precondition',
+          `cannot ${action}: ${name} lacks a disk that was mounted in it`,
+        );
       const { uid, gid, mode } = await stat(copy);
       const root = { uid, gid, mode: mode & 0o7777, attributes: await readTopAttributes(copy, signal) };
       return { name, directory: copy, ...sizes[index]!, root };

@@ -140,6 +140,7 @@ async function readFacts(
       ...(!facts.isLocal && isOnHost(volumeSource(volume)) && { isOnHost: true }),
       ...(isMountPoint && { isMountPoint }),
       ...(hasNoDirectory && { hasNoDirectory }),
+      ...(hasNoDirectory && existsSync(source) && { lacksMount: true }),
       createdAtMs: volume.createdAtMs,
       ...(moveId ? { moveId } : {}),
       ...(movedTo ? { movedTo } : {}),

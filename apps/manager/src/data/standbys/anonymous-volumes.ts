@@ -18,15 +18,20 @@ import type { VolumeGroup } from './volume-groups.js';
 const unlessOlderNode = (error: unknown): Promise<undefined> =>
   describeError(error).endsWith('page not found') ? Promise.resolve(undefined) : Promise.reject(error);
 
-/** Before a failover. What the replicas left on a former home can be of any age, so they must not start on it. */
+/** Before a failover, or a restore on another node. What the replicas left on a former home can be of any age, so they must not start on it. */
 export async function disownAnonymousVolumes(
   nodes: Pick<NodeVolumes, 'ask'>,
   view: ClusterView,
   { volumes, to }: { volumes: readonly string[]; to: NodeReference },
   signal: AbortSignal,
 ): Promise<void> {
+  const isThere = (id: string): boolean =>
+    replicaNodes
+      .rows(view)
+      .startingWith(`${id}/`)
+      .some(({ nodeId }) => nodeId === to.id);
   for (const { id, spec } of usersOf(view, volumes))
-    if (!needsSeveralNodes(spec) && usesAnonymousVolumes(view, id))
+    if (!needsSeveralNodes(spec) && usesAnonymousVolumes(view, id) && !isThere(id))
       await nodes
         .ask({ node: to, method: 'POST', path: `/${id}/disown-replica-volumes`, signal })
         .catch(unlessOlderNode);

@@ -3,6 +3,7 @@ import {
   backupRecords,
   dataNodesOf,
   leases,
+  planRescuedStandbys,
   promotions,
   referenceTo,
   replacedVolumesOf,
@@ -58,6 +59,15 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     cluster.commit([]);
     await cluster.runFor(30_000);
     expect([cluster.standby, cluster.findings]).to.deep.equal(['n2', []]);
+  });
+
+  it('a restore does not, if only a task has found the volume missing', () => {
+    const { id, status: running } = [...view().tasks.all()].find(isWanted)!;
+    for (const each of [{ ...running, volumeFault: { volume: 'rows' } }, running]) {
+      cluster.world.commit([{ op: 'patch', table: 'tasks', id, fields: { status: each } }]);
+      plan();
+    }
+    expect(planRescuedStandbys(view(), 'rows')).to.have.length(1);
   });
 
   it('a volume on a disk of its own does, even without tasks', () => {

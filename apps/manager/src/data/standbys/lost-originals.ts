@@ -40,6 +40,7 @@ export async function findLoss(
 ): Promise<string | undefined> {
   for (const [name, createdAtMs] of Object.entries(originals)) {
     const { volume } = await nodes.facts(home, name, signal);
+    if (volume?.lacksMount) return `volume ${name} lacks a disk that was mounted in it on ${home.hostname}`;
     if (volume === undefined || volume.hasNoDirectory)
       return `the data of volume ${name} is missing on ${home.hostname}`;
     if (isCreatedAgain(volume, createdAtMs))

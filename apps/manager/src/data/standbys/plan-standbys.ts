@@ -15,6 +15,8 @@ import {
 } from '#libs/model';
 import {
   isAbandoned,
+  isCopyDamaged,
+  isLostVolume,
   isNode,
   isSameNode,
   leases,
@@ -297,6 +299,12 @@ function planGroup(
       if (to) plan.jobs.push({ kind: 'check-age', standbyId: row.id, to, dueAtMs: 0 });
     }
     const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home);
+    // So far only a waiting task knows. A restore or a move replaces that task, and would then overwrite the last copy.
+    if (source.state === 'missing' && !lost && !volumes.some((name) => isLostVolume(view, name)))
+      for (const row of rows.filter((each) => each.copy && !isCopyDamaged(each)))
+        plan.changes.push(
+          standbys.patch(row, { failure: { atMs: nowMs, error: source.reason, code: 'not-found' } }),
+        );
     if (lost)
       plan.jobs.push({
         kind: 'check-home',

@@ -293,7 +293,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           withWarning(`enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`, {
             warning: replacementWarning(view, standby!.copy!),
           }),
-          ...(reason?.includes('created again')
+          ...(reason?.match(/created again|lacks a disk/)
             ? [
                 `enxame volume use ${reason.split(' ')[1]} --on ${source.home?.hostname}   # goes on with the new volume, and keeps the standby's data`,
               ]

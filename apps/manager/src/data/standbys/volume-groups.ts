@@ -141,8 +141,8 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
   const missing = volumes.find(
     (name) => isLostVolume(view, name) || faults.some(({ volume }) => volume === name),
   );
-  if (missing !== undefined)
-    return { state: 'missing', home, reason: `the data of volume ${missing} is missing on ${home.hostname}` };
   const loss = recordedLossOf(view, volumes, home)?.failure?.error;
+  if (missing !== undefined && !loss?.includes('lacks a disk'))
+    return { state: 'missing', home, reason: `the data of volume ${missing} is missing on ${home.hostname}` };
   return loss === undefined ? { state: 'usable', home, node } : { state: 'missing', home, reason: loss };
 }

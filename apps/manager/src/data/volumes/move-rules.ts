@@ -145,6 +145,7 @@ export function checkVolumes(
   const { id: name, from, to } = move;
   if (source.volume === undefined)
     throw new EnxameError('not-found', `node ${from.hostname} has no volume named ${name}`);
+  if (source.volume.hasNoDirectory) throw refuse(`the data of volume ${name} is missing on ${from.hostname}`);
   const { movedTo } = source.volume;
   if (movedTo !== undefined)
     throw refuse(

@@ -14,6 +14,7 @@ import {
   type IdSource,
 } from '#libs/model';
 import {
+  completeStandbysOf,
   hasTasksToStop,
   isReplacedInPlace,
   leaseOn,
@@ -21,7 +22,9 @@ import {
   operationOn,
   planFound,
   planRescuedStandbys,
+  planStandbysKept,
   promotions,
+  standbyOwners,
   transfersFeature,
   urgentPromotionOf,
   volumeLocks,
@@ -45,6 +48,7 @@ import {
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
+import { disownAnonymousVolumes } from '../standbys/anonymous-volumes.js';
 import { NodeVolumes } from './node-volumes.js';
 import { canQueue, lastPlace, operationAhead } from './volume-queue.js';
 
@@ -290,6 +294,14 @@ export class VolumeLocks {
     });
     while (this.#hasTasksToStop(volume, stopsTasksOn)) await sleep(pollMs, undefined, { signal });
     await this.#awaitRelease(volume, signal);
+    if (from.id !== node.id && standbyOwners(this.store.view()).has(volume))
+      await disownAnonymousVolumes(this.nodes, this.store.view(), { volumes: [volume], to: node }, signal);
+    // The home may have lost the volume since its standby's last round.
+    const home =
+      completeStandbysOf(this.store.view(), volume).length > 0 &&
+      from.id === node.id &&
+      (await this.nodes.facts(node, volume, signal));
+    const isMissing = home && (home.volume === undefined || home.volume.hasNoDirectory);
     signal.throwIfAborted();
     // From here on, ignore the caller's signal: a disconnect must not keep the swap from being recorded.
     const body = { moveId: move.moveId, digest, labels, keepsLabels: true };
@@ -308,7 +320,7 @@ export class VolumeLocks {
       return [
         ...relocate(view, move),
         ...planFound(view, volume),
-        ...planRescuedStandbys(view, volume),
+        ...(isMissing ? planStandbysKept : planRescuedStandbys)(view, volume),
         ...(from.id === node.id ? [] : [storeMove(view, done)]),
         ...(alongside?.(view, this.clock.nowMs()) ?? []),
       ];
