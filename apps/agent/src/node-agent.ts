@@ -188,6 +188,7 @@ export class NodeAgent {
       links: this.#links,
       containerHealth: new ContainerHealth(runtime, () => options.nowMs(), config.network.linkLocalGateway),
       portConflicts: () => network.portConflicts(),
+      managerCrashes: () => options.manager.crashCount,
       probeStart: () => options.runtime.probeStart(),
       reportStackDeploy: (report) => this.#cluster.session?.publishReport(stackDeployReportKind, report),
       counts: () => this.#engine.counts(),

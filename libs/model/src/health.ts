@@ -40,6 +40,8 @@ export interface NodeHealth {
   startFault?: string;
   /** Why this node's manager cannot open its HTTPS port or renew that port's certificate. */
   apiFault?: string;
+  /** How often this node's manager has crashed since it last ran for three minutes. Absent if never. */
+  managerCrashes?: number;
   /** Absent if there are none. */
   portConflicts?: PortConflict[];
   /** The warnings of `docker info`. Absent if there are none. */

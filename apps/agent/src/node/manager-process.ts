@@ -10,6 +10,7 @@ import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Backoff } from '#libs/concurrency';
 import { isJournal, type Log } from '#libs/log';
+import { CrashStreak } from './crash-streak.js';
 import { isListening } from './manager-socket.js';
 import { managerAllocatorVariables, managerHeapFlags } from './manager-heap.js';
 
@@ -38,6 +39,7 @@ export class ManagerProcess {
   readonly #logFile: string;
   readonly #logLimiter: LogLimiter;
   #config: NodeConfig | undefined;
+  readonly #crashes = new CrashStreak();
   #wanted = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -126,6 +128,10 @@ export class ManagerProcess {
     rmSync(this.#pidFile, { force: true });
   }
 
+  get crashCount(): number {
+    return this.#wanted ? this.#crashes.countAt(performance.now()) : 0;
+  }
+
   /** Returns whether the manager is listening on its socket. A running manager may still be starting. */
   isAnswering(): Promise<boolean> {
     return isListening(this.#options.config.managerSocket);
@@ -158,6 +164,7 @@ export class ManagerProcess {
     child.once('exit', (code, signalName) => {
       if (!this.#wanted) return;
       log('warn', 'the manager process exited; restarting it', { code, signal: signalName });
+      if (code !== 0) this.#crashes.add(performance.now());
       this.#startAgain(startedAt);
     });
     if (child.pid === undefined) return;

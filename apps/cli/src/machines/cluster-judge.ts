@@ -1,6 +1,7 @@
 /** Checks that a change to one node has caused no new problems in the cluster. */
 import { managerLoops, nodeHealth, type NodeHealth } from '#libs/model';
 import { clusterIn, clusterPaths, findingsOf, type ClusterFacts, type Finding } from '#libs/status';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { findingLines } from '../status/screen.js';
 import { UserError } from '../user-error.js';
 import { callNode, type Machine } from './machine.js';
@@ -8,12 +9,14 @@ import { waitForNode } from './wait-for-node.js';
 
 const wholeWaitMs = 120_000;
 const answerWaitMs = 30_000;
+const managerTrialMs = 30_000;
 
 /** A script that requests each API path and prints one line for it: the JSON response, or an empty line. */
 const question = 'for path; do enxame engine GET "$path" 2> /dev/null | tr -d "\\n"; echo; done';
 
 export class ClusterJudge {
   readonly #managers: readonly Machine[];
+  readonly #changed = new Map<string, Machine>();
   #known = new Set<string>();
 
   constructor(managers: readonly Machine[]) {
@@ -51,6 +54,15 @@ export class ClusterJudge {
       return true;
     });
     await requireContainersStart(machine);
+    if (this.#managers.includes(machine)) this.#changed.set(name, machine);
+    // A version whose manager crashes must not reach the quorum.
+    if (this.#managers.includes(machine) && this.#changed.size === 1 && this.#managers.length > 1)
+      await sleep(managerTrialMs);
+    for (const [each, manager] of this.#changed) {
+      const { managerCrashes } = await callNode<NodeHealth>(manager, 'GET', nodeHealth);
+      if (managerCrashes)
+        throw new Error(`the new manager on ${each} has crashed. See "journalctl -u enxame" there.`);
+    }
   }
 
   /** Queries the managers in turn, because one of them may be restarting. */

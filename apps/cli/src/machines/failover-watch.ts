@@ -23,10 +23,16 @@ export async function watchFailovers(
     Promise.any(managers.map(question)).catch(() => undefined);
   const look = async (): Promise<Look> => {
     const promotions: Look['promotions'] = [];
-    for (const [name] of groups)
-      promotions.push(
-        await ask((manager) => callNode<Promotion>(manager, 'GET', `/enxame/v1/volumes/${name}/promotion`)),
+    for (const {
+      volumes: [name],
+      home,
+    } of standbys) {
+      const last = await ask((manager) =>
+        callNode<Promotion>(manager, 'GET', `/enxame/v1/volumes/${name}/promotion`),
       );
+      // That one is from earlier, even if no manager answered the first look.
+      promotions.push(last?.to === home ? undefined : last);
+    }
     return { promotions, tasks: await ask((manager) => listTasks(manager, {})) };
   };
   const before = await look();

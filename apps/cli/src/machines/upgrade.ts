@@ -1,4 +1,5 @@
 /** `enxame upgrade`: installs another version on every node, one at a time. Running it again continues where it stopped. */
+import { nodeHealth, type NodeHealth } from '#libs/model';
 import { aligned } from '../output.js';
 import { otherManagersOf } from '../endpoint/managers-of-context.js';
 import { UserError } from '../user-error.js';
@@ -58,6 +59,14 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const { problems, steps } = planUpgrade(members, target, homes);
   problems.unshift(...downgradeProblems(await featuresOf(managers), target.version));
   if (problems.length > 0) throw refusal(problems);
+  const goesBack = steps.some(
+    ({ from }) => (releaseOf(from) ?? '').localeCompare(target.version, 'en', { numeric: true }) > 0,
+  );
+  if (!goesBack)
+    await requireSteadyManagers(
+      members.filter(({ node }) => !steps.some(({ name }) => name === node.name)),
+      target.version,
+    );
   if (steps.length === 0) return console.log(`Every node already runs Enxame ${target.version}.`);
   const judge = new ClusterJudge(managers);
   const wrong = await judge.begin();
@@ -84,6 +93,20 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
     if (failure) throw failure;
   }
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
+}
+
+/** A repeated upgrade ignores existing problems, but must not spread the version that causes them. */
+async function requireSteadyManagers(members: readonly Member[], version: string): Promise<void> {
+  for (const { node, machine } of members) {
+    if (!node.isManager || typeof machine === 'string') continue;
+    const health = await callNode<NodeHealth>(machineAt(machine.host), 'GET', nodeHealth).catch(
+      () => undefined,
+    );
+    if (health?.managerCrashes)
+      throw new UserError(
+        `the manager on ${node.name} runs Enxame ${version}, and has crashed in the last three minutes. See "journalctl -u enxame" there. Try again once it stays up, or choose another version.`,
+      );
+  }
 }
 
 /**

@@ -166,6 +166,19 @@ export function diskAndCertificate(node: {
   return found;
 }
 
+const crashesMin = 3;
+
+export function managerCrashes({ nodes }: ClusterFacts): Identified[] {
+  return nodes
+    .filter(({ health }) => (health?.managerCrashes ?? 0) >= crashesMin)
+    .map((node) =>
+      aboutNode('manager', node, {
+        ...problem(`The manager on ${node.name} keeps crashing.`, onNode(node, 'journalctl -u enxame')),
+        details: ['Each change of the leader delays deployments and automatic failovers.'],
+      }),
+    );
+}
+
 /** Managers that refuse the clients with API tokens, such as CI jobs and the dashboard. */
 export function apiPorts({ nodes }: ClusterFacts): Identified[] {
   return nodes.flatMap((node) => {

@@ -103,6 +103,7 @@ describe('FrontDoor', () => {
       status: () => status,
       managers: () => ({ roster: { managerIds: ['n1', 'n2'], demotedAtMs: {} }, isUpToDate: true }),
       links: { look: async () => undefined, heard: async () => [] },
+      managerCrashes: () => 0,
       probeStart: async () => undefined,
       warnings: () => [],
       containerHealth: { report: async () => ({}), listeners: async () => ({}) },

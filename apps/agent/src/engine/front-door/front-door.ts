@@ -62,6 +62,7 @@ export interface FrontDoorOptions {
   containerHealth: Pick<ContainerHealth, 'report' | 'listeners'>;
   portConflicts(): Promise<PortConflict[]>;
   probeStart(): Promise<void>;
+  managerCrashes(): number;
   reportStackDeploy?(report: StackDeployReport): void;
   status(): NodeStatus;
   managers(): KnownRoster;
@@ -270,6 +271,7 @@ function createEngine(options: FrontDoorOptions, forward: ClusterForward): Route
       warnings: () => options.warnings(),
       containers: options.containerHealth,
       portConflicts: () => options.portConflicts(),
+      managerCrashes: () => options.managerCrashes(),
       probeStart: () => options.probeStart(),
       nowMs: () => options.nowMs(),
     }),

@@ -39,6 +39,7 @@ export function healthRoutes(options: {
   probeStart(): Promise<void>;
   portConflicts(): Promise<PortConflict[]>;
   warnings(): string[];
+  managerCrashes(): number;
   containers: Pick<ContainerHealth, 'report' | 'listeners'>;
   nowMs(): number;
 }): Route[] {
@@ -68,13 +69,14 @@ export function healthRoutes(options: {
         const portConflicts = await options.portConflicts().catch(() => []);
         const stored = await healthIn(config.stateDir);
         stored.disk.fullInMs = forecast.add({ atMs: nowMs(), freeBytes: stored.disk.freeBytes });
-        const warnings = options.warnings();
+        const [warnings, managerCrashes] = [options.warnings(), options.managerCrashes()];
         const health: NodeHealth = {
           ...stored,
           ...(await options.containers.report()),
           ...ports,
           ...(warnings.length > 0 && { warnings }),
           ...(report === undefined ? {} : { links: report }),
+          ...(managerCrashes > 0 && { managerCrashes }),
           heard: await links.heard(),
           ...(startFault === undefined ? {} : { startFault }),
           ...(apiFault === undefined ? {} : { apiFault }),

@@ -68,7 +68,10 @@ const passMs = 10_000;
 /** A new leader has more urgent work, and the nodes have not reported to it yet. */
 const firstPassAfterMs = 5_000;
 /** `own` checks depend on the health report of the affected node, and `all` checks on the reports of all nodes. */
-const nodeChecks = { own: ['disk', 'certificate', 'api', 'clock', 'link'], all: ['link', 'port', 'warning'] };
+const nodeChecks = {
+  own: ['disk', 'certificate', 'api', 'manager', 'clock', 'link'],
+  all: ['link', 'port', 'warning'],
+};
 
 /** Viewers see these findings, so they must not contain the output of containers. */
 export type ProblemSource = (view: ClusterView, nowMs: number) => Identified[];
