@@ -59,6 +59,7 @@ import { undoRoutes } from './volumes/undo-routes.js';
 import { backupRoutes } from './volume-backups/backup-routes.js';
 import { archiveRoutes } from './volumes/archive-routes.js';
 import { cloneRoutes } from './volumes/clone-routes.js';
+import { mountCheck } from './standbys/mount-check.js';
 import { startCheck } from './standbys/node-faults.js';
 import { replicaRoutes } from './standbys/replica-routes.js';
 import { standbyRoutes } from './standbys/standby-routes.js';
@@ -289,6 +290,7 @@ export function createEngine(options: EngineOptions): Engine {
         source: standbySource,
         store: standbys,
         cluster: options.cluster,
+        whyNotMounted: mountCheck(volumes),
         whyNothingStarts: startCheck(options.node.stateDir, () => runtime.probeStart()),
         network: options.network,
       }),

@@ -78,7 +78,11 @@ export class ServiceVolumes {
     // The user has given up the data, and with it any disk that it was on.
     for (const { name, mustExist } of task.guardedVolumes ?? [])
       if (!mustExist && volumes.get(name)?.notes?.mounts) await volumes.note(name, { mounts: undefined });
-    return findVolumeFault(this.#options, task.guardedVolumes ?? [], earlier);
+    const fault = await findVolumeFault(this.#options, task.guardedVolumes ?? [], earlier);
+    // An earlier choice does not cover a new loss. The note cannot be written if its directory is gone too.
+    if (fault && !earlier && volumes.get(fault.volume)?.notes?.isChosen)
+      await volumes.note(fault.volume, { isChosen: undefined }).catch(() => undefined);
+    return fault;
   }
 
   hasAnonymous(container: ContainerState | undefined): boolean {

@@ -32,7 +32,8 @@ export async function findVolumeFault(
           !('com.docker.swarm.task.id' in config.labels) &&
           config.mounts.some((mount) => mount.type === 'volume' && mount.name === name),
       );
-    if (isBeingFilled || (await readdir(volume.source)).length === 0) return earlier;
+    if (isBeingFilled || (!volume.notes?.isChosen && (await readdir(volume.source)).length === 0))
+      return earlier;
   }
   return undefined;
 }

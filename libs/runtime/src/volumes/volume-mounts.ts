@@ -15,6 +15,7 @@ import { VolumePlugins } from './volume-plugins.js';
 
 const run = promisify(execFile);
 const mountMsMax = 120_000;
+const probeMsMax = 15_000;
 
 type Filesystem = NonNullable<Extract<ContainerMount, { type: 'volume' }>['filesystem']>;
 type MountedVolume = { source: string } & ({ filesystem: Filesystem } | { plugin: string; name: string });
@@ -132,7 +133,19 @@ function filesystemsOf(mounts: readonly ContainerMount[]): MountedVolume[] {
   });
 }
 
-async function mount(source: string, filesystem: Filesystem): Promise<void> {
+/** Throws if the file system cannot be mounted. The attempt has its own mount namespace, so it leaves nothing behind. */
+export const probeMount = (filesystem: Filesystem): Promise<void> =>
+  mount('/run', filesystem, (words) =>
+    run('unshare', ['--mount', 'mount', ...words], { timeout: probeMsMax, killSignal: 'SIGKILL' }),
+  ).catch((error: Error) =>
+    Promise.reject(new Error(error.message.replace(/^.*?'\/run': |:\/run(?=, data)/g, ''))),
+  );
+
+async function mount(
+  source: string,
+  filesystem: Filesystem,
+  runMount = (words: string[]): Promise<unknown> => run('mount', words, { timeout: mountMsMax }),
+): Promise<void> {
   const refusal = (words: string): EnxameError =>
     new EnxameError('failed-precondition', `error while mounting volume '${source}': ${words}`);
   const { type, device, flags, options } = await withAddresses(filesystem).catch((error: unknown) => {
@@ -142,7 +155,7 @@ async function mount(source: string, filesystem: Filesystem): Promise<void> {
   const given = all.length === 0 ? [] : ['-o', all.join(',')];
   try {
     // Mount without helper programs and without updating mtab, as Docker's local driver does.
-    await run('mount', ['-i', '-n', '-t', type, ...given, '--', device, source], { timeout: mountMsMax });
+    await runMount(['-i', '-n', '-t', type, ...given, '--', device, source]);
   } catch (error) {
     // Use only stderr, because the error's own message has the whole command line, including any password.
     const { stderr = '', killed = false } = error as Error & { stderr?: string; killed?: boolean };

@@ -101,6 +101,8 @@ export interface VolumeNotes {
   images?: Record<string, { id: string; reference: string }>;
   /** The `mountsIn` the volume at its standby's last round. Without one of them, its data counts as missing. */
   mounts?: Record<string, number> | undefined;
+  /** The user has chosen this copy, so a task that waits for its data starts even if it is empty. */
+  isChosen?: true | undefined;
   /** The move that left this copy behind. */
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */

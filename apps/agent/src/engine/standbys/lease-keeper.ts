@@ -32,6 +32,8 @@ const handoverWaitMs = 60_000;
 /** Longer than an election. */
 const leaderWaitMs = 10_000;
 const pollMs = 250;
+/** A node that has lost only a volume's own disk can run other tasks, so it returns after the slowest takeover. */
+const awayMs = 120_000;
 
 export class LeaseKeeper {
   readonly #options: KeeperOptions;
@@ -47,6 +49,8 @@ export class LeaseKeeper {
   /** An ordinary renewal tells the leader that the restart is over. */
   #isRestarting = false;
   #diskFault: string | undefined;
+  /** By the path of a volume's own disk. */
+  #failedAtMs = new Map<string, number>();
   /** The leader and the standbys wait for a machine that reboots, so they must hear from it even if its disk has failed. */
   #renewalsOwed = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -118,7 +122,7 @@ export class LeaseKeeper {
     // No standby takes over from a lease that could never be saved, and so has no deadline.
     const isFenced = (volume: string): boolean => this.#options.fences.get(volume) !== undefined;
     return this.#diskFault !== undefined && this.#renewalsOwed <= 0 && this.volumes.some(isFenced)
-      ? `${this.#diskFault}. This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
+      ? `${this.#diskFault}. This node stays out of its cluster, so that the standbys of its volumes take over`
       : undefined;
   }
 
@@ -191,10 +195,16 @@ export class LeaseKeeper {
 
   /** The volumes may be on another disk than the containers. */
   async #checkDisk(): Promise<void> {
-    const { stateDir } = this.#options;
+    const { stateDir, fences } = this.#options;
     let fault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));
-    for (const disk of this.volumes.flatMap((name) => this.#options.disksOf?.(name) ?? []))
-      fault ??= await faultOfDisk(disk);
+    const failedAtMs = new Map<string, number>();
+    for (const disk of this.volumes.flatMap((name) => this.#options.disksOf?.(name) ?? [])) {
+      const own = await faultOfDisk(disk);
+      if (own === undefined) continue;
+      failedAtMs.set(disk, this.#failedAtMs.get(disk) ?? fences.nowMs());
+      if (fences.nowMs() - failedAtMs.get(disk)! < awayMs) fault ??= own;
+    }
+    this.#failedAtMs = failedAtMs;
     this.#diskFault = fault;
     if (this.diskFault !== undefined) throw new Error(this.diskFault);
   }

@@ -17,13 +17,14 @@ import {
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString, Matches } from 'class-validator';
-import { access } from 'node:fs/promises';
+import { access, stat } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource, FetchDto, requestCopy } from '../volumes/live-move-routes.js';
 import { slowRoute } from '../volumes/slow-route.js';
+import type { mountCheck, WantedVolume } from './mount-check.js';
 import type { StandbySource } from './standby-source.js';
 import type { StandbyStore } from './standby-store.js';
 
@@ -33,6 +34,7 @@ export interface StandbyDependencies {
   cluster: ClusterAccess;
   network: Pick<NodeNetwork, 'requireFreePorts'>;
   whyNothingStarts(triesStart: boolean): Promise<string | undefined>;
+  whyNotMounted: ReturnType<typeof mountCheck>;
 }
 
 class RoundDto {
@@ -60,13 +62,14 @@ class PromoteDto {
 }
 
 class NeedsDto {
-  @IsOptional() @IsArray() volumes?: { name: string; options: Record<string, string> }[];
+  @IsOptional() @IsArray() volumes?: WantedVolume[];
   @IsString({ each: true }) paths!: string[];
   @IsArray() ports!: Pick<PortConflict, 'protocol' | 'port'>[];
 }
 
 class KeepDto {
   @Matches(/^[\w-]{1,40}$/) suffix!: string;
+  @IsOptional() @IsString() only?: string;
 }
 
 class TakeOverDto {
@@ -86,6 +89,7 @@ export function standbyRoutes({
   cluster,
   network,
   whyNothingStarts,
+  whyNotMounted,
 }: StandbyDependencies): Route[] {
   return [
     slowRoute('POST', '/:name/standby/offer', async (standbyId, request) =>
@@ -120,10 +124,23 @@ export function standbyRoutes({
       if (fault !== undefined) return fault;
       for (const path of paths)
         if (await access(path).then(() => false, isMissing)) return `the host path ${path} does not exist`;
-      const other = volumes.find((each) => store.hasOtherVolume(each));
-      if (other !== undefined) return `its volume ${other.name} has other options than the service asks for`;
+      for (const volume of volumes) {
+        const refusal = await whyNotMounted(volume, request.query.has('start'));
+        if (refusal !== undefined) return refusal;
+      }
       if (ports.length === 0) return null;
       return network.requireFreePorts(ports).then(() => null, describeError);
+    }),
+    slowRoute('POST', '/:name/standby/directories', async (_id, request) => {
+      const { paths } = validateBody(NeedsDto, await request.json());
+      return Promise.all(
+        paths.map((path) =>
+          stat(path).then(
+            (each) => each.isDirectory(),
+            () => null,
+          ),
+        ),
+      );
     }),
     slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),
     slowRoute('POST', '/:name/standby/revoke', async (id, { query }) =>
@@ -138,7 +155,8 @@ export function standbyRoutes({
       },
     },
     slowRoute('POST', '/:name/standby/keep', async (id, request) => {
-      await store.keep(id, validateBody(KeepDto, await request.json()).suffix);
+      const { suffix, only } = validateBody(KeepDto, await request.json());
+      await store.keep(id, suffix, only);
       return null;
     }),
     slowRoute('POST', '/:name/standby/take-over', async (id, request) => {

@@ -13,7 +13,7 @@ import {
 import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+import { readdir, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { reserveBytesOf } from '../volumes/disk-space.js';
@@ -57,6 +57,7 @@ interface Sender {
 }
 
 const ticketLifeMs = 3_600_000;
+const tmpfsMagic = 0x01021994;
 
 export class StandbySource {
   readonly #deps: SourceDependencies;
@@ -122,9 +123,13 @@ export class StandbySource {
     if (await lacksItsData(volume))
       throw new EnxameError('not-found', `a disk of volume ${name} is no longer mounted`);
     const mounts = await mountsIn(source);
-    // Nothing is written to a mount that was read-only from the start, so it may go again.
-    for (const path of Object.keys(mounts))
-      if (!(path in known) && (await faultOfDisk(source + path))) delete mounts[path];
+    // A mount that was read-only from the start may go again, and scratch space in memory is new after each boot.
+    for (const path of Object.keys(mounts).filter((each) => !(each in known)))
+      if (
+        (await faultOfDisk(source + path)) ||
+        (path !== '' && (await statfs(source + path)).type === tmpfsMagic)
+      )
+        delete mounts[path];
     if (Object.keys(mounts).length === Object.keys(known).length) return;
     if (isCopied && '' in mounts && (await readdir(source)).every((file) => file === 'lost+found'))
       throw new EnxameError('conflict', `an empty disk has been mounted on volume ${name}`);
@@ -197,9 +202,11 @@ export class StandbySource {
           `reading the last changes would pause the service for more than ${formatDuration(maxPauseMs)}. Allow a longer pause with the label ${serviceLabels.backup.maxPauseMs.name}`,
         );
       });
-    for (const { name, createdAtMs } of volumes)
-      if (this.#volumeOf(name, isLast).createdAtMs !== createdAtMs)
+    for (const { name, createdAtMs } of volumes) {
+      const volume = this.#volumeOf(name, isLast);
+      if (volume.createdAtMs !== createdAtMs || (await lacksItsData(volume)))
         throw new EnxameError('conflict', `volume ${name} was replaced while it was copied`);
+    }
     return { takenAfterMs, pauseMs };
   }
 

@@ -27,7 +27,6 @@ import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import { isDeepStrictEqual } from 'node:util';
 import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
 import { finished, syncTree } from '../volumes/tree-archive.js';
@@ -149,17 +148,6 @@ export class StandbyStore {
     });
   }
 
-  /** True if a task that asks for this volume would be rejected here. */
-  hasOtherVolume({ name, options }: { name: string; options: Record<string, string> }): boolean {
-    const volume = this.#deps.volumes.get(name);
-    return (
-      volume !== undefined &&
-      volume.driver === undefined &&
-      Object.keys(options).length > 0 &&
-      !isDeepStrictEqual({ ...volume.options }, { ...options })
-    );
-  }
-
   async ageOf(id: string): Promise<CopyAge> {
     const atMs = this.#copiedAtMs.get(id);
     if (atMs !== undefined) return { ageMs: Math.ceil(performance.now() - atMs), isCounted: true };
@@ -214,24 +202,35 @@ export class StandbyStore {
       const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
       for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
       if (afterLease) this.#witness.requireEnded(id, performance.now());
-      await this.#makeVolumes(id, folder, state, left, '');
+      await this.#makeVolumes(id, folder, { ...state, isPromoted: true }, left, '');
     });
   }
 
-  /** Turns the copy into ordinary volumes, whose names end with `suffix`. It can be repeated. */
-  keep(id: string, suffix: string): Promise<void> {
+  /**
+   * Turns the copy into ordinary volumes, whose names end with `suffix`. With `only`, the other volumes stay a standby.
+   * It can be repeated.
+   */
+  keep(id: string, suffix: string, only?: string): Promise<void> {
     return this.#inTurn(id, async (folder) => {
       this.#received.delete(id);
       const state = await settle(folder);
       // Drop the labels, so that these volumes are not mistaken for a stack's own.
       const left = (state.volumes ?? [])
+        .filter(({ name }) => name === (only ?? name))
         .filter(({ name }) =>
           [join('_data', name), join('promoted', name, '_data')].some((path) =>
             existsSync(join(folder, path)),
           ),
         )
         .map(({ name }) => ({ name, labels: {} }));
-      if (left.length > 0) await this.#makeVolumes(id, folder, state, left, suffix);
+      if (left.length === 0) return;
+      if (only === undefined)
+        return this.#makeVolumes(id, folder, { ...state, isPromoted: true }, left, suffix);
+      // The outline is about to change, but a damaged copy must go on counting as damaged.
+      const outline = (await isDamaged(folder, ofData(state.outline))) ? state.outline : undefined;
+      const rest = { ...state, roundId: undefined, outline };
+      await this.#makeVolumes(id, folder, rest, left, suffix);
+      await writeState(folder, { ...rest, volumes: state.volumes!.filter(({ name }) => name !== only) });
     });
   }
 
@@ -255,7 +254,7 @@ export class StandbyStore {
     copies: readonly Pick<CopiedVolume, 'name' | 'labels'>[],
     suffix: string,
   ): Promise<void> {
-    await writeState(folder, { ...state, isPromoted: true });
+    await writeState(folder, state);
     await removeVolumeTree(join(folder, 'numbered'));
     for (const { name, labels } of copies) {
       const staged = join(folder, 'promoted', name);

@@ -161,16 +161,30 @@ describe('a standby', function () {
       }
     });
 
-  it('goes on after a read-only mount in its volume has been removed', async () => {
-    sh('mkdir import; mount -t tmpfs -o ro none import');
-    await round().finally(() => sh('umount -l import'));
+  for (const kind of ['-o bind,ro ../../files', '-t tmpfs none'])
+    it(`goes on after "mount ${kind}" in its volume has been undone`, async () => {
+      sh(`mkdir import; mount ${kind} import`);
+      await round().finally(() => sh('umount -l import'));
+      await round();
+    });
+
+  it('gives one volume away, which later rounds leave alone', async () => {
+    sh('echo old > rows');
     await round();
+    for (let count = 0; count < 2; count++) await store.keep('one', '-kept', 'data');
+    sh('echo new > rows');
+    await round();
+    await store.promote('one', names);
+    expect(['data-kept', 'data'].map((name) => sh('cat rows', there.sourceOf(name)))).to.deep.equal([
+      'old\n',
+      'new\n',
+    ]);
   });
 
   for (const path of ['', '/wal'])
     it(`is not overwritten once the disk at _data${path} is unmounted or replaced`, async () => {
       const disk = home.sourceOf('data') + path;
-      sh(`mkdir -p ${disk}; mount -t tmpfs none ${disk}; echo row > ${disk}/rows`, root);
+      sh(`mkdir -p ${disk} first; mount --bind first ${disk}; echo row > ${disk}/rows`, root);
       await round().finally(() => sh(`umount -l ${disk}`, root));
       expect(await failureOf(round())).to.include('no longer mounted');
       sh(`mount -t tmpfs none ${disk}`, root);

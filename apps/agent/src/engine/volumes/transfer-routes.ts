@@ -59,7 +59,7 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     slowRoute('PUT', '/:name/copy', receive),
     slowRoute('DELETE', '/:name/copy', (name) => staging.discard(name).then(() => null)),
     slowRoute('POST', '/:name/reinstate', (name) =>
-      volumes.note(name, { movedTo: undefined, mounts: undefined }).then(() => null),
+      volumes.note(name, { movedTo: undefined, mounts: undefined, isChosen: true }).then(() => null),
     ),
     slowRoute('POST', '/:name/commit', async (name, request) => {
       const body = validateBody(CommitDto, await request.json());

@@ -37,10 +37,11 @@ import type { CopyAges } from './copy-ages.js';
 import { FailedStops } from './failed-stops.js';
 import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
 import { imageErrorLine, imageOf } from './image-errors.js';
+import { keepDropped, keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
-import { planPromoted, timeInName, type Promoted } from './promotion-rules.js';
+import { planPromoted, type Promoted } from './promotion-rules.js';
 import { candidatesOf, obstacleOf } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
 import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
@@ -290,6 +291,7 @@ export class StandbyJobs {
     });
     if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
       await refuseLoss();
+    await keepDropped({ nodes, to, signal }, row, { from, sent: group.volumes });
     const follows = kind === 'thorough' ? undefined : offer.follows;
     const fetch = { ...offer, follows, sourceId: from.id, ...nodes.addressOf(from) };
     const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch).catch(
@@ -523,11 +525,7 @@ export class StandbyJobs {
   async #discard(job: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes } = this.#deps;
     const call = { method: 'DELETE', path: `/${job.standbyId}/standby`, signal };
-    const { isKept, isLast, copy } = this.#rowOf(job);
-    if (copy !== undefined && (isKept || (isLast && !(await this.#hasOriginals(copy, signal))))) {
-      const body = { suffix: `-standby-${timeInName(copy.atMs)}` };
-      await nodes.ask({ node: job.to, method: 'POST', path: `${call.path}/keep`, body, signal });
-    }
+    await keepIfLast({ nodes, to: job.to, signal }, store.view(), this.#rowOf(job));
     await nodes.ask({ ...call, node: job.to });
     const source = sourceOf(store.view(), this.#rowOf(job).volumes);
     // Tell the source node too. Otherwise it would keep its hashes of the sent data until they expire.
@@ -543,20 +541,17 @@ export class StandbyJobs {
   async #checkHome(job: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes, clock } = this.#deps;
     const { volumes, failure } = this.#rowOf(job);
-    const originals = originalsOf(store.view(), volumes);
+    // A volume that no service mounts any more must not hold up the others.
+    const wanted = groupsOf(store.view()).flatMap((group) =>
+      group.volumes.filter((name) => volumes.includes(name)),
+    );
+    const originals = originalsOf(store.view(), wanted);
     const error = await findLoss(nodes, job.to, originals, signal).catch(() => failure?.error);
     await this.#write(job, signal, (row) => [
       standbys.patch(row, {
         failure: error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'not-found' },
       }),
     ]);
-  }
-
-  async #hasOriginals({ volumes }: StandbyCopy, signal: AbortSignal): Promise<boolean> {
-    const { store, nodes } = this.#deps;
-    const source = sourceOf(store.view(), Object.keys(volumes));
-    if (source.state === 'busy') throw new EnxameError('unavailable', source.reason);
-    return source.state === 'usable' && (await findLoss(nodes, source.home, volumes, signal)) === undefined;
   }
 
   /**

@@ -339,6 +339,17 @@ describe('the standby of a database on n1', () => {
     expect([cluster.findings, copiedRows()]).to.deep.equal([[], removed.writes]);
   });
 
+  for (const waitMs of [0, 100_000])
+    it(`keeps the copy of a volume that leaves its group ${waitMs} ms after it was lost, and goes on`, async () => {
+      const { volumes } = cluster.machines.get('n1')!;
+      volumes.set('rows', cluster.removeRows()).delete('uploads');
+      await cluster.runFor(waitMs);
+      cluster.world.removeService('web' as ServiceId);
+      await cluster.runFor(200_000);
+      expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^uploads-standby-\d{14}$/);
+      expect([cluster.standby, cluster.findings]).to.deep.equal(['n2', []]);
+    });
+
   it('is not overwritten or replaced by a volume that was removed and filled again', async () => {
     const before = copiedRows();
     cluster.removeRows();

@@ -60,3 +60,23 @@ describe('a volume that was created with options', () => {
       expect(obstacle ?? 'none').to.match(expected);
     });
 });
+
+describe('a host path', () => {
+  it('must be of the same kind on both nodes', async () => {
+    const spec = { TaskTemplate: { ContainerSpec: { Mounts: [{ Type: 'bind', Source: '/app.conf' }] } } };
+    const obstacleWith = (from: unknown, to: unknown) =>
+      findObstacle(
+        {
+          ask: async ({ node, path }: { node: unknown; path: string }) =>
+            path.endsWith('directories') ? node : null,
+        } as never,
+        { group: { volumes: [], services: [{ spec }] }, from: [from], to: [to] } as never,
+        new AbortController().signal,
+      );
+    expect(await obstacleWith(false, true)).to.include('/app.conf is a file on one node');
+    expect([await obstacleWith(true, true), await obstacleWith(null, true)]).to.deep.equal([
+      undefined,
+      undefined,
+    ]);
+  });
+});

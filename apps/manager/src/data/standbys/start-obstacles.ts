@@ -41,11 +41,10 @@ export async function findObstacle(
     if (name && !group.volumes.includes(name) && !(await nodes.facts(to, name, signal)).volume)
       return `${cannotStart} ${to.hostname}: the host path ${Source} does not exist`;
   }
-  const volumes = mounts.flatMap(({ Source: name, VolumeOptions }) => {
-    const { Options: options = {} } = VolumeOptions?.DriverConfig ?? {};
-    return name && VolumeOptions?.DriverConfig && !JSON.stringify(options).includes('{{')
-      ? { name, options }
-      : [];
+  const volumes = mounts.flatMap(({ Type, Source: name, VolumeOptions }) => {
+    const { Name: driver, Options: options = {} } = VolumeOptions?.DriverConfig ?? {};
+    const isLocal = Type === 'volume' && (driver || 'local') === 'local';
+    return name && isLocal && !JSON.stringify(options).includes('{{') ? { name, options } : [];
   });
   // The node maps templates and Docker's own socket and directories to other paths.
   const paths = mounts.flatMap(({ Type, Source = '', BindOptions }) =>
@@ -61,11 +60,27 @@ export async function findObstacle(
     .flatMap(({ PublishMode, PublishedPort: port, Protocol: protocol = 'tcp' }) =>
       PublishMode === 'host' && port ? { port, protocol } : [],
     );
-  const path = `/${standbyId}/standby/obstacle${kind === 'handover' ? '?start=1' : ''}`;
-  // Nodes up to 0.9.0 lack the route.
-  const obstacle = await nodes
-    .ask<string | null>({ node: to, method: 'POST', path, body: { ports, paths, volumes }, signal })
-    .catch((error: unknown) => (errorCodeOf(error) === 'not-found' ? null : Promise.reject(error)));
+  // Nodes up to 0.9.0 lack the routes.
+  const ask = <T>(node: NodeReference, step: string): Promise<T | null> =>
+    nodes
+      .ask<T>({
+        node,
+        method: 'POST',
+        path: `/${standbyId}/standby/${step}`,
+        body: { ports, paths, volumes },
+        signal,
+      })
+      .catch((error: unknown) => (errorCodeOf(error) === 'not-found' ? null : Promise.reject(error)));
+  const obstacle = await ask<string>(to, `obstacle${kind === 'handover' ? '?start=1' : ''}`);
+  if (!obstacle && paths.length > 0) {
+    // `docker run -v` leaves a directory where a file was missing.
+    const [here, there] = await Promise.all(
+      [from, to].map((node) => ask<(boolean | null)[]>(node, 'directories')),
+    );
+    const odd = paths.find((_path, at) => typeof here?.[at] === 'boolean' && there?.[at] === !here[at]);
+    if (odd !== undefined)
+      return `${cannotStart} ${to.hostname}: the host path ${odd} is a file on one node and a directory on the other`;
+  }
   return obstacle ? `${cannotStart} ${to.hostname}: ${obstacle}` : undefined;
 }
 

@@ -55,7 +55,7 @@ export function planNewHome(
   view: ClusterView,
   volume: string,
   node: NodeReference,
-  copy?: Parameters<typeof isCreatedAgain>[0],
+  copy?: Parameters<typeof isCreatedAgain>[0] & { lacksMount?: true },
 ): Change[] {
   const home = homeOf(view, volume);
   const locations = locationsOfVolume(view, volume);
@@ -69,6 +69,7 @@ export function planNewHome(
   const former = home?.node && resolveNode(view, home.node);
   const isAbandoned =
     former?.id !== node.id ||
+    copy?.lacksMount ||
     recordedLossOf(view, [volume], node) !== undefined ||
     (copy !== undefined && isCreatedAgain(copy, originalsOf(view, [volume])[volume]));
   // A per-node service has its own directories, but if nobody pins the volume any more, the one on the home follows.

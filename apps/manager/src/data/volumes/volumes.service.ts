@@ -260,12 +260,18 @@ export class VolumesService {
     const { volume: copy } = await this.nodes.facts(node, checkName(volume), signal);
     if (copy === undefined)
       throw new EnxameError('not-found', `node ${node.hostname} has no volume named ${volume}`);
+    if (copy.hasNoDirectory && !copy.lacksMount)
+      throw new EnxameError(
+        'not-found',
+        `the directory of volume ${volume} is missing on ${node.hostname}. To start without its data, run "enxame volume forget ${volume}"`,
+      );
     const plan = (): Change[] => [
       ...planNewHome(this.store.view(), volume, node, copy),
       ...planChosen(this.store.view(), volume, { node, copy, nowMs: this.clock.nowMs() }),
     ];
     if (plan().length > 0) await proposeInSequence(this.store, plan);
-    if (copy.movedTo !== undefined || copy.hasNoDirectory) await this.nodes.reinstate(node, volume, signal);
+    if (copy.movedTo !== undefined || copy.lacksMount || copy.isEmpty)
+      await this.nodes.reinstate(node, volume, signal);
   }
 
   /** Returns the volume's recorded node, or else the only node that has the volume. */

@@ -394,11 +394,18 @@ export class StandbyWorld {
 
   #answer(node: NodeReference, path: string, body: unknown): unknown {
     const [, id = '', , step = 'discard', query] = path.split(/[/?]/);
-    if (id === 'standby') return null;
+    if (id === 'standby' || step === 'directories') return null;
     if (step === 'obstacle') return this.nodesWithoutPorts.has(node.id) ? 'the port is in use' : null;
     const { volumes, copies, freeBytes, witness } = this.machines.get(node.id)!;
-    const request = body as { volumes: never[]; sourceId: NodeId; suffix: string; afterLease?: boolean };
-    if (step === 'offer' && !volumes.has('rows')) throw new EnxameError('not-found', 'no such volume: rows');
+    const request = body as {
+      volumes: never[];
+      sourceId: NodeId;
+      suffix: string;
+      only?: string;
+      afterLease?: boolean;
+    };
+    if (step === 'offer' && !request.volumes.every((name) => volumes.has(name)))
+      throw new EnxameError('not-found', 'no such volume');
     if (step === 'offer')
       return {
         ticket: '',
@@ -430,7 +437,8 @@ export class StandbyWorld {
       return (copy.complete = copy.received);
     }
     if (step === 'keep') {
-      for (const [name, volume] of copy.complete ?? []) volumes.set(name + request.suffix, volume);
+      for (const [name, volume] of copy.complete ?? [])
+        if (name === (request.only ?? name)) volumes.set(name + request.suffix, volume);
       return null;
     }
     if (step === 'take-over') {
