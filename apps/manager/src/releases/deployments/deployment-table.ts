@@ -20,6 +20,8 @@ import {
 import {
   dependenciesOf,
   findDependency,
+  isScheduled,
+  isWorker,
   mayBeRunning,
   withDigest,
   type NodeReference,
@@ -204,6 +206,8 @@ export interface Deployment extends ObjectMeta {
   number: number;
   kind: (typeof deploymentKinds)[number];
   state: DeploymentState;
+  /** By the leader's clock, unlike `createdAtMs`, which is by that of the manager that took the request. */
+  begunAtMs?: number;
   /** Why the deployment did not succeed. */
   reason?: string;
   author: string;
@@ -322,11 +326,23 @@ export function programOf({ Name, TaskTemplate: { ContainerSpec, RestartPolicy }
   return hash('sha256', JSON.stringify(parts)).slice(0, 16);
 }
 
-/** True if this version, which is no job, had run once and exited when a deployment last saw it. */
+/** True if the tasks of the service's proven version, which may be meant to exit, have all exited with code 0. */
+function hasExitedForGood(view: ClusterView, version: ServiceSpec): boolean {
+  const service = view.serviceByName(version.Name);
+  const stable = view.revisions.get(service?.stableRevisionId ?? '');
+  if (!service || !stable || isJob(version) || isScheduled(view, service)) return false;
+  if (version.TaskTemplate.RestartPolicy?.Condition !== 'none' && !isWorker(view, service)) return false;
+  if (programOf({ ...version, TaskTemplate: stable.taskTemplate }) !== programOf(version)) return false;
+  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === stable.id);
+  return tasks.length > 0 && tasks.every(({ status }) => status.state === 'complete');
+}
+
+/** True if this version, which is no job, had run once and exited, as its tasks or the deployments that saw it show. */
 export function hasCompletedBefore(view: ClusterView, version: ServiceSpec | undefined): boolean {
   if (version === undefined || (version.TaskTemplate.RestartPolicy?.Condition || 'any') === 'any')
     return false;
   const program = programOf(version);
+  if (version.Labels?.[stackLabel] && hasExitedForGood(view, version)) return true;
   for (const { content, steps } of historyOf(view, version.Labels?.[stackLabel] ?? '').reverse()) {
     if (content.services.some(({ spec, hasCompleted }) => hasCompleted && programOf(spec) === program))
       return true;

@@ -1,9 +1,23 @@
-import { EnxameError, invalidArgument, type ClusterStore, type IdSource } from '#libs/model';
+import {
+  EnxameError,
+  invalidArgument,
+  nodeHealth,
+  type ClusterStore,
+  type IdSource,
+  type NodeHealth,
+} from '#libs/model';
 import { keptSnapshots } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
-import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
+import {
+  clockToken,
+  idSourceToken,
+  leadershipToken,
+  storeToken,
+  type Leadership,
+} from '../../api/edge/providers.js';
+import { EngineClient } from '../../api/engine/engine-client.js';
 import {
   authorOf,
   Caller,
@@ -45,6 +59,7 @@ import { earlierTry, type SentRequest } from './repeated-request.js';
 import { snapshotFor } from './snapshot-rules.js';
 
 const servicesMax = 500;
+const leaderWaitMs = 3_000;
 const textLengthMax = { message: 1_000, client: 100, requestId: 100, commit: 100 };
 
 @Controller('enxame/v1/stacks')
@@ -54,6 +69,8 @@ export class DeploymentsController {
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(DeploymentLoop) private readonly loop: DeploymentLoop,
+    @Inject(leadershipToken) private readonly leadership: Leadership,
+    @Inject(EngineClient) private readonly client: EngineClient,
   ) {}
 
   @Get()
@@ -156,17 +173,19 @@ export class DeploymentsController {
   @Get(':stack/undo')
   @Permission('deployer', { scoped: true })
   @Operation({ summary: 'Show what an undo would change', response: StackUndoPlanDto })
-  planStackUndo(
+  async planStackUndo(
     @Caller() access: Access,
     @Param('stack') stack: string,
     @Query() { to, withData }: StackUndoQueryDto,
-  ): StackUndoPlanDto {
+  ): Promise<StackUndoPlanDto> {
     requireStack(access, stack);
+    const leaderNowMs = withData ? await this.#leaderNowMs() : undefined;
     const context = this.#context(access);
     const { view } = context;
     const { record, target, hasChanges } = planUndo({ ...context, requests: this.loop.requests }, stack, {
       to,
       withData,
+      leaderNowMs,
     });
     return {
       target: presentSummary(target),
@@ -190,14 +209,25 @@ export class DeploymentsController {
     summary: 'Start a deployment that returns the stack to an earlier one. Jobs do not run again',
     response: DeploymentDto,
   })
-  undoStack(
+  async undoStack(
     @Caller() access: Access,
     @Param('stack') stack: string,
     @Body() request: StackUndoRequestDto,
   ): Promise<DeploymentDto> {
+    const leaderNowMs = request.withData ? await this.#leaderNowMs() : undefined;
     return this.#submit(access, stack, { kind: 'undo', request }, (context) =>
-      planUndo({ ...context, requests: this.loop.requests }, stack, request),
+      planUndo({ ...context, requests: this.loop.requests }, stack, Object.assign({ leaderNowMs }, request)),
     );
+  }
+
+  /** A snapshot's time is by the leader's clock. Undefined if the leader does not answer. */
+  async #leaderNowMs(): Promise<number | undefined> {
+    const id = this.leadership.leaderNode()?.id;
+    if (id === undefined) return undefined;
+    const answer = await this.client
+      .call(id, 'GET', nodeHealth, undefined, AbortSignal.timeout(leaderWaitMs))
+      .catch(() => undefined);
+    return answer?.status === 200 ? (answer.body as NodeHealth).nowMs : undefined;
   }
 
   async #submit(

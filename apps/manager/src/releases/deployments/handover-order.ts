@@ -66,6 +66,36 @@ export function withHandoverOrder(
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 
+/** Moves the step that stops a service behind the pruning of its dependents, which serve until then. */
+export function withLateStops(
+  view: ClusterView,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+): Step[] {
+  const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
+  const needed = steps.flatMap(({ stage, objectId = '' }) => {
+    const spec = stage === 'prune' ? view.services.get(objectId)?.spec : undefined;
+    return spec ? dependenciesOf(spec).map(({ name }) => findDependency(view, spec, name)?.spec.Name) : [];
+  });
+  const late = steps.filter(({ name, action }) => {
+    const { before, after } =
+      (action === 'update' && needed.includes(name) && changes.find((each) => each.name === name)) || {};
+    return (
+      after !== undefined &&
+      replicasMaxOf(after) === 0 &&
+      !steps.some((other) => other.after?.some((each) => each.name === name)) &&
+      !changes.some(
+        (taker) =>
+          taker.name !== name && (takesOver(taker, { before }) || takesRequestsFrom(taker, { before })),
+      )
+    );
+  });
+  return [
+    ...steps.filter((step) => !late.includes(step)),
+    ...late.map((step): Step => ({ ...step, stage: 'prune' })),
+  ];
+}
+
 /** The steps that need the port or data of a service that is removed early. Empty in an undo, and if they are unknown. */
 export function successorsOf(
   view: ClusterView,

@@ -34,7 +34,7 @@ export function skippedServices(
     const { recent = [], before = [] } = requests?.of(view, view.services.get(objectId!)!, nowMs) ?? {};
     const isSettled = historyOf(view, deployment.stack).at(-2)?.state === 'succeeded';
     const earlier = [...recent, ...(isSettled ? before : [])].filter(
-      ({ atMs }) => atMs <= deployment.createdAtMs,
+      ({ atMs }) => atMs <= (deployment.begunAtMs ?? deployment.createdAtMs),
     );
     return hasSuccess(earlier.slice(0, 1));
   });

@@ -129,7 +129,9 @@ function dataRisk(
   failed: Readonly<Service>,
   old: DeployedService,
 ): string | undefined {
-  const hasServed = failed.createdAtMs < deployment.createdAtMs || stableVersion(view, failed) !== undefined;
+  const hasServed =
+    failed.createdAtMs < (deployment.begunAtMs ?? deployment.createdAtMs) ||
+    stableVersion(view, failed) !== undefined;
   if (hasServed && usesAnonymousVolumes(view, failed.id)) return 'its anonymous volumes would be lost';
   const tasks = view.tasksOfService(failed.id);
   const ran = tasks.flatMap(({ status }) => status.container?.image?.id ?? []);

@@ -99,6 +99,33 @@ describe('a dependency that is gone', () => {
     expect(said).to.include('update z is skipped');
   });
 
+  it('is stopped only after a renamed dependent has been pruned', () => {
+    const stage = new Stage();
+    stage.world.checkers.push((_before, view) => {
+      if (view.serviceByName('shop_p'))
+        expect(view.serviceByName('shop_z')!.spec.Mode?.Replicated?.Replicas).to.equal(1);
+    });
+    const lines = [
+      'deploy z:z p:1,needs=z,after=z',
+      'run 30',
+      'deploy z:z,replicas=0 q:1 prune=service:p',
+      'run 30',
+    ];
+    expect(lines.map((line) => stage.run(line)).join()).to.include('Deployment 2 of shop succeeded');
+    expect(stage.world.view.serviceByName('shop_z')!.spec.Mode?.Replicated?.Replicas).to.equal(0);
+  });
+
+  it('does not hold up the return of a pruned service if it was stopped', () => {
+    const stopped = 'deploy z:z,replicas=0';
+    const { said } = play(
+      'deploy z:z p:1,needs=z',
+      `${stopped} p:1,needs=z`,
+      `${stopped} q:2 prune=service:p`,
+      'undo',
+    );
+    expect(said).to.include('an undo to deployment 2, succeeded');
+  });
+
   it('does not hold up a rollback if it was stopped', () => {
     const stopped = 'deploy z:z,replicas=0';
     const { started } = play('deploy z:z p:1,needs=z', `${stopped} p:1,needs=z`, `${stopped} p:crash`);

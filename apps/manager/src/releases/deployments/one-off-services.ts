@@ -100,7 +100,9 @@ export function rerunWarnings(
   services: readonly DeployedService[],
 ): string[] {
   return services.flatMap(({ spec }) =>
-    mayRunOnce(view, spec) && steps.some(({ name, action }) => name === spec.Name && action !== 'keep')
+    (mayRunOnce(view, spec) ||
+      (!isJob(spec) && !isScheduled(view, { spec }) && conditionOf(spec) === 'none')) &&
+    steps.some(({ name, action }) => name === spec.Name && action !== 'keep')
       ? `Service ${spec.Name} is not a job, so its earlier command runs again. If that is a migration or a seed, it may change the data.`
       : [],
   );

@@ -53,6 +53,11 @@ describe("a site that overlaps another service's route", () => {
     ['waits for a promotion', [...manual, `${wide} q:3,manual,site`], ['p:1']],
     ['returns in an undo', [`${wide} q:1`, 'deploy p:2,site=* q:2,site', 'undo'], ['p:1', 'q:2', 'p:1']],
     ['stays while its service takes the wider route', [`${wide} q:1,site`, 'deploy p:2 q:1,site=*'], ['q:1']],
+    [
+      'stays while its service takes a pruned route',
+      [`${wide} q:1,site`, 'deploy q:1,site=* prune=service:p'],
+      ['q:1'],
+    ],
     ['goes to a wider route last', ['deploy q:1,site', 'deploy q:2 p:1,site=*'], ['q:1', 'p:1']],
   ];
   for (const [what, [first, ...lines], expected] of table)

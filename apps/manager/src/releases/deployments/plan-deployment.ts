@@ -40,6 +40,7 @@ import {
 } from './request-outcome.js';
 import { failureBeforePruning, routeFailure, type RouteFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
+import { prunedOwners } from './site-handover.js';
 import { awaitedBy, hasFailed, isUnderWay, isUsable, jobWait } from './step-waits.js';
 import {
   checkAgain,
@@ -84,7 +85,7 @@ const portReleaseMs = 2_000;
 const routesKey = 'routes';
 
 type Fields = Partial<
-  Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data' | 'content'>
+  Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data' | 'content' | 'begunAtMs'>
 >;
 
 export function planDeployment(
@@ -218,6 +219,7 @@ export function planDeployment(
     };
   if (isUnsuccessful(fields))
     fields.notes = [...(fields.notes ?? deployment.notes), ...stranded().map(handoverNote)];
+  if (deployment.steps.every(({ state }) => state === 'queued')) fields.begunAtMs = input.nowMs;
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }
 
@@ -285,8 +287,16 @@ function advance(
       const open = reopened(transaction, step);
       if (open !== undefined) return steps.with(index, { ...open, arrivedBefore: arrived });
     }
-  if (areAllUp && steps.some(({ keepsSites }) => keepsSites))
-    return dropOldSites(transaction, deployment, steps);
+  if (areAllUp && steps.some(({ keepsSites }) => keepsSites)) {
+    // A route that is widened stays with its first owner, so a pruned one must go at the same moment.
+    const owners = prunedOwners(transaction.view, deployment, steps);
+    const switched = dropOldSites(transaction, deployment, steps);
+    return switched.map((step, at) =>
+      owners.includes(steps[at]!) && !switched.some(hasFailed)
+        ? startStep(transaction, deployment, step)
+        : step,
+    );
+  }
   const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);
   for (const [index, step] of steps.entries()) {
     const mayWrite = !isHalted && steps.every((each, at) => each.hasWritten === judged[at]!.hasWritten);

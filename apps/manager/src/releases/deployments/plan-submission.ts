@@ -41,7 +41,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
-import { requireWritersInTurn, withHandoverOrder } from './handover-order.js';
+import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
@@ -101,8 +101,14 @@ export function planSubmission(
   const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
   const stepsFor = (services: readonly DeployedService[]): Step[] => [
     ...removals.filter(({ stage }) => stage === 'make-way'),
-    ...orderedSteps(view, stack, services),
-    ...removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service'),
+    ...withLateStops(
+      view,
+      [
+        ...orderedSteps(view, stack, services),
+        ...removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service'),
+      ],
+      services,
+    ),
     ...removals.filter(({ kind }) => kind !== 'service'),
   ];
   // A token's policy adds labels, so only the admitted spec shows whether a service changes.

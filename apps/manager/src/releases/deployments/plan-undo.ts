@@ -1,5 +1,5 @@
 /** Plans a deployment that returns a stack to an earlier one. Pure. */
-import { takesOver } from '#libs/compose/changes';
+import { replicasMaxOf, takesOver } from '#libs/compose/changes';
 import {
   EnxameError,
   serviceLabels,
@@ -61,6 +61,7 @@ export interface UndoRequest extends Origin {
   to?: number;
   message?: string;
   withData?: boolean;
+  leaderNowMs?: number | undefined;
   /** The failed deployment, if this undo is automatic. */
   cause?: Readonly<Deployment>;
 }
@@ -85,7 +86,13 @@ export function planUndo(
   const source = since.at(-1)?.restores === target.number ? since.at(-1)! : target;
   const content = withLateCompletions(before, source.content);
   const transaction = new Transaction(context);
-  const dataUndo = request.withData ? planDataUndo(context, target, request.to !== undefined) : undefined;
+  const dataUndo = request.withData
+    ? planDataUndo(
+        { ...context, nowMs: request.leaderNowMs ?? context.nowMs },
+        target,
+        request.to !== undefined,
+      )
+    : undefined;
   const restoredVolumes = dataUndo?.volumes.map(({ name }) => name) ?? [];
   const staleJobs = dataUndo?.jobs ?? [];
   const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
@@ -121,7 +128,7 @@ export function planUndo(
     )
     .map((service) => ({
       ...service,
-      spec: specToRestore(withoutJobs.view, service.spec, networkIds, jobs),
+      spec: specToRestore(withoutJobs.view, withoutStopped(view, service.spec, content), networkIds, jobs),
     }))
     .map((service) => withRecordedImage(view, service, restoredVolumes));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
@@ -362,8 +369,7 @@ function withoutUnmetJobs(
   spec: ServiceSpec,
   jobs: readonly DeployedService[],
 ): ServiceSpec {
-  const all = dependenciesOf(spec);
-  const met = all.filter(({ name, condition }) => {
+  const met = dependenciesOf(spec).filter(({ name, condition }) => {
     const job = findDependency(view, spec, name);
     const isNamed = ({ spec: { Name } }: DeployedService): boolean =>
       [name, `${spec.Labels?.[stackLabel]}_${name}`].includes(Name);
@@ -373,7 +379,24 @@ function withoutUnmetJobs(
     // An undo does not turn a service back into the job that it was.
     return runsOnce(view, job.spec) || old?.hasCompleted ? isUp(view, job) : old === undefined;
   });
-  if (met.length === all.length) return spec;
+  return withDependencies(spec, met);
+}
+
+/** A service that is created again would wait for ever for a dependency without which it had been running. */
+function withoutStopped(view: ClusterView, spec: ServiceSpec, { services }: StackContent): ServiceSpec {
+  const live = view.serviceByName(spec.Name);
+  if ((live !== undefined && !isParked(live)) || replicasMaxOf(spec) === 0) return spec;
+  const stopped = services.flatMap((each) => (replicasMaxOf(each.spec) === 0 ? each.spec.Name : []));
+  const isStopped = (name: string): boolean =>
+    stopped.includes(name) || stopped.includes(`${spec.Labels?.[stackLabel]}_${name}`);
+  return withDependencies(
+    spec,
+    dependenciesOf(spec).filter(({ name }) => !isStopped(name)),
+  );
+}
+
+function withDependencies(spec: ServiceSpec, met: ReturnType<typeof dependenciesOf>): ServiceSpec {
+  if (met.length === dependenciesOf(spec).length) return spec;
   const { name: label } = serviceLabels.startOrder.dependencies;
   const { [label]: _all, ...Labels } = spec.Labels ?? {};
   if (met.length > 0) Labels[label] = met.map(({ name, condition }) => `${name}:${condition}`).join();

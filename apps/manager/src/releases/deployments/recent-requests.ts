@@ -138,7 +138,8 @@ function cleanRunOf(recent: readonly Batch[], before: readonly Batch[]): Batch[]
 /** When the first deployment after the stack's last success began, if there is one. */
 export function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>): number {
   const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
-  return history[history.findLastIndex(({ state }) => state === 'succeeded') + 1]?.createdAtMs ?? Infinity;
+  const first = history[history.findLastIndex(({ state }) => state === 'succeeded') + 1];
+  return first?.begunAtMs ?? first?.createdAtMs ?? Infinity;
 }
 
 /** True for a job that runs, such as a migration, and for a service with no running task. */

@@ -97,7 +97,7 @@ function serviceDifferences(view: ClusterView, row: Row, request: DeploymentRequ
   const specs = request.services.map(({ spec }) => documentOf(ServiceSpecDto, spec) as ServiceSpec);
   const sent = new Map(specs.map((spec) => [spec.Name, spec]));
   // The content also has the services that the request left alone.
-  const names = new Set(row.steps.flatMap(({ stage, name }) => (stage === 'services' ? name : [])));
+  const names = new Set(row.steps.flatMap(({ action, name }) => (action === 'remove' ? [] : name)));
   const recorded = new Map(row.content.services.map(({ spec }) => [spec.Name, spec]));
   return [...new Set([...sent.keys(), ...names])].flatMap((name) => {
     const [before, after] = [names.has(name) ? recorded.get(name) : undefined, sent.get(name)];

@@ -121,3 +121,25 @@ export function withSitesOf(source: ServiceSpec, spec: ServiceSpec): ServiceSpec
     Labels: { ...labelsOf(spec, (name) => !isRouteLabel(name)), ...labelsOf(source, isRouteLabel) },
   };
 }
+
+/** The removals of the services whose route a service that still keeps its old sites is about to take. */
+export function prunedOwners(
+  view: ClusterView,
+  deployment: Readonly<Deployment>,
+  steps: readonly Step[],
+): Step[] {
+  return steps.filter(
+    ({ kind, action, state, name }) =>
+      kind === 'service' &&
+      action === 'remove' &&
+      state === 'queued' &&
+      steps.some((taker) => taker.keepsSites && handsOverSite(view, deployment, name, taker.name)),
+  );
+}
+
+export function keptGuardWarnings(written: ServiceSpec, wanted: ServiceSpec): string[] {
+  const isGuard = (name: string): boolean => isRouteLabel(name) && /allow|auth|middlewares/.test(name);
+  return Object.entries(labelsOf(wanted, isGuard)).some(([name, text]) => written.Labels?.[name] !== text)
+    ? ['its new logins and allow lists apply only with its new routes, once all services are up']
+    : [];
+}

@@ -52,9 +52,8 @@ export function awaitedBy(
     return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
   // Remove objects in order: networks, secrets and configs can be removed only after the services that use them.
   const before = steps.slice(0, steps.indexOf(step));
-  const isInTurn = step.stage === 'prune' || deployment.kind === 'undo';
-  if (step.action === 'remove' && isInTurn && before.some(({ state }) => state === 'queued'))
-    return ['its turn'];
+  const isInTurn = step.stage === 'prune' || (deployment.kind === 'undo' && step.action === 'remove');
+  if (isInTurn && before.some(({ state }) => state === 'queued')) return ['its turn'];
   // What an undo removes may be the cause of the trouble, so that does not wait.
   if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
     return ['the gateway'];

@@ -48,7 +48,13 @@ import { withoutRequestWarning } from './request-outcome.js';
 import { servicesOf } from './route-outcome.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored, plainly, tryOut, writeService } from './service-steps.js';
-import { sitesToWithhold, withheldWarnings, withOldSites, withSitesOf } from './site-handover.js';
+import {
+  keptGuardWarnings,
+  sitesToWithhold,
+  withheldWarnings,
+  withOldSites,
+  withSitesOf,
+} from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
 import { expectInheritedPorts, releaseTakenPorts, withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
@@ -76,7 +82,7 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
       };
       const text = `cannot ${verb[step.action]} ${step.kind} ${step.name}: ${plainly(error)}`;
       // The new version is already running, so a failure to prune is only a warning.
-      return step.stage === 'prune'
+      return step.stage === 'prune' && step.action === 'remove'
         ? { ...step, state: 'done', text: 'not removed', warnings: [text] }
         : { ...step, state: 'refused', text };
     },
@@ -152,7 +158,9 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     warnings: [
       ...warnings,
       ...(isNew ? [] : withheldWarnings(spec, withheld.withheldSites)),
-      ...(keeping ? [] : lastingRouteWarnings(transaction, deployment, spec)),
+      ...(keeping
+        ? keptGuardWarnings(spec, service.spec)
+        : lastingRouteWarnings(transaction, deployment, spec)),
     ],
   };
 }
