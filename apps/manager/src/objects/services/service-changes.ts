@@ -188,7 +188,14 @@ function writeSpec(
         .map(secondWriterError),
     );
   const restarts = !isSameTemplate(service.spec.TaskTemplate, sent.TaskTemplate);
-  if (rollback && !intent.isWithStack && restarts && hasCompletedBefore(view, sent)) {
+  // `sent` may name the previous image by its digest.
+  if (
+    rollback &&
+    !intent.isWithStack &&
+    restarts &&
+    sent.Mode?.Replicated?.Replicas !== 0 &&
+    [sent, service.previousSpec].some((each) => hasCompletedBefore(view, each))
+  ) {
     const text = `going back runs the earlier command of service ${sent.Name} again, which may change the data`;
     if (rollback.isAutomatic) admission.refusals.push(new EnxameError('failed-precondition', text));
     else admission.warnings.push(text);

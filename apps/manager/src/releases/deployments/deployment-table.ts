@@ -319,10 +319,18 @@ export function withheldSitesOf(
   return [];
 }
 
-/** Identifies what a version runs. An undo may add a digest to the image, and gives networks and secrets other IDs. */
+/** Identifies what a version runs. Its code may be in a config. */
 export function programOf({ Name, TaskTemplate: { ContainerSpec, RestartPolicy } }: ServiceSpec): string {
-  const { Image = '', Command, Args, Env } = ContainerSpec ?? {};
-  const parts = [Name, Image.split('@')[0], Command ?? [], Args ?? [], Env ?? [], RestartPolicy?.Condition];
+  const { Image = '', Command, Args, Env, Configs = [] } = ContainerSpec ?? {};
+  const parts = [
+    Name,
+    Image,
+    Command ?? [],
+    Args ?? [],
+    Env ?? [],
+    RestartPolicy?.Condition,
+    ...Configs.map(({ ConfigID }) => ConfigID),
+  ];
   return hash('sha256', JSON.stringify(parts)).slice(0, 16);
 }
 

@@ -66,17 +66,28 @@ export function withHandoverOrder(
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
 }
 
-/** Moves the step that stops a service behind the pruning of its dependents, which serve until then. */
+/** Moves the step that stops or prunes a service behind the pruning of its dependents, which serve until then. */
 export function withLateStops(
   view: ClusterView,
   steps: readonly Step[],
   wanted: readonly DeployedService[],
 ): Step[] {
   const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
-  const needed = steps.flatMap(({ stage, objectId = '' }) => {
-    const spec = stage === 'prune' ? view.services.get(objectId)?.spec : undefined;
-    return spec ? dependenciesOf(spec).map(({ name }) => findDependency(view, spec, name)?.spec.Name) : [];
-  });
+  const pruned = steps.filter(({ stage, kind }) => stage === 'prune' && kind === 'service');
+  const needs = new Map(
+    pruned.map((step) => {
+      const { spec } = view.serviceByName(step.name)!;
+      return [
+        step.name,
+        dependenciesOf(spec).map(({ name }) => ({
+          name: findDependency(view, spec, name)?.spec.Name ?? name,
+          isRequired: true,
+        })),
+      ];
+    }),
+  );
+  const needed = [...needs.values()].flat().map(({ name }) => name);
+  const depthOf = ({ name }: Step): number => reachedFrom(name, needs).size;
   const late = steps.filter(({ name, action }) => {
     const { before, after } =
       (action === 'update' && needed.includes(name) && changes.find((each) => each.name === name)) || {};
@@ -91,8 +102,10 @@ export function withLateStops(
     );
   });
   return [
-    ...steps.filter((step) => !late.includes(step)),
+    ...steps.filter((step) => step.kind === 'service' && !late.includes(step) && !pruned.includes(step)),
+    ...pruned.sort((a, b) => depthOf(b) - depthOf(a)),
     ...late.map((step): Step => ({ ...step, stage: 'prune' })),
+    ...steps.filter(({ kind }) => kind !== 'service'),
   ];
 }
 

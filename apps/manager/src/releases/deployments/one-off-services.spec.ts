@@ -40,6 +40,11 @@ describe('a service that runs once', () => {
     expect(started.filter((tag) => tag === 'done1')).to.have.length(1);
   });
 
+  it('is left to finish by the undo of the deployment that added it', () => {
+    const { said } = play('deploy p:1', 'deploy m:1,no-restart p:crash on-failure=rollback');
+    expect(said).to.include(undone).and.not.include('remove m');
+  });
+
   it('is not up if another waits for its health', () => {
     expect(play('deploy z:done,on-failure p:1,needs=z:healthy').said).to.include('leaves it down');
   });
@@ -114,6 +119,21 @@ describe('a dependency that is gone', () => {
     expect(lines.map((line) => stage.run(line)).join()).to.include('Deployment 2 of shop succeeded');
     expect(stage.world.view.serviceByName('shop_z')!.spec.Mode?.Replicated?.Replicas).to.equal(0);
   });
+
+  for (const line of [
+    'deploy z:z,replicas=0 q:1 prune=service:p',
+    'deploy q:1 prune=service:z prune=service:p',
+  ])
+    it(`outlives the last task of its dependent in "${line}"`, () => {
+      const stage = new Stage();
+      for (const each of ['deploy z:z p:1,needs=z,after=z', 'run 30']) stage.run(each);
+      const [z, p] = ['z', 'p'].map((name) => stage.world.view.serviceByName(`shop_${name}`)!.id);
+      stage.world.checkers.push((_before, view) => {
+        if (view.tasksOfService(p!).some(({ status }) => status.state === 'running'))
+          expect(view.tasksOfService(z!).map(({ desiredState }) => desiredState)).to.deep.equal(['running']);
+      });
+      expect(stage.run(line) + stage.run('run 30')).to.include('Deployment 2 of shop succeeded');
+    });
 
   it('does not hold up the return of a pruned service if it was stopped', () => {
     const stopped = 'deploy z:z,replicas=0';

@@ -39,6 +39,16 @@ export function isServer(view: ClusterView, spec: ServiceSpec): boolean {
 const mayRunOnce = (view: ClusterView, spec: ServiceSpec): boolean =>
   !isJob(spec) && conditionOf(spec) !== 'any' && !isScheduled(view, { spec }) && !isServer(view, spec);
 
+const neverRestarts = (view: ClusterView, spec: ServiceSpec): boolean =>
+  !isJob(spec) && conditionOf(spec) === 'none' && !isScheduled(view, { spec });
+
+/** True for a running service that is not meant to serve. An undo leaves it, because stopping it may damage the data. */
+export const mayBeMigrating = (view: ClusterView, service: Readonly<Service>): boolean =>
+  neverRestarts(view, service.spec) && !isServer(view, service.spec) && replicasOf(view, service).running > 0;
+
+export const sparedNote = (name: string): string =>
+  `Service ${name} does not go back: it is still running, and may be a migration. To stop it, run: docker service rm ${name}`;
+
 /** A server's broken version may exit with code 0 too, but is never proven. */
 export function completionOf(
   view: ClusterView,
@@ -81,10 +91,11 @@ export function withCompletions(
 export function withLateCompletions(view: ClusterView, content: StackContent): StackContent {
   return marked(content, (spec) => {
     const live = view.serviceByName(spec.Name);
-    if (!mayRunOnce(view, spec)) return false;
+    if (!mayRunOnce(view, spec) && !neverRestarts(view, spec)) return false;
     if (
       live &&
       !isJob(live.spec) &&
+      !(neverRestarts(view, spec) && mayBeMigrating(view, live)) &&
       stableVersion(view, live)?.revisionId === live.revisionId &&
       replicasOf(view, live).running > 0
     )
@@ -100,8 +111,7 @@ export function rerunWarnings(
   services: readonly DeployedService[],
 ): string[] {
   return services.flatMap(({ spec }) =>
-    (mayRunOnce(view, spec) ||
-      (!isJob(spec) && !isScheduled(view, { spec }) && conditionOf(spec) === 'none')) &&
+    (mayRunOnce(view, spec) || neverRestarts(view, spec)) &&
     steps.some(({ name, action }) => name === spec.Name && action !== 'keep')
       ? `Service ${spec.Name} is not a job, so its earlier command runs again. If that is a migration or a seed, it may change the data.`
       : [],

@@ -58,6 +58,11 @@ describe("a site that overlaps another service's route", () => {
       [`${wide} q:1,site`, 'deploy q:1,site=* prune=service:p'],
       ['q:1'],
     ],
+    [
+      'returns in an undo that stops its service',
+      [wide, `${wide} q:1,site,replicas=0`, `${wide} q:1,site`, 'undo'],
+      ['p:1', 'q:1', 'p:1'],
+    ],
     ['goes to a wider route last', ['deploy q:1,site', 'deploy q:2 p:1,site=*'], ['q:1', 'p:1']],
   ];
   for (const [what, [first, ...lines], expected] of table)

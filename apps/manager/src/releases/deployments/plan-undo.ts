@@ -41,11 +41,11 @@ import {
   type Step,
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
-import { lingeringWriters, requireWritersInTurn } from './handover-order.js';
+import { lingeringWriters, requireWritersInTurn, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp, mayRunAgain } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
-import { rerunWarnings, withLateCompletions } from './one-off-services.js';
+import { mayBeMigrating, rerunWarnings, sparedNote, withLateCompletions } from './one-off-services.js';
 import { isParked } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
@@ -116,9 +116,7 @@ export function planUndo(
   for (const { spec, hasCompleted } of jobs) {
     const live = view.serviceByName(spec.Name);
     if (hasCompleted && live && exitsOnPurpose(live.spec.TaskTemplate) && mayRunAgain(view, live))
-      notes.push(
-        `Service ${spec.Name} does not go back: it is still running, and may be a migration. To stop it, run: docker service rm ${spec.Name}`,
-      );
+      notes.push(sparedNote(spec.Name));
   }
   const withoutJobs = new Transaction(transaction.context);
   for (const job of staleJobs) withoutJobs.add(planRemoval(withoutJobs.context, job));
@@ -143,24 +141,34 @@ export function planUndo(
           dataUndo?.volumes.length && step.kind === 'service' ? { ...step, stage: 'make-way' } : step,
       ),
   ];
-  const stepsFor = (services: readonly DeployedService[]): Step[] => [
-    ...removals.filter(({ stage }) => stage === 'make-way'),
-    ...inOrder(
-      withUndoOrder(
-        view,
-        services.map((service) => serviceStep(view, stack, service)),
-        services,
-        [target, ...since].flatMap((row) => row.content.services),
-        {
-          restarts: Boolean(dataUndo?.volumes.length),
-          isForward: leadsForward(historyOf(before, stack), target.number),
-          nowMs: context.nowMs,
-          requests: context.requests,
-        },
-      ),
-    ),
-    ...removals.filter(({ stage }) => stage === 'prune'),
-  ];
+  const spared = removals.filter(
+    ({ stage, kind, name }) =>
+      stage === 'prune' && kind === 'service' && mayBeMigrating(view, view.serviceByName(name)!),
+  );
+  notes.push(...spared.map(({ name }) => sparedNote(name)));
+  const stepsFor = (services: readonly DeployedService[]): Step[] =>
+    withLateStops(
+      view,
+      [
+        ...removals.filter(({ stage }) => stage === 'make-way'),
+        ...inOrder(
+          withUndoOrder(
+            view,
+            services.map((service) => serviceStep(view, stack, service)),
+            services,
+            [target, ...since].flatMap((row) => row.content.services),
+            {
+              restarts: Boolean(dataUndo?.volumes.length),
+              isForward: leadsForward(historyOf(before, stack), target.number),
+              nowMs: context.nowMs,
+              requests: context.requests,
+            },
+          ),
+        ),
+        ...removals.filter((step) => step.stage === 'prune' && !spared.includes(step)),
+      ],
+      services,
+    );
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
   const steps = stepsFor(services);
   requireWritersInTurn(view, steps, services);

@@ -4,8 +4,8 @@
  * gets its new ones when all services are up. It never has both, because its logins and allow list cover all its routes.
  * Pure.
  */
-import { fitsBetter, widensRoute, overlappingSites, takesSite } from '#libs/compose/changes';
-import { isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
+import { fitsBetter, overlappingSites, replicasMaxOf, takesSite, widensRoute } from '#libs/compose/changes';
+import { isJob, serviceLabels, settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import { stableVersion } from '#libs/orchestrator';
 import { historyOf, withheldSitesOf, type Deployment, type Step } from './deployment-table.js';
 import { replicasOf } from './final-verdict.js';
@@ -18,6 +18,11 @@ const isTargetLabel = (name: string): boolean =>
 function labelsOf(spec: ServiceSpec, isWanted: (name: string) => boolean): Record<string, string> {
   return Object.fromEntries(Object.entries(spec.Labels ?? {}).filter(([name]) => isWanted(name)));
 }
+
+const redirectsOldSite = (before: ServiceSpec, after: ServiceSpec): boolean =>
+  (settingsOf(before).http.sites ?? []).some(({ host }) =>
+    settingsOf(after).http.redirectFrom?.includes(host),
+  );
 
 export function handsOverSite(
   view: ClusterView,
@@ -47,9 +52,15 @@ export const withheldWarnings = (spec: ServiceSpec, sites: readonly string[] = [
 /** The new sites in `spec` whose requests a running service answers so far. Call it before the write. */
 export function sitesToWithhold(
   view: ClusterView,
-  { stack, steps }: Readonly<Deployment>,
+  { stack, steps, restores }: Readonly<Deployment>,
   spec: ServiceSpec,
 ): Pick<Step, 'withheldSites'> {
+  // The undo's target had left these with another service, because this one never ran.
+  const { withheldSites } =
+    historyOf(view, stack)
+      .find(({ number }) => number === restores)
+      ?.steps.find(({ name }) => name === spec.Name) ?? {};
+  if (withheldSites?.length && replicasMaxOf(spec) === 0) return { withheldSites };
   const change = specChangeOf(view, spec);
   const served =
     historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services ?? [];
@@ -99,7 +110,7 @@ export function withOldSites(
   // The route that it takes stays with its old owner for now, so it would have neither.
   const awaitsRoute = ({ name, state, keepsSites }: Step): boolean =>
     (state === 'queued' || keepsSites === true) &&
-    widensRoute(live, spec) &&
+    (widensRoute(live, spec) || redirectsOldSite(live, spec)) &&
     handsOverSite(view, deployment, name, spec.Name);
   if (
     !deployment.steps.some(awaitsRoute) &&

@@ -1,7 +1,8 @@
 /** What keeps a queued step of a deployment from starting. Pure. */
 import { replicasMaxOf } from '#libs/compose/changes';
-import type { ClusterView } from '#libs/model';
+import { isWanted, type ClusterView, type ServiceId, type Task } from '#libs/model';
 import { findPortConflict } from '#libs/network';
+import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
 import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
@@ -11,6 +12,7 @@ import { handsOverSite } from './site-handover.js';
 import { awaitsProof } from './undo-order.js';
 
 const standbyWait = 'a standby to take over';
+const drainWait = 'the old tasks of its dependents to exit';
 export const jobWait = 'its running task to end';
 const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
 export const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
@@ -72,6 +74,8 @@ export function awaitedBy(
     deployment.kind === 'deploy' &&
     step.action === 'update' &&
     deployment.content.services.some(({ spec }) => spec.Name === step.name && replicasMaxOf(spec) === 0);
+  const goes = step.stage === 'prune' || stops();
+  if (goes && hasStoppingUser(view, step, steps)) return [drainWait];
   const givesFirst = (): boolean =>
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&
@@ -109,6 +113,28 @@ function portGiver(
   );
 }
 
+/** A task that is stopping still finishes its requests, and needs its dependencies for them. */
+function hasStoppingUser(view: ClusterView, { kind, name }: Step, steps: readonly Step[]): boolean {
+  const needed = kind === 'service' ? view.serviceByName(name) : undefined;
+  const isUser = (task: Readonly<Task>): boolean => {
+    const revision = view.revisions.get(task.revisionId);
+    if (!revision || isWanted(task) || task.status.state !== 'running') return false;
+    const spec = {
+      Name: revision.serviceName,
+      Labels: revision.serviceLabels,
+      TaskTemplate: revision.taskTemplate,
+    };
+    return (
+      view.nodes.get(task.nodeId ?? '')?.status.state === 'ready' &&
+      dependenciesOf(spec).some((each) => findDependency(view, spec, each.name) === needed)
+    );
+  };
+  return (
+    needed !== undefined &&
+    steps.some(({ objectId = '' }) => view.tasksOfService(objectId as ServiceId).some(isUser))
+  );
+}
+
 function serviceStepOf(name: string, steps: readonly Step[]): Step {
   return steps.find((step) => step.stage === 'services' && step.name === name)!;
 }
@@ -130,6 +156,6 @@ export function isUnderWay(
   if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
   return steps.some((step) => {
     const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
-    return awaited?.length === 0 || awaited?.[0] === jobWait || awaited?.[0] === standbyWait;
+    return awaited?.length === 0 || [jobWait, standbyWait, drainWait].includes(awaited?.[0] ?? '');
   });
 }

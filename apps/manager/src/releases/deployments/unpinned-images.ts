@@ -2,7 +2,7 @@
  * A task without a digest runs whatever its tag means when the task starts. A deployment that succeeds therefore
  * records which images its tasks ran, and an undo names those by digest. Pure.
  */
-import { mountedDataOf } from '#libs/compose/changes';
+import { mountedDataOf, replicasMaxOf } from '#libs/compose/changes';
 import { isWanted, wantedReplicas, type ClusterView, type Task } from '#libs/model';
 import { hasTagMoved, isTaskOf, tasksOf, unpinnedImageOf, withImage } from '#libs/orchestrator';
 import type { DeployedService, Deployment, StackContent, Step } from './deployment-table.js';
@@ -72,7 +72,8 @@ export function digestNotes(
 ): string[] {
   const inDoubt = target.content.services.flatMap(({ spec, image }) => {
     const name = unpinnedImageOf(spec);
-    if (name === undefined || image !== undefined || runsOnce(view, spec)) return [];
+    if (name === undefined || image !== undefined || runsOnce(view, spec) || replicasMaxOf(spec) === 0)
+      return [];
     const changes = steps.some(
       (step) => step.kind === 'service' && step.name === spec.Name && step.action !== 'keep',
     );

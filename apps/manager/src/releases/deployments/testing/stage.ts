@@ -108,7 +108,7 @@ function serviceOf(text: string): ServiceRequestDto {
         Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
       },
       RestartPolicy:
-        has('job') && !has('retries')
+        has('no-restart') || (has('job') && !has('retries'))
           ? { Condition: 'none' }
           : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
