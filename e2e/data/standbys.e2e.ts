@@ -256,7 +256,7 @@ describe('a database with a standby', function () {
       'service update -d --no-resolve-image --restart-delay 1s --mount-add src=share,dst=/share --mount-add src=scratch,dst=/scratch,volume-opt=type=tmpfs,volume-opt=device=tmpfs beside',
     );
     await eventually('the reason', 60_000, async () =>
-      (await tryEnxame('status')).stdout.includes('has other options'),
+      (await tryEnxame('status')).stdout.includes('different options'),
     );
     await docker('volume rm scratch', standby);
     await untilStandby('ready', Date.now());

@@ -51,6 +51,8 @@ export interface TransferFacts {
     hasNoDirectory?: true;
     /** The cause of `hasNoDirectory` is a disk that is no longer mounted there. */
     lacksMount?: true;
+    /** Where that disk was mounted. */
+    lostMount?: string | undefined;
     /** Its options name another directory or disk of the node. */
     isOnHost?: true;
     /** A disk is mounted or linked in place of its directory. */

@@ -371,7 +371,7 @@ export interface Task extends ObjectMeta {
   waited?: Waited;
   /**
    * Writer: orchestrator. The task was created before its service was halted. Its slot gets a new task when the halt
-   * ends, however this one ended.
+   * ends, however this one ended. A promotion sets it too, with the cause `drain`, on the former home's failed tasks.
    */
   isHalted?: true;
   /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */

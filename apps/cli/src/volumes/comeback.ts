@@ -1,4 +1,4 @@
-/** Decides whether the services have come back after the restore of a volume, and says what was seen. Pure. */
+/** Decides whether the services have come back after the restore or promotion of a volume, and says what was seen. Pure. */
 import type { Operations } from '#libs/api-client';
 import { formatSpan } from '#libs/model';
 
@@ -19,13 +19,13 @@ const failuresMax = 2;
  * counts as running only once its health check has passed.
  */
 export class Comeback {
-  readonly #startMs: number;
+  readonly #untilMs: number;
   /** The tasks as last seen, and since when all of them have been running. */
   #watched: { key: string; sinceMs: number } | undefined;
   #lastLifeMs = 0;
 
-  constructor(nowMs: number) {
-    this.#startMs = nowMs;
+  constructor(nowMs: number, waitMs = startWaitMs) {
+    this.#untilMs = nowMs + waitMs;
   }
 
   /** Returns undefined while the outcome is open. */
@@ -40,7 +40,7 @@ export class Comeback {
       this.#watched = undefined;
     }
     if (this.#watched === undefined) {
-      const isLate = nowMs - this.#startMs > startWaitMs + monitorMs;
+      const isLate = nowMs > this.#untilMs + monitorMs;
       if (isLate || (waitingTasks.length > 0 && (needsUser || failedTasks.length > failuresMax))) {
         const task = (needsUser ? waitingTasks[0] : undefined) ?? failedTasks.at(-1) ?? waitingTasks[0];
         return { isBack: false, task: task ?? 'it keeps being replaced' };

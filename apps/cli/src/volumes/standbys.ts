@@ -7,6 +7,7 @@ import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printable } from '../output.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
+import { Comeback } from './comeback.js';
 
 export type Standby = Operations['listVolumeStandbys']['response']['standbys'][number];
 type Plan = Operations['planVolumePromotion']['response'];
@@ -119,25 +120,35 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
     console.log(`${from} will keep its data as ${divergedVolumes.join(', ')}, if it still has it.`);
 
   const shownErrors = new Set<string>();
-  for (
-    const untilMs = performance.now() + startWaitMs;
-    promotion.waitingTasks.length > 0 || promotion.to !== to;
-    promotion = await read()
-  ) {
+  const comeback = new Comeback(performance.now(), startWaitMs);
+  for (; ; promotion = await read()) {
     if (promotion.to !== to)
       throw new UserError(
-        `not all tasks have started on ${to}, and the volumes are moving to ${promotion.to}`,
+        `the volumes are moving on to ${promotion.to}, before all tasks have run steadily on ${to}`,
       );
-    const [task] = promotion.waitingTasks.toSorted(
+    const waiting = promotion.waitingTasks.toSorted(
       (a, b) => Number(b.needsUser ?? 0) - Number(a.needsUser ?? 0),
     );
-    if (performance.now() > untilMs || task!.needsUser)
+    const [[task], { runningTasks }] = [waiting, promotion];
+    const verdict = comeback.judge(
+      {
+        waitingTasks: waiting.map(
+          (each) => `task ${each.name} is not running: ${each.error ?? `it is ${each.state}`}`,
+        ),
+        needsUser: task?.needsUser === true,
+        runningTasks,
+        hasTasks: runningTasks?.length !== 0,
+      },
+      performance.now(),
+    );
+    if (verdict?.isBack) return console.log(verdict.seen);
+    if (verdict)
       throw new UserError(
-        `the standby was promoted, but task ${task!.name} is not running: ${task!.error ?? `it is ${task!.state}`}`,
+        `the standby was promoted, but ${task ? printable(verdict.task) : 'its tasks keep being replaced'}`,
       );
-    if (task!.error !== undefined && !shownErrors.has(task!.error)) {
-      shownErrors.add(task!.error);
-      console.log(`Waiting for task ${task!.name}: ${printable(task!.error)}`);
+    if (task?.error !== undefined && !shownErrors.has(task.error)) {
+      shownErrors.add(task.error);
+      console.log(`Waiting for task ${task.name}: ${printable(task.error)}`);
     }
   }
 }

@@ -969,6 +969,8 @@ export interface Promotion {
   divergedVolumes: Array<string>;
   /** The tasks that use the volumes and are not running yet */
   waitingTasks: Array<WaitingTask>;
+  /** The IDs of the tasks that run on the volumes */
+  runningTasks?: Array<string>;
 }
 
 export interface PromotionPlan {

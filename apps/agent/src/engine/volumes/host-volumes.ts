@@ -47,12 +47,15 @@ export async function mountsIn(source: string): Promise<Record<string, number>> 
 }
 
 /** A disk that is not mounted, or was replaced, leaves a bare directory, on which a database would start afresh. */
-export async function lacksItsData({
+export const lacksItsData = async (volume: Pick<LocalVolume, 'source' | 'notes'>): Promise<boolean> =>
+  !existsSync(volume.source) || (await lostMountOf(volume)) !== undefined;
+
+export async function lostMountOf({
   source,
   notes,
-}: Pick<LocalVolume, 'source' | 'notes'>): Promise<boolean> {
-  if (!existsSync(source)) return true;
-  if (notes?.mounts === undefined) return false;
+}: Pick<LocalVolume, 'source' | 'notes'>): Promise<string | undefined> {
+  if (notes?.mounts === undefined) return undefined;
   const present = await mountsIn(source);
-  return Object.entries(notes.mounts).some(([path, bornMs]) => present[path] !== bornMs);
+  const lost = Object.entries(notes.mounts).find(([path, bornMs]) => present[path] !== bornMs);
+  return lost && source + lost[0];
 }

@@ -18,7 +18,7 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { spareBytes } from './disk-space.js';
-import { hasOwnMount, isOnHost, lacksItsData } from './host-volumes.js';
+import { hasOwnMount, isOnHost, lacksItsData, lostMountOf } from './host-volumes.js';
 import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
@@ -140,7 +140,7 @@ async function readFacts(
       ...(!facts.isLocal && isOnHost(volumeSource(volume)) && { isOnHost: true }),
       ...(isMountPoint && { isMountPoint }),
       ...(hasNoDirectory && { hasNoDirectory }),
-      ...(hasNoDirectory && existsSync(source) && { lacksMount: true }),
+      ...(hasNoDirectory && existsSync(source) && { lacksMount: true, lostMount: await lostMountOf(volume) }),
       createdAtMs: volume.createdAtMs,
       ...(moveId ? { moveId } : {}),
       ...(movedTo ? { movedTo } : {}),

@@ -1,42 +1,147 @@
-/** No check foresees every mount or setting that a node refuses, so volumes go back if a service cannot start on their new home. Pure. */
-import { failedAtStart, isWanted, type ClusterView, type Service } from '#libs/model';
-import { isNode, type Promotion, type Standby } from '#libs/orchestrator';
-import { latestPromotionOf } from './promotion-rules.js';
-import type { VolumeGroup } from './volume-groups.js';
+/**
+ * No check foresees every mount or setting that a node refuses. So if a service that worked cannot start on its new
+ * home, the volumes leave again, and that node is unfit for their standby from then on. Pure.
+ */
+import {
+  failedAtStart,
+  isJob,
+  isTerminal,
+  isWanted,
+  type Change,
+  type ClusterView,
+  type Service,
+  type Task,
+} from '#libs/model';
+import {
+  isNode,
+  isSameNode,
+  isScheduled,
+  promotions,
+  type NodeReference,
+  type Promotion,
+} from '#libs/orchestrator';
+import { hash } from 'node:crypto';
+import { cannotStart } from './standby-nodes.js';
+import { groupsIn, labelledServices, overlap, usersOf } from './volume-groups.js';
 
-const returnMsMax = 3_600_000;
+const trialMs = 3_600_000;
 const failuresMin = 2;
 
-function cannotStart(
+const isRefused = ({ status }: Readonly<Task>): boolean =>
+  status.state === 'rejected' || (status.state === 'failed' && status.message === failedAtStart);
+
+const programOf = ({ spec }: Readonly<Service>): string =>
+  hash('sha256', JSON.stringify(spec.TaskTemplate.ContainerSpec ?? {})).slice(0, 16);
+
+const serversOf = (view: ClusterView, volumes: readonly string[]): Readonly<Service>[] =>
+  usersOf(view, volumes).filter((service) => !isJob(service.spec) && !isScheduled(view, service));
+
+const tasksOn = (view: ClusterView, { id }: Readonly<Service>, node: NodeReference): Readonly<Task>[] =>
+  view.tasksOfService(id).filter(({ nodeId }) => isNode(view, node, nodeId));
+
+/** The `arrivals` of a promotion that begins now. */
+export function arrivalsOf(
   view: ClusterView,
-  { id, revisionId }: Readonly<Service>,
-  { to, createdAtMs }: Readonly<Promotion>,
-): boolean {
-  // A later version would fail on the former home too.
-  if ((view.revisions.get(revisionId)?.createdAtMs ?? Infinity) > createdAtMs) return false;
-  const tasks = view.tasksOfService(id).filter((task) => task.revisionId === revisionId);
-  if (!tasks.some(isWanted) || tasks.some(({ status }) => status.state === 'running')) return false;
-  const failed = tasks.filter(
-    ({ nodeId, status, updatedAtMs }) =>
-      isNode(view, to, nodeId) &&
-      updatedAtMs >= createdAtMs &&
-      (status.state === 'rejected' || status.message === failedAtStart),
-  );
-  return failed.length >= failuresMin;
+  { volumes, from }: Pick<Promotion, 'volumes' | 'from'>,
+): Record<string, string> {
+  const working = serversOf(view, volumes).filter((service) => {
+    const tasks = tasksOn(view, service, from).filter(({ revisionId }) => revisionId === service.revisionId);
+    const [last] = tasks
+      .filter((task) => isTerminal(task.status.state) && (task.status.upMs !== undefined || isRefused(task)))
+      .sort((a, b) => b.version - a.version);
+    return (
+      tasks.some(({ status }) => status.state === 'running') ||
+      (tasks.length > 0 && !(last && isRefused(last)))
+    );
+  });
+  return Object.fromEntries(working.map((service) => [service.id, programOf(service)]));
 }
 
-/** True if this standby is on the former home, and should take the volumes back. That is tried only once. */
-export function mustReturn(
+/** The services that have yet to run after this promotion. A later version might fail on the former home too. */
+export function awaitedArrivals(
   view: ClusterView,
-  group: VolumeGroup,
-  { node, failure }: Readonly<Standby>,
+  last: Readonly<Promotion> | undefined,
   nowMs: number,
-): boolean {
-  const last = latestPromotionOf(view, group.volumes[0]!);
-  if (last?.state !== 'done' || last.isReturn || nowMs - last.updatedAtMs > returnMsMax) return false;
+): Readonly<Service>[] {
+  if (last?.state !== 'done' || nowMs - last.updatedAtMs > trialMs) return [];
+  return serversOf(view, last.volumes).filter((service) => {
+    const tasks = view.tasksOfService(service.id).filter(({ desiredState }) => desiredState !== 'remove');
+    return (
+      last.arrivals?.[service.id] === programOf(service) &&
+      tasks.some((task) => isWanted(task) || isRefused(task)) &&
+      !tasksOn(view, service, last.to).some(({ status }) => status.state === 'running')
+    );
+  });
+}
+
+export function refusalAfter(
+  view: ClusterView,
+  last: Readonly<Promotion>,
+  nowMs: number,
+): Promotion['refusal'] {
+  for (const service of awaitedArrivals(view, last, nowMs)) {
+    const failed = tasksOn(view, service, last.to).filter(
+      (task) => isRefused(task) && task.version > (last.startIndex ?? 0),
+    );
+    if (failed.length >= (view.tasksOfService(service.id).some(isWanted) ? failuresMin : 1))
+      return {
+        serviceId: service.id,
+        error: `service ${service.spec.Name} failed there (${failed[0]!.status.error})`,
+      };
+  }
+  return undefined;
+}
+
+/** For the transaction that changes the home. Failures on the former one, as on a full disk, do not use up a restart policy. */
+export function planFreshStarts(
+  view: ClusterView,
+  volumes: readonly string[],
+  from: NodeReference,
+): Change[] {
+  // A service that is never restarted may be a migration, unless it is what the standby is for.
+  const mayRunAgain = (service: Readonly<Service>): boolean =>
+    service.spec.TaskTemplate.RestartPolicy?.Condition !== 'none' ||
+    labelledServices(view.services).includes(service);
+  return serversOf(view, volumes)
+    .flatMap((service) =>
+      tasksOn(view, service, from).filter(
+        (task) => isRefused(task) || (task.status.state === 'failed' && mayRunAgain(service)),
+      ),
+    )
+    .filter((task) => task.desiredState === 'shutdown' && !task.isHalted)
+    .map(({ id }) => ({ op: 'patch', table: 'tasks', id, fields: { isHalted: true, cause: 'drain' } }));
+}
+
+/** True until the service leaves the standby, or a user promotes the volumes to that node again. */
+export function isRefusalKept(view: ClusterView, row: Readonly<Promotion>): boolean {
+  const { state, refusal, from, startIndex = 0 } = row;
   return (
-    failure === undefined &&
-    isNode(view, node, last.from.id) &&
-    group.services.some((each) => cannotStart(view, each, last))
+    state === 'done' &&
+    refusal !== undefined &&
+    groupsIn(view).some(
+      (group) => overlap(group, row) && group.services.some(({ id }) => id === refusal.serviceId),
+    ) &&
+    ![...promotions.rows(view).all()].some(
+      (later) =>
+        later.state === 'done' &&
+        (later.startIndex ?? 0) > startIndex &&
+        overlap(later, row) &&
+        isSameNode(view, later.to, from),
+    )
+  );
+}
+
+/** The obstacle of a standby on a node that has refused one of its services. */
+export function earlierRefusal(
+  view: ClusterView,
+  volumes: readonly string[],
+  node: NodeReference,
+): string | undefined {
+  const row = [...promotions.rows(view).all()].find(
+    (each) => isRefusalKept(view, each) && overlap(each, { volumes }) && isSameNode(view, each.from, node),
+  );
+  return (
+    row &&
+    `${cannotStart} ${node.hostname}: ${row.refusal!.error}. Once that is fixed, promote a standby there, or switch the standby off and on`
   );
 }

@@ -32,12 +32,20 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
-import { mustReturn } from './failed-arrivals.js';
+import { awaitedArrivals, isRefusalKept, refusalAfter } from './failed-arrivals.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { storePromotion } from './promotion-rules.js';
-import { hasSpareNode, isInactive, takesTasks, whyTooOld, whyUnfit, whyUnsuitable } from './standby-nodes.js';
+import {
+  hasSpareNode,
+  isInactive,
+  obstacleOf,
+  takesTasks,
+  whyTooOld,
+  whyUnfit,
+  whyUnsuitable,
+} from './standby-nodes.js';
 import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
@@ -66,6 +74,7 @@ interface Input {
 }
 
 const retryMs = 10_000;
+const returnRetryMs = 60_000;
 /** A drain's handover begins only this soon after a round. */
 const caughtUpMs = 60_000;
 /** Each round pauses the volumes' containers. Rounds are spaced at least this many times that pause apart. */
@@ -151,7 +160,7 @@ export function planStandbys(input: Input): StandbyPlan {
   return plan;
 }
 
-export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast'> = {}): Change =>
+export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast' | 'isKept'> = {}): Change =>
   standbys.patch(row, { ...fields, isDiscarded: true, failure: undefined });
 
 /** A failure in the future was recorded before the clock was set back, and must not delay the next attempt. */
@@ -214,7 +223,8 @@ function planRunning(
   const [migration] = source.node.status.stopping ? [] : jobsCutShortBy(view, group.services);
   if (migration !== undefined && volumeLocks.rows(view).get(volumes[0]!)?.stopsTasksOn === undefined)
     return fail(`that would cut job ${migration.spec.Name} short`);
-  if (!takesTasks(node)) return fail(`node ${promotion.to.hostname} takes no tasks`);
+  if (!(promotion.isReturn ? takesReturn : takesTasks)(node))
+    return fail(`node ${promotion.to.hostname} takes no tasks`);
   const unsuitable = whyUnsuitable(view, group.services, node);
   if (unsuitable !== undefined)
     return fail(`the services cannot run on ${promotion.to.hostname}: ${unsuitable}`);
@@ -315,6 +325,11 @@ function planGroup(
     return;
   }
   const { home: from, node: home } = source;
+  const [arrival] = [...promotions.rows(view).all()]
+    .filter((each) => each.state === 'done' && overlap(each, group) && isNode(view, each.to, home.id))
+    .sort((a, b) => (b.startIndex ?? 0) - (a.startIndex ?? 0));
+  const escape = arrival && planReturn(input, group, rows, arrival);
+  if (escape !== undefined) return void plan.changes.push(escape);
   const active = chooseActive(view, rows, { group, home, nowMs });
   if (active === undefined) {
     const epoch = Math.max(1, ...rows.map((row) => row.epoch));
@@ -327,8 +342,13 @@ function planGroup(
   const others = newestFirst(rows.filter((row) => row !== active));
   // A standby that witnesses a lease stays until the home has given that up, or a cut-off home would stop for nothing.
   const witnesses = new Set(Array.from(leases.rows(view).all(), ({ standbyId }) => standbyId));
+  const isWayBack = ({ node }: Readonly<Standby>): boolean =>
+    isNode(view, node, arrival?.from.id) && awaitedArrivals(view, arrival, nowMs).length > 0;
   for (const row of others)
-    if ((isComplete && !witnesses.has(row.id)) || (row.copy ?? row.handedOver) === undefined)
+    if (
+      (isComplete && !witnesses.has(row.id) && !isWayBack(row)) ||
+      (row.copy ?? row.handedOver) === undefined
+    )
       plan.changes.push(discard(row));
 
   const target = active.node && resolveNode(view, active.node);
@@ -351,17 +371,6 @@ function planGroup(
     const request = { id: active.id, volumes, from, to: referenceTo(target), cause: 'drain' } as const;
     return void plan.changes.push(storePromotion(view, request));
   }
-  if (isComplete && takesTasks(target) && mustReturn(view, group, active, nowMs))
-    return void plan.changes.push(
-      storePromotion(view, {
-        id: active.id,
-        volumes,
-        from,
-        to: referenceTo(target),
-        cause: 'request',
-        isReturn: true,
-      }),
-    );
   if (active.node === undefined)
     plan.jobs.push({
       kind: 'place',
@@ -394,6 +403,47 @@ function planGroup(
   }
 }
 
+/** Tasks start on a drained home too, until a standby has taken over. */
+const takesReturn = (node: Readonly<Node> | undefined): boolean =>
+  isUp(node) && node.spec.Availability !== 'pause' && node.status.stopping === undefined;
+
+/** Takes the volumes from a new home that cannot start a service: to the former home if possible, or else to any standby. */
+function planReturn(
+  { view, nowMs }: Input,
+  { volumes, services }: VolumeGroup,
+  rows: readonly Readonly<Standby>[],
+  arrival: Readonly<Promotion>,
+): Change | undefined {
+  const refusal = refusalAfter(view, arrival, nowMs);
+  if (refusal === undefined) return undefined;
+  const usable = rows.filter(({ id, node: reference, copy, failure }) => {
+    const node = reference && resolveNode(view, reference);
+    const triedAtMs = promotions.rows(view).get(id)?.updatedAtMs ?? -Infinity;
+    return (
+      copy &&
+      !obstacleOf({ failure }) &&
+      Math.abs(nowMs - triedAtMs) >= returnRetryMs &&
+      takesReturn(node) &&
+      !whyUnsuitable(view, services, node!)
+    );
+  });
+  const former = usable.find(({ node }) => isNode(view, node, arrival.from.id));
+  const { id, node } = former ?? usable[0] ?? {};
+  if (id === undefined) return undefined;
+  // If the former home refuses the service too, no other node is to blame.
+  const arrivals = former ? {} : arrival.arrivals;
+  return storePromotion(view, {
+    id,
+    volumes,
+    from: arrival.to,
+    to: referenceTo(resolveNode(view, node!)!),
+    cause: 'request',
+    isReturn: true,
+    refusal,
+    arrivals,
+  });
+}
+
 /** The standby's node then renews no lease until it has committed another round. */
 function hasGivenUpFailover({ view, nowMs }: Input, { id, copy }: Readonly<Standby>): boolean {
   const { cause, updatedAtMs = 0 } = promotions.rows(view).get(id) ?? {};
@@ -424,7 +474,8 @@ function expiredPromotions({ view, nowMs }: Input): Change[] {
       (row, index) =>
         index >= promotionsKeptMax ||
         (!row.diverged &&
-          nowMs > row.updatedAtMs + outcomeLifeMs &&
+          !isRefusalKept(view, row) &&
+          (nowMs > row.updatedAtMs + outcomeLifeMs || (row.state === 'done' && row.refusal !== undefined)) &&
           !hasTakenBackJob(view, row) &&
           !hasTakenBackRestore(view, row)),
     )

@@ -38,6 +38,7 @@ import { jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
+import { arrivalsOf, planFreshStarts } from './failed-arrivals.js';
 import { judgeFailover, leaseToOutlast } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
@@ -57,7 +58,16 @@ import {
 
 export type PromotionRequest = Pick<
   Promotion,
-  'id' | 'volumes' | 'from' | 'to' | 'cause' | 'isDataMissing' | 'isAutomatic' | 'isReturn'
+  | 'id'
+  | 'volumes'
+  | 'from'
+  | 'to'
+  | 'cause'
+  | 'isDataMissing'
+  | 'isAutomatic'
+  | 'isReturn'
+  | 'refusal'
+  | 'arrivals'
 >;
 
 export interface PromotionPlan {
@@ -300,13 +310,19 @@ export function latestPromotionOf(view: ClusterView, volume: string): Readonly<P
 
 export function storePromotion(view: ClusterView, request: PromotionRequest): Change {
   const last = promotions.rows(view).get(request.id);
-  const row = { ...request, state: 'running', startIndex: view.index } as const;
+  const row = {
+    arrivals: arrivalsOf(view, request),
+    ...request,
+    state: 'running',
+    startIndex: view.index,
+  } as const;
   return last === undefined
     ? promotions.put(row)
     : promotions.patch(last, {
         isDataMissing: undefined,
         isAutomatic: undefined,
         isReturn: undefined,
+        refusal: undefined,
         ...row,
         error: undefined,
       });
@@ -357,6 +373,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   const hasLastCopy = ({ copy }: Readonly<Standby>): boolean =>
     Object.keys(copy?.volumes ?? {}).some((name) => !volumes.includes(name) && isStandbyLastCopy(view, name));
   const changes = [
+    ...planFreshStarts(view, volumes, from),
     // Discard the standbys of these volumes: their copies are older than the promoted one, or have diverged from it.
     // Keep a standby whose copy has none of these volumes yet, because it may be the only copy of other volumes.
     ...[...standbys.rows(view).all()]

@@ -4,7 +4,6 @@ import {
   describeError,
   EnxameError,
   errorCodeOf,
-  formatBytes,
   isWanted,
   promotedAlready,
   unappliedRound,
@@ -33,16 +32,18 @@ import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { disownAnonymousVolumes, sendAnonymousVolumes } from './anonymous-volumes.js';
+import { chooseNode } from './choose-node.js';
 import type { CopyAges } from './copy-ages.js';
+import { earlierRefusal } from './failed-arrivals.js';
 import { FailedStops } from './failed-stops.js';
 import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
 import { imageErrorLine, imageOf } from './image-errors.js';
 import { keepDropped, keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
-import { findLoss, originalsOf } from './lost-originals.js';
+import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, type Promoted } from './promotion-rules.js';
-import { candidatesOf, obstacleOf } from './standby-nodes.js';
+import { obstacleOf } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
 import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
@@ -67,8 +68,6 @@ type NodeJob = Extract<Job, { from?: undefined; to: unknown }>;
 /** In a `thorough` round, both nodes read all files. The `last` one follows the stop of the tasks. */
 type RoundKind = 'usual' | 'thorough' | 'last';
 
-const candidatesAskedMax = 8;
-const refusalsShownMax = 3;
 const pollMs = 50;
 const leaseCheckMs = 5_000;
 const endCheckMs = 500;
@@ -184,48 +183,8 @@ export class StandbyJobs {
     return [...changes, standbys.patch(row, { failure })];
   }
 
-  /**
-   * Asks the `candidatesAskedMax` suitable nodes with the fewest tasks, and chooses the one with the most free space.
-   */
   async #place(job: JobOf<'place'>, signal: AbortSignal): Promise<void> {
-    const { store, nodes } = this.#deps;
-    const [view, { group, from }] = [store.view(), job];
-    const others = [...standbys.rows(view).all()].filter((row) => !row.isDiscarded && overlap(row, group));
-    const candidates = candidatesOf(view, { group, home: view.nodes.get(from.id)!, others });
-    const refusals = candidates.flatMap(({ node, refusal }) =>
-      refusal ? `${node.description.hostname}: ${refusal}` : [],
-    );
-    const asked = candidates
-      .flatMap(({ node, refusal }) => (refusal ? [] : node))
-      .sort((a, b) => view.tasksOfNode(a.id).length - view.tasksOfNode(b.id).length)
-      .slice(0, candidatesAskedMax)
-      .map(referenceTo);
-    let neededBytes = 0;
-    for (const name of asked.length > 0 ? group.volumes : [])
-      neededBytes += (await nodes.facts(from, name, signal)).volume?.diskBytes ?? 0;
-    let best: { node: NodeReference; freeBytes: number } | undefined;
-    for (const node of asked) {
-      // Only the free space is needed. Passing the standby's ID, which names no volume, saves measuring one.
-      const facts = await nodes.facts(node, job.standbyId, signal).catch(() => undefined);
-      // A copy on a node where the services cannot start is better than none.
-      const obstacle =
-        facts &&
-        others.some(({ copy }) => copy) &&
-        (await findObstacle(nodes, { ...job, to: node }, signal).catch(describeError));
-      if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
-      else if (obstacle) refusals.unshift(obstacle);
-      else if (facts.freeBytes <= neededBytes)
-        refusals.unshift(
-          `${node.hostname}: ${formatBytes(neededBytes)} are needed, and ${formatBytes(facts.freeBytes)} are free`,
-        );
-      else if (facts.freeBytes > (best?.freeBytes ?? 0)) best = { node, freeBytes: facts.freeBytes };
-    }
-    if (best === undefined)
-      throw new EnxameError(
-        'conflict',
-        refusals.slice(0, refusalsShownMax).join('; ') || 'the cluster has no other node',
-      );
-    const { node } = best;
+    const node = await chooseNode(this.#deps.nodes, this.#deps.store.view(), job, signal);
     await this.#write(job, signal, (row) => [
       standbys.patch(row, {
         node,
@@ -235,12 +194,13 @@ export class StandbyJobs {
   }
 
   async #update(job: Round, signal: AbortSignal): Promise<void> {
-    const { clock, nodes } = this.#deps;
+    const { clock, nodes, store } = this.#deps;
     if (job.dueAtMs <= clock.nowMs()) {
       const copy = await this.#sendRound(job, 'usual', signal);
-      const error = await findObstacle(nodes, job, signal).catch(() => obstacleOf(this.#rowOf(job)));
-      const failure =
-        error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'conflict' as const };
+      const failure = this.#obstacle(
+        earlierRefusal(store.view(), job.group.volumes, job.to) ??
+          (await findObstacle(nodes, job, signal).catch(() => obstacleOf(this.#rowOf(job)))),
+      );
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
     }
     if (this.#hasPulled(job)) return;
@@ -254,6 +214,10 @@ export class StandbyJobs {
       revisions: revisionsOf(job.group),
       untilMs: clock.nowMs() + (isSilent ? silentRetryMs : imageError ? imageRetryMs : imageCheckMs),
     });
+  }
+
+  #obstacle(error: string | undefined): Standby['failure'] {
+    return error === undefined ? undefined : { atMs: this.#deps.clock.nowMs(), error, code: 'conflict' };
   }
 
   #hasPulled({ standbyId, group }: Round): boolean {
@@ -364,9 +328,9 @@ export class StandbyJobs {
       const isShuttingDown = (): boolean => store.view().nodes.get(from.id)?.status.stopping !== undefined;
       // Even if the handover is refused, this copy may be all that is left of a machine that shuts down.
       const sendsFirst = isShuttingDown();
+      const { cause, isReturn } = promotions.rows(store.view()).get(job.standbyId) ?? {};
       if (sendsFirst) await catchUp();
-      else if (promotions.rows(store.view()).get(job.standbyId)?.cause === 'drain')
-        this.#stops.requireTurn(job.standbyId);
+      else if (cause === 'drain' || isReturn) this.#stops.requireTurn(job.standbyId);
       for (const node of [from, to])
         for (const name of group.volumes)
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
@@ -508,9 +472,10 @@ export class StandbyJobs {
     const volumes = Object.entries(copy.volumes).map(([name, createdAtMs]) => ({ name, createdAtMs }));
     const path = `/${job.standbyId}/standby/take-over`;
     await this.#deps.nodes.ask({ node: job.to, method: 'POST', path, body: { volumes }, signal });
-    await this.#write(job, signal, (row) => [
-      standbys.patch(row, { copy, handedOver: undefined, failure: undefined }),
-    ]);
+    const failure = this.#obstacle(
+      earlierRefusal(this.#deps.store.view(), Object.keys(copy.volumes), job.to),
+    );
+    await this.#write(job, signal, (row) => [standbys.patch(row, { copy, handedOver: undefined, failure })]);
   }
 
   /** Gives up a standby that no service asks for, once the home has answered. Until then it can be promoted. */
@@ -535,7 +500,7 @@ export class StandbyJobs {
   }
 
   /**
-   * Checks if the home's lost volume is back, after a restore or with its disk. If so, clears the failure to resume
+   * Checks if the home's lost volume is back, as with its disk. If so, clears the failure to resume
    * rounds.
    */
   async #checkHome(job: NodeJob, signal: AbortSignal): Promise<void> {
@@ -547,6 +512,9 @@ export class StandbyJobs {
     );
     const originals = originalsOf(store.view(), wanted);
     const error = await findLoss(nodes, job.to, originals, signal).catch(() => failure?.error);
+    // The manager that ran a restore was lost before it could keep the copy.
+    if (error === undefined && (await isAnyReplaced(nodes, job.to, originals, signal).catch(() => true)))
+      return this.#write(job, signal, (row) => [discard(row, { isKept: true })]);
     await this.#write(job, signal, (row) => [
       standbys.patch(row, {
         failure: error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'not-found' },

@@ -282,6 +282,8 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           details,
           causeNode: downNode,
         };
+      if (reason?.includes('lacks a disk'))
+        details.push('If that disk still works, mount it again, which loses nothing.');
       if (failover?.reason) details.push(`It does not take over by itself, because ${failover.reason}.`);
       else if (reboot !== undefined) details.push(`Node ${reboot}.`);
       return {

@@ -1,5 +1,5 @@
 import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
-import { lostSecondsOf, operationOn } from '#libs/orchestrator';
+import { isScheduled, lostSecondsOf, operationOn } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
@@ -7,7 +7,7 @@ import { Caller, inScope, Operation, Permission, type Access } from '../../api/r
 import type { Clock } from '../../timing/clock.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { checkName } from '../volumes/volume-access.js';
-import { obstacleOf } from '../volumes/volumes.presenter.js';
+import { abandonedTasks, obstacleOf } from '../volumes/volumes.presenter.js';
 import { CopyAges } from './copy-ages.js';
 import { findLoss, originalsOf } from './lost-originals.js';
 import { stretchedIntervalMs } from './plan-standbys.js';
@@ -176,19 +176,18 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
     throw new EnxameError('not-found', `no promotion is recorded for volume ${volume}`);
   const { volumes, from, to, state, error, loss, diverged } = promotion;
   const ahead = volumes.map((name) => operationOn(view, name)).find((each) => each && each !== 'promotion');
-  const waitingTasks = usersOf(view, volumes)
-    .filter(({ spec }) => !isJob(spec))
-    .flatMap(({ id, spec }) =>
-      view
-        .tasksOfService(id)
-        .filter((task) => isWanted(task) && task.status.state !== 'complete')
-        .filter(({ status, nodeId }) => status.state !== 'running' || nodeId === from.id)
-        .map((task) => ({
-          name: taskNameOf(spec.Name, task),
-          state: task.status.state,
-          ...obstacleOf(view, task),
-        })),
-    );
+  const services = usersOf(view, volumes).filter((each) => !isJob(each.spec) && !isScheduled(view, each));
+  const waitingTasks = services.flatMap(({ id, spec }) =>
+    view
+      .tasksOfService(id)
+      .filter((task) => isWanted(task) && task.status.state !== 'complete')
+      .filter(({ status, nodeId }) => status.state !== 'running' || nodeId === from.id)
+      .map((task) => ({
+        name: taskNameOf(spec.Name, task),
+        state: task.status.state,
+        ...obstacleOf(view, task),
+      })),
+  );
   return {
     volumes,
     from: from.hostname,
@@ -198,6 +197,10 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
     error,
     ...(loss && { lostSince: new Date(loss.sinceMs).toISOString(), lostSeconds: lostSecondsOf(loss) }),
     divergedVolumes: diverged?.volumes.map(({ keptAs }) => keptAs) ?? [],
-    waitingTasks,
+    waitingTasks: [...waitingTasks, ...abandonedTasks(view, services)],
+    runningTasks: services
+      .flatMap(({ id }) => view.tasksOfService(id))
+      .flatMap((task) => (isWanted(task) && task.status.state === 'running' ? task.id : []))
+      .sort(),
   };
 }

@@ -75,4 +75,6 @@ export class PromotionDto {
   divergedVolumes!: string[];
   @Field([WaitingTaskDto], { description: 'The tasks that use the volumes and are not running yet' })
   waitingTasks!: WaitingTaskDto[];
+  @Field(['string'], { optional: true, description: 'The IDs of the tasks that run on the volumes' })
+  runningTasks?: string[];
 }

@@ -16,6 +16,7 @@ import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
 import { checkRestore } from '../volume-backups/restore-rules.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
+import { prepareRescue } from './lost-originals.js';
 import { mayGoOn, planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel, planPromotion, repeatWarnings } from './promotion-rules.js';
 import { standbyRule } from './standby-rule.js';
@@ -376,6 +377,29 @@ describe('the standby of a database on n1', () => {
     createRows();
     await cluster.runFor(100_000);
     cluster.commit(planRescuedStandbys(view(), 'rows'));
+    await cluster.runFor(60_000);
+    expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);
+  });
+
+  it('is kept through a restore unless the home shows the original, even if no round has noticed', async () => {
+    const { createdAtMs } = cluster.removeRows();
+    const kept = [];
+    for (const facts of [
+      async () => ({ volume: { createdAtMs } }),
+      async () => ({ volume: { createdAtMs: 1 } }),
+      async () => ({}),
+      () => Promise.reject(new Error('silent')),
+    ]) {
+      const plan = await prepareRescue({ facts } as never, view(), 'rows', new AbortController().signal);
+      kept.push(plan(view(), 'rows').length);
+    }
+    expect(kept).to.deep.equal([0, 1, 1, 1]);
+  });
+
+  it('is kept if the restore of a lost volume was never recorded', async () => {
+    cluster.removeRows();
+    await cluster.runFor(100_000);
+    cluster.machines.get('n1')!.volumes.set('rows', { createdAtMs: 1, writes: [], promotedFrom: 'restore' });
     await cluster.runFor(60_000);
     expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);
   });

@@ -14,15 +14,12 @@ import {
   type IdSource,
 } from '#libs/model';
 import {
-  completeStandbysOf,
   hasTasksToStop,
   isReplacedInPlace,
   leaseOn,
   locationsOfVolume,
   operationOn,
   planFound,
-  planRescuedStandbys,
-  planStandbysKept,
   promotions,
   standbyOwners,
   transfersFeature,
@@ -49,6 +46,7 @@ import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
 import { disownAnonymousVolumes } from '../standbys/anonymous-volumes.js';
+import { prepareRescue } from '../standbys/lost-originals.js';
 import { NodeVolumes } from './node-volumes.js';
 import { canQueue, lastPlace, operationAhead } from './volume-queue.js';
 
@@ -285,6 +283,7 @@ export class VolumeLocks {
           throw new EnxameError('conflict', `volume ${volume} is no longer locked`);
         return [volumeLocks.patch(lock, { stopsTasksOn }), ...plan()];
       });
+    const planRescue = await prepareRescue(this.nodes, this.store.view(), volume, signal);
     signal.throwIfAborted();
     const { holderId } = volumeLocks.rows(this.store.view()).get(volume)!;
     await write(() => {
@@ -296,12 +295,6 @@ export class VolumeLocks {
     await this.#awaitRelease(volume, signal);
     if (from.id !== node.id && standbyOwners(this.store.view()).has(volume))
       await disownAnonymousVolumes(this.nodes, this.store.view(), { volumes: [volume], to: node }, signal);
-    // The home may have lost the volume since its standby's last round.
-    const home =
-      completeStandbysOf(this.store.view(), volume).length > 0 &&
-      from.id === node.id &&
-      (await this.nodes.facts(node, volume, signal));
-    const isMissing = home && (home.volume === undefined || home.volume.hasNoDirectory);
     signal.throwIfAborted();
     // From here on, ignore the caller's signal: a disconnect must not keep the swap from being recorded.
     const body = { moveId: move.moveId, digest, labels, keepsLabels: true };
@@ -320,7 +313,7 @@ export class VolumeLocks {
       return [
         ...relocate(view, move),
         ...planFound(view, volume),
-        ...(isMissing ? planStandbysKept : planRescuedStandbys)(view, volume),
+        ...planRescue(view, volume),
         ...(from.id === node.id ? [] : [storeMove(view, done)]),
         ...(alongside?.(view, this.clock.nowMs()) ?? []),
       ];

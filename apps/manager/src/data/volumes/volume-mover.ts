@@ -13,6 +13,7 @@ import {
   operationOn,
   planRescuedStandbys,
   servicesMounting,
+  standbyOwners,
   volumeMoves,
   type VolumeMove,
 } from '#libs/orchestrator';
@@ -27,6 +28,8 @@ import { planInspected } from '../volume-backups/replaced-data.js';
 import { hasCaughtUp, LiveCopy, NoDirectWay } from './live-copy.js';
 import { canTransfer, checkNodes, checkTarget, checkVolumes, relocate } from './move-rules.js';
 import { movedWith, sendAnonymousVolumes } from '../standbys/anonymous-volumes.js';
+import { planFreshStarts } from '../standbys/failed-arrivals.js';
+import { prepareRescue } from '../standbys/lost-originals.js';
 import { NodeVolumes } from './node-volumes.js';
 
 const pollMs = 50;
@@ -114,6 +117,7 @@ export class VolumeMover extends LeaderLoop {
     const { labels, diskBytes, createdAtMs } = source;
     if (planInspected(this.store.view(), volume, source).length > 0)
       await proposeInSequence(this.store, () => planInspected(this.store.view(), volume, source));
+    const planRescue = await prepareRescue(this.nodes, this.store.view(), volume, signal);
     const start = isLive ? ({ state: 'copying', isLive } as const) : {};
     await this.#update(move, { ...start, copiedBytes: 0, totalBytes: diskBytes }, signal);
     const digest =
@@ -126,7 +130,7 @@ export class VolumeMover extends LeaderLoop {
     const replacedVolume =
       (await this.nodes.commit(to, volume, { moveId, digest, labels }, signal)) ?? undefined;
     const sourceCreatedByMs = canTransfer(this.store.view()) ? createdAtMs : undefined;
-    await this.#update(move, { state: 'done', replacedVolume, sourceCreatedByMs }, signal);
+    await this.#update(move, { state: 'done', replacedVolume, sourceCreatedByMs }, signal, planRescue);
   }
 
   async #check(
@@ -258,13 +262,23 @@ export class VolumeMover extends LeaderLoop {
   }
 
   /** Writes nothing once the move has been cancelled. */
-  #update(move: Readonly<VolumeMove>, fields: Partial<VolumeMove>, signal: AbortSignal): Promise<void> {
+  #update(
+    move: Readonly<VolumeMove>,
+    fields: Partial<VolumeMove>,
+    signal: AbortSignal,
+    planRescue = planRescuedStandbys,
+  ): Promise<void> {
     return proposeInSequence(this.store, () => {
       signal.throwIfAborted();
       const view = this.store.view();
       const patch = volumeMoves.patch(volumeMoves.rows(view).get(move.id)!, fields);
       return fields.state === 'done'
-        ? [patch, ...relocate(view, move), ...planRescuedStandbys(view, move.id)]
+        ? [
+            patch,
+            ...relocate(view, move),
+            ...planRescue(view, move.id),
+            ...(standbyOwners(view).has(move.id) ? planFreshStarts(view, [move.id], move.from) : []),
+          ]
         : [patch];
     });
   }

@@ -1,19 +1,25 @@
 import {
   compareTaskStates,
+  isJob,
   isWanted,
+  taskNameOf,
   type ClusterView,
   type Draft,
   type Node,
   type NodeVolume,
+  type Service,
   type Task,
 } from '#libs/model';
 import {
   dataPlacementOf,
   describeBackup,
+  isHalted,
   isNode,
+  isScheduled,
   localVolumesOf,
   locationsOfVolume,
   operationAheadOfMove,
+  servicesMounting,
   taskErrorOf,
   volumeLocations,
   type VolumeData,
@@ -112,8 +118,31 @@ export function presentMove(view: ClusterView, move: Readonly<Draft<VolumeMove>>
     ...(error && { error }),
     ...(replacedVolume && { replacedVolume }),
     ...(together.length > 0 && { together }),
-    waitingTasks,
+    waitingTasks: [
+      ...waitingTasks,
+      ...(state === 'done' ? abandonedTasks(view, servicesMounting(view, id)) : []),
+    ],
   };
+}
+
+/** The replicas whose restart policy has given up. They have no wanted task, and must not pass for started. */
+export function abandonedTasks(
+  view: ClusterView,
+  services: readonly Readonly<Service>[],
+): MoveDto['waitingTasks'] {
+  return services.flatMap((service) => {
+    if (isJob(service.spec) || isScheduled(view, service) || isHalted(service)) return [];
+    const tasks = view
+      .tasksOfService(service.id)
+      .filter(({ slot, desiredState }) => slot && desiredState !== 'remove');
+    const filled = new Set(tasks.filter(isWanted).map(({ slot }) => slot));
+    const newest = new Map(tasks.sort((a, b) => a.version - b.version).map((task) => [task.slot, task]));
+    return [...newest.values()].flatMap((last) => {
+      const { state, error } = last.status;
+      if (filled.has(last.slot) || (state !== 'failed' && state !== 'rejected')) return [];
+      return { name: taskNameOf(service.spec.Name, last), state, error, needsUser: !last.isHalted };
+    });
+  });
 }
 
 export function obstacleOf(

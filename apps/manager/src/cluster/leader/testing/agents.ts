@@ -45,6 +45,8 @@ export class Agents {
   taggedImage: string | undefined;
   /** Tags that worked once, and how they behave from now on: an image is deleted, or no longer fits the data. */
   readonly spoiled = new Map<string, Behaviour>();
+  /** Nodes that reject every task. */
+  readonly refusing = new Set<string>();
   readonly #times: AgentTimes;
   readonly #steps = new Map<TaskId, Step>();
   readonly #dead = new Set<NodeId>();
@@ -158,6 +160,7 @@ export class Agents {
   }
 
   #behaviourOf(view: ClusterView, task: Readonly<Task>): Behaviour {
+    if (this.refusing.has(task.nodeId ?? '')) return 'bad';
     return this.spoiled.get(imageOf(view, task).split(/[:@]/)[1]!) ?? behaviourOf(view, task);
   }
 

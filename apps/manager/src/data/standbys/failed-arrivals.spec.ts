@@ -1,0 +1,83 @@
+import type { TaskSpec } from '#libs/model';
+import { expect } from 'chai';
+import { presentPromotion } from './standbys.controller.js';
+import { StandbyWorld } from './testing/standby-world.js';
+
+describe('a node that cannot start the services of a promoted standby', () => {
+  let cluster: StandbyWorld;
+  const update = (fields: Partial<TaskSpec>): void => {
+    for (const { id, spec } of cluster.world.view.services.all())
+      cluster.world.updateService(id, { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...fields } });
+  };
+
+  async function start(refusing: string[], RestartPolicy?: TaskSpec['RestartPolicy']): Promise<void> {
+    cluster = new StandbyWorld(['n1', 'n2', 'n3']);
+    cluster.deploy();
+    cluster.world.runFor(10_000);
+    update({ RestartPolicy });
+    cluster.world.runFor(20_000);
+    cluster.commit([]);
+    await cluster.runFor(30_000);
+    expect([cluster.home, cluster.standby]).to.deep.equal(['n1', 'n2']);
+    for (const node of refusing) cluster.world.agents.refusing.add(node);
+  }
+
+  for (const policy of [undefined, { Condition: 'none' }, { MaxAttempts: 1 }] as const)
+    describe(`with the restart policy ${JSON.stringify(policy)}`, () => {
+      it('gives the volumes back, and loses the standby', async () => {
+        await start(['n2'], policy);
+        cluster.promote();
+        await cluster.runFor(120_000);
+        expect([cluster.places, cluster.standby, cluster.findings]).to.deep.equal([['n1', 'n1'], 'n3', []]);
+      });
+
+      it('is passed over by a drain', async () => {
+        await start(['n2'], policy);
+        cluster.setAvailability('n1', 'drain');
+        await cluster.runFor(200_000);
+        expect(cluster.places).to.deep.equal(['n3', 'n3']);
+      });
+
+      it('passes the volumes on after a failover', async () => {
+        await start(['n2'], policy);
+        cluster.kill('n1');
+        cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+        await cluster.runFor(200_000);
+        expect(cluster.places).to.deep.equal(['n3', 'n3']);
+      });
+
+      it('leaves them on a drained home if all nodes refuse, until a user tries again', async () => {
+        await start(['n2', 'n3'], policy);
+        cluster.setAvailability('n1', 'drain');
+        await cluster.runFor(4_000_000);
+        expect(cluster.places).to.deep.equal(['n1', 'n1']);
+        expect(cluster.findings.join()).to.contain('failed there (No such image)');
+        cluster.world.agents.refusing.clear();
+        cluster.promote();
+        await cluster.runFor(60_000);
+        expect(cluster.places).to.deep.equal(['n3', 'n3']);
+      }).timeout(60_000);
+    });
+
+  it('has not used up the attempts that the services get on the next home', async () => {
+    await start([], { MaxAttempts: 1 });
+    cluster.world.agents.spoiled.set('1', 'crash');
+    update({ ForceUpdate: 1 });
+    await cluster.runFor(60_000);
+    expect(cluster.places).to.deep.equal([]);
+    cluster.world.agents.spoiled.clear();
+    cluster.promote();
+    await cluster.runFor(30_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
+  });
+
+  it('is not blamed for services that did not start at home either', async () => {
+    await start(['n1', 'n2'], { Condition: 'none' });
+    update({ ForceUpdate: 1 });
+    await cluster.runFor(30_000);
+    cluster.promote();
+    await cluster.runFor(120_000);
+    const { to, waitingTasks } = presentPromotion(cluster.world.view, 'rows');
+    expect([to, waitingTasks.map(({ needsUser }) => needsUser)]).to.deep.equal(['n2', [true, true]]);
+  });
+});
