@@ -1,7 +1,7 @@
 /** A home whose disk has no byte left keeps its standby up to date, and hands its volumes over. One whose disk has failed is lost. */
 import { expect } from 'chai';
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
-import { rmSync, statfsSync } from 'node:fs';
+import { readFileSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { enxameMain, eventually, run } from '../harness/cluster.js';
 import { FailoverCluster, waitMs } from '../harness/failover-cluster.js';
@@ -79,6 +79,34 @@ describe('a database whose disk is full', function () {
     for (const name of ['second', 'first']) rmSync(filler(home, name));
     await database.untilProtected();
   });
+
+  for (const [fault, command, isLossy] of [
+    ['turns read-only', 'mount -o remount,ro wal', false],
+    // EXT4_IOC_SHUTDOWN makes every access fail with EIO.
+    ['fails', `perl -e 'open F, "wal"; ioctl F, 0x8004587d, $_ = pack "I", 2 or die'`, true],
+  ] as const)
+    it(`leaves a node that stays up when a disk in its volume ${fault}`, async () => {
+      const { home } = database;
+      const dataOf = (node: number): string => join(diskOf(node), 'volumes/data/_data');
+      const image = filler(home, 'wal');
+      const sh = (script: string) =>
+        execFileSync('nsenter', ['-m', `-t${cluster.agentPid(home)}`, 'sh', '-ec', script]);
+      sh(
+        `cd ${dataOf(home)}; mkdir -p wal; mkfs.ext4 -qF ${image} 8M; mount -o loop ${image} wal; echo ${fault} > wal/log`,
+      );
+      try {
+        for (let round = 0; round < 2; round++) await database.untilProtected();
+        sh(`cd ${dataOf(home)}; ${command}`);
+        await database.nextRow(5 - home);
+        expect(await cluster.docker(['node', 'ls'])).to.not.include('Down');
+        expect(readFileSync(join(dataOf(5 - home), 'wal/log'), 'utf8')).to.equal(`${fault}\n`);
+        const { body } = await cluster.ask<object>(1, 'GET', '/enxame/v1/volumes/data/promotion');
+        expect('lostSince' in body).to.equal(isLossy);
+      } finally {
+        sh(`umount -l ${image}; rm ${image}`);
+      }
+      await database.untilProtected();
+    });
 
   it('fails over when its disk fails', async () => {
     const { home } = database;

@@ -134,10 +134,6 @@ export class NodeAgent {
       stateDir: config.stateDir,
       fences: runtime.fences,
       cluster: this.#cluster,
-      disksOf: (name) =>
-        Object.keys(options.volumes.get(name)?.notes?.mounts ?? {}).map(
-          (path) => options.volumes.sourceOf(name) + path,
-        ),
       reportDisk: (hasFailed) => this.#gateway.setAway(hasFailed),
       log,
     });

@@ -51,6 +51,8 @@ export interface TransferFacts {
     hasNoDirectory?: true;
     /** The cause of `hasNoDirectory` is a disk that is no longer mounted there. */
     lacksMount?: true;
+    /** The state of a disk that is mounted in it. */
+    diskFault?: 'failed' | 'read-only';
     /** Where that disk was mounted. */
     lostMount?: string | undefined;
     /** Its options name another directory or disk of the node. */

@@ -24,6 +24,8 @@ export interface CopiedVolume {
 
 /** The source node's answer when the leader asks it for a round. */
 export interface RoundOffer {
+  /** A volume whose own disk has turned read-only. */
+  readOnlyVolume?: string | undefined;
   ticket: string;
   /**
    * The ID of the last round that the source sent. If the standby has that round, the source can send changes without

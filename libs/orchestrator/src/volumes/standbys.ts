@@ -20,6 +20,8 @@ export interface StandbyCopy {
   skippedMs?: number | undefined;
   /** By volume: when the original was created, by its node's clock. */
   volumes: Record<string, number>;
+  /** A volume whose own disk on the home had turned read-only. */
+  readOnlyVolume?: string;
   /** These three describe the round that made the copy. */
   pauseMs: number;
   durationMs: number;

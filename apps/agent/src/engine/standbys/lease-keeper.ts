@@ -18,8 +18,6 @@ interface KeeperOptions {
   cluster: ClusterAccess;
   /** Called before each renewal, with whether there is a `diskFault`. */
   reportDisk?(hasFailed: boolean): void;
-  /** The mount points in a volume that have been writable. */
-  disksOf?(volume: string): string[];
   log: Log;
 }
 
@@ -32,8 +30,6 @@ const handoverWaitMs = 60_000;
 /** Longer than an election. */
 const leaderWaitMs = 10_000;
 const pollMs = 250;
-/** A node that has lost only a volume's own disk can run other tasks, so it returns after the slowest takeover. */
-const awayMs = 120_000;
 
 export class LeaseKeeper {
   readonly #options: KeeperOptions;
@@ -49,8 +45,6 @@ export class LeaseKeeper {
   /** An ordinary renewal tells the leader that the restart is over. */
   #isRestarting = false;
   #diskFault: string | undefined;
-  /** By the path of a volume's own disk. */
-  #failedAtMs = new Map<string, number>();
   /** The leader and the standbys wait for a machine that reboots, so they must hear from it even if its disk has failed. */
   #renewalsOwed = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -122,7 +116,7 @@ export class LeaseKeeper {
     // No standby takes over from a lease that could never be saved, and so has no deadline.
     const isFenced = (volume: string): boolean => this.#options.fences.get(volume) !== undefined;
     return this.#diskFault !== undefined && this.#renewalsOwed <= 0 && this.volumes.some(isFenced)
-      ? `${this.#diskFault}. This node stays out of its cluster, so that the standbys of its volumes take over`
+      ? `${this.#diskFault}. This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
       : undefined;
   }
 
@@ -195,17 +189,8 @@ export class LeaseKeeper {
 
   /** The volumes may be on another disk than the containers. */
   async #checkDisk(): Promise<void> {
-    const { stateDir, fences } = this.#options;
-    let fault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));
-    const failedAtMs = new Map<string, number>();
-    for (const disk of this.volumes.flatMap((name) => this.#options.disksOf?.(name) ?? [])) {
-      const own = await faultOfDisk(disk);
-      if (own === undefined) continue;
-      failedAtMs.set(disk, this.#failedAtMs.get(disk) ?? fences.nowMs());
-      if (fences.nowMs() - failedAtMs.get(disk)! < awayMs) fault ??= own;
-    }
-    this.#failedAtMs = failedAtMs;
-    this.#diskFault = fault;
+    const { stateDir } = this.#options;
+    this.#diskFault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));
     if (this.diskFault !== undefined) throw new Error(this.diskFault);
   }
 

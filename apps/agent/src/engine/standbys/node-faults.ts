@@ -1,18 +1,16 @@
 /** Finds what keeps this node from running any container, before a database depends on it. */
 import { describeError } from '#libs/model';
 import { statfsSync } from 'node:fs';
-import { chown, statfs } from 'node:fs/promises';
+import { statfs } from 'node:fs/promises';
+import { writeErrorOf } from '../volumes/host-volumes.js';
 
 /** With less than this, only a test start can tell. */
 const ampleBytes = 16 * 2 ** 20;
 const ampleFiles = 100;
 
-/** A change of owner that changes nothing still writes the inode, needs no free space, and keeps a user's times. */
 export async function faultOfDisk(directory: string): Promise<string | undefined> {
-  const code = await chown(directory, -1, -1).catch((error: NodeJS.ErrnoException) => error.code);
-  return code === 'EROFS' || code === 'EIO'
-    ? `the disk of ${directory} has failed or is read-only (${code})`
-    : undefined;
+  const code = await writeErrorOf(directory);
+  return code && `the disk of ${directory} has failed or is read-only (${code})`;
 }
 
 /** A test start writes too much to follow every round, so it runs only if it is demanded or there is a doubt. */

@@ -17,7 +17,7 @@ import { readdir, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { reserveBytesOf } from '../volumes/disk-space.js';
-import { lacksItsData, mountsIn } from '../volumes/host-volumes.js';
+import { diskFaultOf, lacksItsData, mountsIn } from '../volumes/host-volumes.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import { copyLive } from '../volumes/snapshots.js';
 import { requireIdle, requireLocal } from '../volumes/transfer-routes.js';
@@ -84,6 +84,8 @@ export class StandbySource {
   async offer(request: RoundRequest): Promise<RoundOffer> {
     const { standbyId, volumes: names, copiedVolumes, isLast } = request;
     const volumes = names.map((name) => this.#volumeOf(name, isLast));
+    const faults = await Promise.all(volumes.map(diskFaultOf));
+    if (faults.includes('failed')) throw new EnxameError('not-found', 'the disk of a volume has failed');
     for (const { name, source, createdAtMs, moveId } of volumes) {
       const isNew = moveId === undefined && (copiedVolumes[name] ?? createdAtMs) !== createdAtMs;
       if (isNew && (await readdir(source)).length === 0)
@@ -96,6 +98,7 @@ export class StandbySource {
     if (follows === undefined) this.forget(standbyId);
     const offer: RoundOffer = {
       ticket: randomUUID(),
+      readOnlyVolume: names[faults.indexOf('read-only')],
       ...(follows !== undefined && { follows }),
       volumes: volumes.map(({ name, labels, createdAtMs }) => ({ name, labels, createdAtMs })),
     };
@@ -204,6 +207,8 @@ export class StandbySource {
       });
     for (const { name, createdAtMs } of volumes) {
       const volume = this.#volumeOf(name, isLast);
+      if ((await diskFaultOf(volume)) === 'failed')
+        throw new EnxameError('data-damaged', `the disk of volume ${name} has failed`);
       if (volume.createdAtMs !== createdAtMs || (await lacksItsData(volume)))
         throw new EnxameError('conflict', `volume ${name} was replaced while it was copied`);
     }

@@ -1,7 +1,7 @@
 /** Tells a volume on another of this node's directories or disks from one that other nodes can mount too. */
 import { mountedPaths, type LocalVolume, type volumeSource } from '#libs/runtime';
 import { existsSync, readFileSync } from 'node:fs';
-import { realpath, stat } from 'node:fs/promises';
+import { chown, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /** File systems whose files do not belong to one node, or do not last. */
@@ -58,4 +58,21 @@ export async function lostMountOf({
   const present = await mountsIn(source);
   const lost = Object.entries(notes.mounts).find(([path, bornMs]) => present[path] !== bornMs);
   return lost && source + lost[0];
+}
+
+/** A change of owner that changes nothing still writes the inode, needs no free space, and keeps a user's times. */
+export async function writeErrorOf(directory: string): Promise<'EROFS' | 'EIO' | undefined> {
+  const code = await chown(directory, -1, -1).catch((error: NodeJS.ErrnoException) => error.code);
+  return code === 'EROFS' || code === 'EIO' ? code : undefined;
+}
+
+/** The worst state of the volume's own disks, which have all been writable. */
+export async function diskFaultOf({
+  source,
+  notes,
+}: Pick<LocalVolume, 'source' | 'notes'>): Promise<'failed' | 'read-only' | undefined> {
+  const codes = await Promise.all(
+    Object.keys(notes?.mounts ?? {}).map((path) => writeErrorOf(source + path)),
+  );
+  return codes.includes('EIO') ? 'failed' : codes.includes('EROFS') ? 'read-only' : undefined;
 }

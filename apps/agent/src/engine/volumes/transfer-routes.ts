@@ -18,7 +18,7 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { spareBytes } from './disk-space.js';
-import { hasOwnMount, isOnHost, lacksItsData, lostMountOf } from './host-volumes.js';
+import { diskFaultOf, hasOwnMount, isOnHost, lacksItsData, lostMountOf } from './host-volumes.js';
 import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
@@ -124,6 +124,34 @@ async function readFacts(
   const freeBytes = await spareBytes(dirname(dirname(deps.volumes.stagingOf(name))));
   const volume = deps.volumes.get(name);
   if (volume === undefined) return { freeBytes };
+  const diskFault = await diskFaultOf(volume);
+  const { labels, createdAtMs } = volume;
+  const unreadable = {
+    ...describe(deps, volume),
+    labels,
+    createdAtMs,
+    diskBytes: 0,
+    isEmpty: false,
+    hasNoDirectory: true,
+    diskFault: 'failed',
+  } as const;
+  if (diskFault === 'failed') return { freeBytes, volume: unreadable };
+  try {
+    return {
+      freeBytes,
+      volume: { ...(await examine(deps, volume, signal)), ...(diskFault && { diskFault }) },
+    };
+  } catch (error) {
+    if (diskFault === undefined || signal.aborted) throw error;
+    return { freeBytes, volume: unreadable };
+  }
+}
+
+async function examine(
+  deps: VolumeReader,
+  volume: LocalVolume,
+  signal: AbortSignal,
+): Promise<NonNullable<TransferFacts['volume']>> {
   const facts = describe(deps, volume);
   const { labels, moveId, source, notes: { movedTo } = {} } = volume;
   const diskBytes = facts.isLocal ? await diskUsage(source, signal) : 0;
@@ -131,20 +159,17 @@ async function readFacts(
   const isMountPoint = facts.isLocal && !hasNoDirectory && (await hasOwnMount(source).catch(() => false));
   const isEmpty = facts.isLocal && (!existsSync(source) || (await readdir(source)).length === 0);
   return {
-    freeBytes,
-    volume: {
-      ...facts,
-      labels,
-      diskBytes,
-      isEmpty,
-      ...(!facts.isLocal && isOnHost(volumeSource(volume)) && { isOnHost: true }),
-      ...(isMountPoint && { isMountPoint }),
-      ...(hasNoDirectory && { hasNoDirectory }),
-      ...(hasNoDirectory && existsSync(source) && { lacksMount: true, lostMount: await lostMountOf(volume) }),
-      createdAtMs: volume.createdAtMs,
-      ...(moveId ? { moveId } : {}),
-      ...(movedTo ? { movedTo } : {}),
-    },
+    ...facts,
+    labels,
+    diskBytes,
+    isEmpty,
+    ...(!facts.isLocal && isOnHost(volumeSource(volume)) && { isOnHost: true }),
+    ...(isMountPoint && { isMountPoint }),
+    ...(hasNoDirectory && { hasNoDirectory }),
+    ...(hasNoDirectory && existsSync(source) && { lacksMount: true, lostMount: await lostMountOf(volume) }),
+    createdAtMs: volume.createdAtMs,
+    ...(moveId ? { moveId } : {}),
+    ...(movedTo ? { movedTo } : {}),
   };
 }
 

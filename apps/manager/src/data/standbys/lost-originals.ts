@@ -13,6 +13,7 @@ import {
   type StandbyCopy,
 } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
+import { diskLoss } from './failed-disks.js';
 import { newestFirst } from './plan-standbys.js';
 
 type Originals = StandbyCopy['volumes'];
@@ -47,9 +48,11 @@ export async function findLoss(
   home: NodeReference,
   originals: Originals,
   signal: AbortSignal,
+  { wasUnreadable = false } = {},
 ): Promise<string | undefined> {
   for (const [name, createdAtMs] of Object.entries(originals)) {
     const { volume } = await nodes.facts(home, name, signal);
+    if (volume?.diskFault === 'failed' || (volume?.diskFault && wasUnreadable)) return diskLoss(name, home);
     if (volume?.lacksMount)
       return `volume ${name} lacks a disk that was mounted at ${volume.lostMount ?? 'its directory'} on ${home.hostname}`;
     if (volume === undefined || volume.hasNoDirectory)

@@ -33,6 +33,7 @@ import {
 } from '#libs/orchestrator';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 import { awaitedArrivals, isRefusalKept, refusalAfter } from './failed-arrivals.js';
+import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
 import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
@@ -301,6 +302,8 @@ function planGroup(
     if (to && source.home !== undefined && source.home.id !== to.id)
       plan.jobs.push({ kind: 'take-over', standbyId: row.id, to, dueAtMs: afterFailure(row, nowMs) });
   }
+  const takeover = planDiskTakeover(view, group, source, nowMs);
+  if (takeover !== undefined) return void plan.changes.push(takeover);
   if (source.state !== 'usable' || whyTooOld(source.node) !== undefined) {
     if (source.state === 'down') plan.changes.push(...planAutomatic(input, group, source.home));
     // No round will replace a time that came from a wrong clock, just when the copy's age matters.
@@ -396,7 +399,9 @@ function planGroup(
         updated,
         hasGivenUpFailover(input, updated) || isOutdated(input, updated)
           ? { ...group, intervalMs: 0 }
-          : group,
+          : hasCrashedSince(view, group, updated)
+            ? { ...group, intervalMs: Math.min(group.intervalMs, retryMs) }
+            : group,
         nowMs,
       ),
     });

@@ -35,6 +35,7 @@ import { disownAnonymousVolumes, sendAnonymousVolumes } from './anonymous-volume
 import { chooseNode } from './choose-node.js';
 import type { CopyAges } from './copy-ages.js';
 import { earlierRefusal } from './failed-arrivals.js';
+import { diskLoss, isDiskLoss } from './failed-disks.js';
 import { FailedStops } from './failed-stops.js';
 import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
 import { imageErrorLine, imageOf } from './image-errors.js';
@@ -250,7 +251,7 @@ export class StandbyJobs {
       keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
       isLast: kind === 'last',
     }).catch(async (error: unknown) => {
-      if (errorCodeOf(error) === 'not-found') await refuseLoss();
+      if (errorCodeOf(error) === 'not-found' || isDiskFailure(describeError(error))) await refuseLoss();
       throw error;
     });
     if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
@@ -263,6 +264,8 @@ export class StandbyJobs {
         // The standby's node passes on the home's errors, such as a full disk.
         const reason = describeError(error).split('cannot read from the source node: ')[1];
         if (reason === undefined) throw error;
+        if (offer.readOnlyVolume !== undefined && isDiskFailure(reason))
+          throw new EnxameError('not-found', diskLoss(offer.readOnlyVolume, from));
         const advice = reason.includes('No space left on device')
           ? `. Free some space there, or run "enxame volume move ${group.volumes[0]} --to NODE", which needs none`
           : isDiskFailure(reason)
@@ -283,6 +286,7 @@ export class StandbyJobs {
     return {
       atMs: Math.floor(clock.nowMs() - durationMs + takenAfterMs),
       index,
+      ...(kind !== 'last' && offer.readOnlyVolume !== undefined && { readOnlyVolume: offer.readOnlyVolume }),
       volumes: Object.fromEntries(offer.volumes.map(({ name, createdAtMs }) => [name, createdAtMs])),
       pauseMs,
       durationMs: Math.round(durationMs),
@@ -330,7 +334,12 @@ export class StandbyJobs {
       const sendsFirst = isShuttingDown();
       const { cause, isReturn } = promotions.rows(store.view()).get(job.standbyId) ?? {};
       if (sendsFirst) await catchUp();
-      else if (cause === 'drain' || isReturn) this.#stops.requireTurn(job.standbyId);
+      else if (
+        cause === 'drain' ||
+        isReturn ||
+        (group.maxLossMs !== undefined && this.#rowOf(job).copy?.readOnlyVolume)
+      )
+        this.#stops.requireTurn(job.standbyId);
       for (const node of [from, to])
         for (const name of group.volumes)
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
@@ -511,7 +520,9 @@ export class StandbyJobs {
       group.volumes.filter((name) => volumes.includes(name)),
     );
     const originals = originalsOf(store.view(), wanted);
-    const error = await findLoss(nodes, job.to, originals, signal).catch(() => failure?.error);
+    const error = await findLoss(nodes, job.to, originals, signal, {
+      wasUnreadable: isDiskLoss(failure),
+    }).catch(() => failure?.error);
     // The manager that ran a restore was lost before it could keep the copy.
     if (error === undefined && (await isAnyReplaced(nodes, job.to, originals, signal).catch(() => true)))
       return this.#write(job, signal, (row) => [discard(row, { isKept: true })]);

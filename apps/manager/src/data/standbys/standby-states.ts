@@ -336,6 +336,11 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           ),
           details: failover ? [...details, 'For now, it would not take over by itself.'] : details,
         };
+      if (standby?.copy?.readOnlyVolume !== undefined)
+        return problem(
+          `The disk of volume ${standby.copy.readOnlyVolume} on ${source.home?.hostname} has turned read-only.`,
+          `enxame volume promote ${volumes[0]}   # loses nothing`,
+        );
       // This follows every restore, and ends with the round that is under way.
       if (failover?.reason?.includes(beforeReplacement))
         return advice(

@@ -142,7 +142,7 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
     (name) => isLostVolume(view, name) || faults.some(({ volume }) => volume === name),
   );
   const loss = recordedLossOf(view, volumes, home)?.failure?.error;
-  if (missing !== undefined && !loss?.includes('lacks a disk'))
+  if (missing !== undefined && !loss?.includes(' disk '))
     return { state: 'missing', home, reason: `the data of volume ${missing} is missing on ${home.hostname}` };
   return loss === undefined ? { state: 'usable', home, node } : { state: 'missing', home, reason: loss };
 }
