@@ -33,6 +33,13 @@ export function planStartGates(board: ServiceBoard, departures: () => readonly D
 export function isPastRestartDelay(board: ServiceBoard, task: Readonly<Task>): boolean {
   const { startGate, createdAtMs } = task;
   if (startGate?.notBeforeMs === undefined) return true;
+  // A rollout that keeps this task, as when it only names the image's digest, would wait for the whole restart delay.
+  if (
+    task.revisionId !== board.service.revisionId &&
+    board.isCurrent(task) &&
+    board.service.rollouts?.at(-1)?.state === 'running'
+  )
+    return true;
   return hasWaited(board, task, {
     // The same leader wrote both times, so their difference is the delay even if the leaders' clocks differ.
     ms: startGate.notBeforeMs - createdAtMs,

@@ -10,7 +10,7 @@ import { answeredKey, isWanted, waitingForPorts, type Rollout, type ServedBy, ty
 import { isGatewayAway } from '../handover.js';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
-import { hasEnded, isLost } from '../task-predicates.js';
+import { endedByItself, hasEnded, isLost } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
 import { closedReason, doubtOf, lapseReason, noAnswer, portless } from './port-texts.js';
@@ -119,6 +119,8 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   if (entrances === undefined) return { is: mayWait ? 'waiting' : 'open' };
   recordServedPorts(board, entrances);
   noteMovedPorts(board, entrances);
+  const crash = crashWhileAwaited(board, entrances);
+  if (crash !== undefined) return crash;
   const verdicts = entrances
     .filter(({ servedBy }) => moment === 'end' || servedBy === 'every' || servedBy === 'one')
     .flatMap((entrance) =>
@@ -129,9 +131,35 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   const obstacle =
     verdicts.find(({ is }) => is === 'failed') ?? verdicts.find(({ is }) => is === 'waiting' && mayWait);
   const doubts = verdicts.flatMap((verdict) => (verdict.is === 'open' && verdict.unconfirmed) || []);
+  if (
+    obstacle === undefined &&
+    moment === 'during' &&
+    isAnnounced(board) &&
+    board.tasks().some((task) => isWanted(task) && !board.isCurrent(task))
+  )
+    board.patchService(amended(board.service, { message: undefined }));
   if (obstacle !== undefined || moment === 'during') return obstacle ?? { is: 'open' };
   const unconfirmed = doubts.length > 0 ? [...new Set(doubts)] : undefined;
   return { is: 'open', unconfirmed, servedPorts: servedNow(board, entrances) };
+}
+
+const isAnnounced = ({ service }: ServiceBoard): boolean =>
+  latestOf(service).state === 'running' && latestOf(service).message?.startsWith(waitingForPorts) === true;
+
+/** A task that has exited cannot be asked, so a version that never listened would pass once it has outlived the monitor time. */
+function crashWhileAwaited(board: ServiceBoard, entrances: readonly Entrance[]): PortVerdict | undefined {
+  const { id, stage } = latestOf(board.service);
+  const entrance = entrances.find(hasServed);
+  if (stage !== 'replacing' || entrance === undefined || !isAnnounced(board)) return undefined;
+  if (judgedTasks(board).some((task) => entrance.findingOf(task)?.is === 'open')) return undefined;
+  const task = board.tasks().find((each) => each.rolloutId === id && endedByItself(each));
+  const action = task && actionFor(board, entrance, task);
+  if (task === undefined || action === 'record') return undefined;
+  return {
+    is: 'failed',
+    action: action!,
+    failure: { reason: `the exit of task ${task.id} before it served its ports` },
+  };
 }
 
 /** Has the tasks asked before their verdict is due, so that one that stops serving is not taken for a slow starter. */
@@ -241,7 +269,7 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
       if (isPast(board, sinceMs + httpSilenceMsMax))
         return [{ is: 'open', unconfirmed: doubtOf(board, task, finding) }];
     }
-    if (moment === 'end' && finding.is !== 'mismatch') announce(board, finding);
+    if ((moment === 'end' || blocks.length > 0) && finding.is !== 'mismatch') announce(board, finding);
     // A task that runs takes requests, and every one fails in the wrong protocol.
     const isRefusing =
       finding.is === 'mismatch' && hasServed(entrance) && !isWaiting(task) && !isSoleWriter(board, task);

@@ -99,7 +99,7 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
     const wanted = tasks.filter((task) => isWanted(task) && !mayRunUnseen(view, task));
     const last = tasks
       .filter((task) => endedByItself(task) && isCurrent(task))
-      .toSorted((a, b) => a.createdAtMs - b.createdAtMs)
+      .toSorted((a, b) => a.version - b.version)
       .at(-1);
     const rests =
       last?.status.state === 'complete' &&

@@ -15,7 +15,7 @@ import {
   type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import { exitsOnPurpose, isScheduled, isWorker } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen } from './deployment-table.js';
 import {
   countMin,
@@ -79,6 +79,7 @@ export class RecentRequests {
         ofCurrent.stuck += traffic.revisions[service.revisionId]?.waiting ?? 0;
       const { recent, current, older, before } = this.#listsOf(view, service, nowMs);
       if (batch.errors > 0) {
+        batch.index = view.index;
         batch.deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
         const starting = startingBeside(view, service);
         batch.starting = starting.map((each) => each.id);
@@ -146,6 +147,13 @@ export function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>):
 const isOut = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
   isJob(spec) || !view.tasksOfService(id).some(({ status }) => status.state === 'running');
 
+/** True for a worker that exits with code 0 and is started again. Neither its pauses nor its starts explain a site's errors. */
+export const isPeriodic = (view: ClusterView, service: Readonly<Service>): boolean =>
+  !isJob(service.spec) &&
+  !exitsOnPurpose(service.spec.TaskTemplate) &&
+  isWorker(view, service) &&
+  view.tasksOfService(service.id).some(({ status }) => status.state === 'complete');
+
 /** Errors from while another service of the stack is stopped or down must not excuse those of its next version. */
 function lacksBackEnd(view: ClusterView, { spec: own }: Readonly<Service>): boolean {
   const { services = [] } = historyOf(view, own.Labels?.[stackLabel] ?? '').at(-1)?.content ?? {};
@@ -155,6 +163,7 @@ function lacksBackEnd(view: ClusterView, { spec: own }: Readonly<Service>): bool
     if (replicasMaxOf(live.spec) === 0) return replicasMaxOf(spec) > 0;
     return (
       isOut(view, live) &&
+      !isPeriodic(view, live) &&
       view.tasksOfService(live.id).some((task) => isWanted(task) && !isTerminal(task.status.state))
     );
   });
@@ -163,7 +172,7 @@ function lacksBackEnd(view: ClusterView, { spec: own }: Readonly<Service>): bool
 function startingBeside(view: ClusterView, { spec }: Readonly<Service>): Readonly<Service>[] {
   const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
   const services = servicesOf(view, latest && isOpen(latest) ? latest.steps : []).filter(
-    (each) => !isScheduled(view, each),
+    (each) => !isScheduled(view, each) && !isPeriodic(view, each),
   );
   return services.filter(({ id, spec: own }) =>
     view

@@ -3,7 +3,7 @@ import { hasSiteThatLacks } from '#libs/compose/changes';
 import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#libs/model';
 import { isScheduled, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { changingSinceMs, type RecentRequests } from './recent-requests.js';
+import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
   countMin,
   hasRecovered,
@@ -107,8 +107,8 @@ function failureOf(
   const cures = isInherited
     ? [step, ...written]
     : neededBy(steps, step).filter((each) => each === step || each.hasWritten);
-  const mayBeCured = failed.isBesideOutage || (!isOwn && hasStartedSince(view, cures, failed));
-  const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(view, [step], failed);
+  const mayBeCured = failed.isBesideOutage || (!isOwn && hasStartedSince(input, cures, failed));
+  const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(input, [step], failed);
   const isExcused = isOfOldTasks || (mayBeCured && isInherited && !hasFailedBefore);
   if (nowMs - sinceMs >= waitMs && (hasRecovered(counted.recent) || isExcused)) return undefined;
   return failure(what + (mayBeCured || nowMs - failed.atMs > waitMs ? unrefuted : ''), waitMs, mayBeCured);
@@ -175,12 +175,23 @@ function neededBy(steps: readonly Step[], step: Step): Step[] {
 }
 
 /** A task that started, or a job that ended, after the last failure may have been the cure. Silence alone is none. */
-const hasStartedSince = (view: ClusterView, steps: readonly Step[], { atMs, starting }: Batch): boolean =>
+const hasStartedSince = (
+  { view, nowMs }: RequestInput,
+  steps: readonly Step[],
+  { atMs, starting, index = 0 }: Batch,
+): boolean =>
   servicesOf(view, steps).some(
     (service) =>
       !isScheduled(view, service) &&
+      !isPeriodic(view, service) &&
       (starting?.includes(service.id) ||
-        view.tasksOfService(service.id).some(({ createdAtMs }) => createdAtMs >= atMs - lateMs)),
+        // An old task may have its time from a leader whose clock was ahead.
+        view
+          .tasksOfService(service.id)
+          .some(
+            ({ createdAtMs, version }) =>
+              createdAtMs >= atMs - lateMs && createdAtMs <= (version > index ? nowMs : atMs),
+          )),
   );
 
 /**

@@ -5,6 +5,8 @@ import { trafficPeriodsMs, type Service, type ServiceId } from '#libs/model';
 export interface Batch {
   /** For errors: the number of the stack's latest deployment. Its start time is from another manager's clock. */
   deployment?: number | undefined;
+  /** For errors: the log's index when they were reported. */
+  index?: number;
   /** By the leader's clock. */
   atMs: number;
   requests: number;

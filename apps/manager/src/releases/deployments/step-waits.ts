@@ -75,7 +75,9 @@ export function awaitedBy(
     step.action === 'update' &&
     deployment.content.services.some(({ spec }) => spec.Name === step.name && replicasMaxOf(spec) === 0);
   const goes = step.stage === 'prune' || stops();
-  if (goes && hasStoppingUser(view, step, steps)) return [drainWait];
+  const isAhead = ({ name }: Step) =>
+    deployment.kind === 'undo' && step.after?.some((each) => each.name === name);
+  if (hasStoppingUser(view, step, goes ? steps : steps.filter(isAhead))) return [drainWait];
   const givesFirst = (): boolean =>
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&

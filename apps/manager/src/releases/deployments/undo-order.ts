@@ -133,7 +133,7 @@ function works(
   if (running.length === 0) return isUp(view, service);
   const recentCrashes = new Map<unknown, Readonly<Task>[]>();
   for (const task of tasks)
-    if (task.status.state === 'failed' && nowMs - task.updatedAtMs < crashLoopMs)
+    if (task.status.state === 'failed' && Math.abs(nowMs - task.updatedAtMs) < crashLoopMs)
       recentCrashes.set(replicaOf(task), [...(recentCrashes.get(replicaOf(task)) ?? []), task]);
   // A replica in a crash loop runs for part of the time, so it works only once it has outlived its last crash.
   const serves = (task: Readonly<Task>): boolean => {
