@@ -9,7 +9,7 @@ export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWorker, takesRequests } from './takes-requests.js';
 export { isWriter } from './task-data.js';
-export { TemplateComparison, withDigest } from './template.js';
+export { canonical, TemplateComparison, withDigest } from './template.js';
 export { beginTerm } from './term.js';
 export { dependenciesOf, dependencyRule, findDependency } from './dependencies/label.js';
 export * from './scaling/index.js';

@@ -91,6 +91,8 @@ export interface Promotion extends ObjectMeta {
   isSetAside?: true | undefined;
   /** It takes back the previous promotion, after which a service could not start. */
   isReturn?: true | undefined;
+  /** Why the leader began it, if a volume's own disk is the cause. */
+  diskFault?: string | undefined;
   /** With `isReturn`: what failed on `from`. The row stays, to keep the volumes away from that node. */
   refusal?: { serviceId: string; error: string } | undefined;
   /** The services that worked on `from`, by ID, each with a hash of its container's spec. */

@@ -35,6 +35,18 @@ describe('drains and the standby on n2 of a database on n1', () => {
     cluster.disturb = () => rowOn(node) && !cluster.world.agents.isDead(node) && cluster.silence(node);
   }
 
+  it("takes over although a round has met the home's dying disk", async () => {
+    await start(automatic);
+    cluster.disturb = (step) => {
+      if (step === 'before offer') throw new Error('node n1: EIO: i/o error, stat');
+    };
+    await cluster.runFor(15_000);
+    cluster.disturb = () => undefined;
+    cluster.kill('n1');
+    await cluster.runFor(120_000);
+    expect(cluster.home).to.equal('n2');
+  });
+
   for (const availability of ['drain', 'pause'] as const)
     it(`moves the standby and the lease's witness after a ${availability}, and not back`, async () => {
       await start(automatic);

@@ -1,4 +1,4 @@
-import type { TaskSpec } from '#libs/model';
+import { shownTaskSpec, type TaskSpec } from '#libs/model';
 import { expect } from 'chai';
 import { presentPromotion } from './standbys.controller.js';
 import { StandbyWorld } from './testing/standby-world.js';
@@ -69,6 +69,22 @@ describe('a node that cannot start the services of a promoted standby', () => {
     cluster.promote();
     await cluster.runFor(30_000);
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
+  });
+
+  it('gives the volumes back after an update that only fills in defaults', async () => {
+    await start(['n2'], { Delay: 60e9 });
+    cluster.promote();
+    await cluster.runFor(20_000);
+    expect(cluster.home).to.equal('n2');
+    for (const { id, spec } of cluster.world.view.services.all()) {
+      const ContainerSpec = { DNSConfig: {}, StopGracePeriod: 10e9, ...spec.TaskTemplate.ContainerSpec! };
+      cluster.world.updateService(id, {
+        ...spec,
+        TaskTemplate: shownTaskSpec({ ...spec.TaskTemplate, ContainerSpec, ForceUpdate: 1 }),
+      });
+    }
+    await cluster.runFor(200_000);
+    expect(cluster.places).to.deep.equal(['n1', 'n1']);
   });
 
   it('is not blamed for services that did not start at home either', async () => {

@@ -7,12 +7,14 @@ import {
   isJob,
   isTerminal,
   isWanted,
+  shownTaskSpec,
   type Change,
   type ClusterView,
   type Service,
   type Task,
 } from '#libs/model';
 import {
+  canonical,
   isNode,
   isSameNode,
   isScheduled,
@@ -30,8 +32,12 @@ const failuresMin = 2;
 const isRefused = ({ status }: Readonly<Task>): boolean =>
   status.state === 'rejected' || (status.state === 'failed' && status.message === failedAtStart);
 
+/** The docker CLI sends a spec back with its defaults filled in. */
 const programOf = ({ spec }: Readonly<Service>): string =>
-  hash('sha256', JSON.stringify(spec.TaskTemplate.ContainerSpec ?? {})).slice(0, 16);
+  hash(
+    'sha256',
+    canonical({ ...shownTaskSpec(spec.TaskTemplate).ContainerSpec, StopGracePeriod: undefined }),
+  ).slice(0, 16);
 
 const serversOf = (view: ClusterView, volumes: readonly string[]): Readonly<Service>[] =>
   usersOf(view, volumes).filter((service) => !isJob(service.spec) && !isScheduled(view, service));
@@ -142,6 +148,6 @@ export function earlierRefusal(
   );
   return (
     row &&
-    `${cannotStart} ${node.hostname}: ${row.refusal!.error}. Once that is fixed, promote a standby there, or switch the standby off and on`
+    `${cannotStart} ${node.hostname}: ${row.refusal!.error}. Once that is fixed, promote a standby there, or remove the standby and failover labels and add them again`
   );
 }

@@ -41,11 +41,23 @@ export function planDiskTakeover(
   const triedAtMs = promotions.rows(view).get(row.id)?.updatedAtMs ?? -Infinity;
   if (Math.abs(nowMs - triedAtMs) < retryMs) return undefined;
   const request = { id: row.id, volumes, from, to: referenceTo(node) };
-  if (isDiskLoss(recordedLossOf(view, volumes, from)?.failure))
-    return storePromotion(view, { ...request, cause: 'failover', isDataMissing: true });
+  const { failure } = recordedLossOf(view, volumes, from) ?? {};
+  if (isDiskLoss(failure))
+    return storePromotion(view, {
+      ...request,
+      cause: 'failover',
+      isDataMissing: true,
+      diskFault: failure!.error,
+    });
   const isReadOnly =
     state === 'usable' && row.failure === undefined && row.copy?.readOnlyVolume !== undefined;
-  return isReadOnly ? storePromotion(view, { ...request, cause: 'request' }) : undefined;
+  return isReadOnly
+    ? storePromotion(view, {
+        ...request,
+        cause: 'request',
+        diskFault: `the disk of volume ${row.copy!.readOnlyVolume} has turned read-only there`,
+      })
+    : undefined;
 }
 
 /** Only a round looks at the disks, so a crash brings the next one forward. */

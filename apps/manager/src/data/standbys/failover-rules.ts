@@ -72,7 +72,9 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
 
 /** A recursive `mkdir` of Node.js reports a read-only disk as ENOENT. */
 export const isDiskFailure = (error: string): boolean =>
-  /read-only file system|(input\/output|i\/o) error|ENOENT[^']*mkdir/i.test(error);
+  /read-only file system|(input\/output|i\/o) error|bad message|structure needs cleaning|EBADMSG|EUCLEAN|ENOENT[^']*mkdir/i.test(
+    error,
+  );
 
 /** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
 function whyNoRoom(

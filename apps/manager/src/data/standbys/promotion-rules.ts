@@ -67,6 +67,7 @@ export type PromotionRequest = Pick<
   | 'isAutomatic'
   | 'isReturn'
   | 'refusal'
+  | 'diskFault'
   | 'arrivals'
 >;
 
@@ -323,6 +324,7 @@ export function storePromotion(view: ClusterView, request: PromotionRequest): Ch
         isAutomatic: undefined,
         isReturn: undefined,
         refusal: undefined,
+        diskFault: undefined,
         ...row,
         error: undefined,
       });

@@ -151,7 +151,7 @@ export class StandbyJobs {
     }
   }
 
-  #planFailure({ kind, standbyId }: Job, row: Readonly<Standby>, cause: unknown): Change[] {
+  #planFailure({ kind, standbyId, from }: Job, row: Readonly<Standby>, cause: unknown): Change[] {
     const { store, clock } = this.#deps;
     const [error, code] = [describeError(cause), errorCodeOf(cause)];
     const promotion = promotions.rows(store.view()).get(standbyId);
@@ -175,11 +175,13 @@ export class StandbyJobs {
         error.includes('No space left on device') ||
         error.includes(unappliedRound) ||
         isDiskFailure(error));
+    // A home's failing disk must not count against the standby, which is then needed.
+    const isOfHome = error.includes('source node') || error.startsWith(`node ${from?.hostname}: `);
     const failure = {
       atMs: clock.nowMs(),
       error,
       code,
-      ...(isFull && !error.includes('source node') && { isFull }),
+      ...(isFull && !isOfHome && { isFull }),
     };
     return [...changes, standbys.patch(row, { failure })];
   }

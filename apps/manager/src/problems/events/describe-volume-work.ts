@@ -55,11 +55,12 @@ function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
 
 function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>): VolumeWork[] {
   if (after === undefined || after.state === before?.state || after.state === 'running') return [];
-  const { volumes, from, to, state, error = '', loss, isAutomatic } = after;
+  const { volumes, from, to, state, error = '', loss, isAutomatic, diskFault } = after;
+  const cause = isAutomatic ? 'that node is down' : diskFault;
   const volume = volumes[0]!;
   const subject = `The standby of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')} on ${to.hostname}`;
   if (state === 'failed') return [{ volume, message: `${subject} could not be promoted.`, error }];
-  const promoted = `${subject} has taken over from ${from.hostname}${isAutomatic ? ' by itself, because that node is down' : ''}.`;
+  const promoted = `${subject} has taken over from ${from.hostname}${cause ? ` by itself, because ${cause}` : ''}.`;
   const uncopied = usersOf(view, volumes).flatMap((service) => uncopiedDataOf(view, service, !loss));
   const rest = uncopied.length > 0 ? ` The standby did not include ${uncopied.join(' or ')}.` : '';
   if (after.isReturn && loss === undefined) {
@@ -72,7 +73,14 @@ function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>)
       },
     ];
   }
-  if (loss === undefined) return [{ volume, message: `${promoted} Nothing was lost.${rest}` }];
+  if (loss === undefined)
+    return [
+      {
+        volume,
+        message: `${promoted} Nothing was lost.${rest}`,
+        ...(diskFault && { alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }),
+      },
+    ];
   const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
   const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.${rest}`;
   return [{ volume, message, alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }];
