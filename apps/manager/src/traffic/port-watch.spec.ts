@@ -35,6 +35,15 @@ describe("the ports in a rollout's proof", () => {
       });
   }
 
+  for (const options of [{}, { isPublished: true }] as const)
+    for (const seconds of [6, 25])
+      it(`roll back a version that exits after ${seconds} s without listening, with ${JSON.stringify(options)}`, async () => {
+        const cluster = await running('good', options);
+        expect(await cluster.release(`hung-lives${seconds}s`)).to.match(
+          /^rolled-back: .* before it was seen to serve/,
+        );
+      });
+
   it('keep old tasks serving if all new ones may be waiting for a lock', async () => {
     const cluster = await running('good', { replicas: 3, parallelism: 3, order: 'start-first' });
     expect(await cluster.release('stuck')).to.match(/^rolled-back/);

@@ -119,7 +119,7 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
   if (entrances === undefined) return { is: mayWait ? 'waiting' : 'open' };
   recordServedPorts(board, entrances);
   noteMovedPorts(board, entrances);
-  const crash = crashWhileAwaited(board, entrances);
+  const crash = crashWhileAwaited(board, entrances, moment);
   if (crash !== undefined) return crash;
   const verdicts = entrances
     .filter(({ servedBy }) => moment === 'end' || servedBy === 'every' || servedBy === 'one')
@@ -147,10 +147,15 @@ const isAnnounced = ({ service }: ServiceBoard): boolean =>
   latestOf(service).state === 'running' && latestOf(service).message?.startsWith(waitingForPorts) === true;
 
 /** A task that has exited cannot be asked, so a version that never listened would pass once it has outlived the monitor time. */
-function crashWhileAwaited(board: ServiceBoard, entrances: readonly Entrance[]): PortVerdict | undefined {
+function crashWhileAwaited(
+  board: ServiceBoard,
+  entrances: readonly Entrance[],
+  moment: 'during' | 'end',
+): PortVerdict | undefined {
   const { id, stage } = latestOf(board.service);
   const entrance = entrances.find(hasServed);
-  if (stage !== 'replacing' || entrance === undefined || !isAnnounced(board)) return undefined;
+  if (stage !== 'replacing' || entrance === undefined) return undefined;
+  if (!isAnnounced(board) && (moment === 'during' || judgedTasks(board).length > 0)) return undefined;
   if (judgedTasks(board).some((task) => entrance.findingOf(task)?.is === 'open')) return undefined;
   const task = board.tasks().find((each) => each.rolloutId === id && endedByItself(each));
   const action = task && actionFor(board, entrance, task);
@@ -158,7 +163,7 @@ function crashWhileAwaited(board: ServiceBoard, entrances: readonly Entrance[]):
   return {
     is: 'failed',
     action: action!,
-    failure: { reason: `the exit of task ${task.id} before it served its ports` },
+    failure: { reason: `the exit of task ${task.id} before it was seen to serve its ports` },
   };
 }
 

@@ -21,7 +21,6 @@ import {
   dependenciesOf,
   findDependency,
   isScheduled,
-  isWorker,
   mayBeRunning,
   withDigest,
   type NodeReference,
@@ -334,12 +333,11 @@ export function programOf({ Name, TaskTemplate: { ContainerSpec, RestartPolicy }
   return hash('sha256', JSON.stringify(parts)).slice(0, 16);
 }
 
-/** True if the tasks of the service's proven version, which may be meant to exit, have all exited with code 0. */
+/** True if the tasks of the service's proven version have all exited with code 0. */
 function hasExitedForGood(view: ClusterView, version: ServiceSpec): boolean {
   const service = view.serviceByName(version.Name);
   const stable = view.revisions.get(service?.stableRevisionId ?? '');
   if (!service || !stable || isJob(version) || isScheduled(view, service)) return false;
-  if (version.TaskTemplate.RestartPolicy?.Condition !== 'none' && !isWorker(view, service)) return false;
   if (programOf({ ...version, TaskTemplate: stable.taskTemplate }) !== programOf(version)) return false;
   const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === stable.id);
   return tasks.length > 0 && tasks.every(({ status }) => status.state === 'complete');

@@ -45,6 +45,12 @@ describe('a service that runs once', () => {
     expect(said).to.include(undone).and.not.include('remove m');
   });
 
+  it('is left to finish by the cancel of the deployment that added it', () => {
+    const stage = new Stage();
+    for (const line of ['deploy m:1,no-restart', 'run 2', 'cancel', 'run 30']) stage.run(line);
+    expect(Array.from(stage.world.view.tasks.all(), ({ status }) => status.state)).to.deep.equal(['running']);
+  });
+
   it('is not up if another waits for its health', () => {
     expect(play('deploy z:done,on-failure p:1,needs=z:healthy').said).to.include('leaves it down');
   });

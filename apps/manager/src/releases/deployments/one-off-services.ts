@@ -111,7 +111,7 @@ export function rerunWarnings(
   services: readonly DeployedService[],
 ): string[] {
   return services.flatMap(({ spec }) =>
-    (mayRunOnce(view, spec) || neverRestarts(view, spec)) &&
+    (mayRunOnce(view, spec) || neverRestarts(view, spec) || hasCompletedBefore(view, spec)) &&
     steps.some(({ name, action }) => name === spec.Name && action !== 'keep')
       ? `Service ${spec.Name} is not a job, so its earlier command runs again. If that is a migration or a seed, it may change the data.`
       : [],

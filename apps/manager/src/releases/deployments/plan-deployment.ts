@@ -159,7 +159,7 @@ export function planDeployment(
           (step) =>
             returnToOldMode(transaction, deployment, advanced, step) ??
             endPausedUpdate(transaction, deployment, advanced, step) ??
-            stopIfGivenUp(transaction, advanced, step) ??
+            stopIfGivenUp(transaction, advanced, step, deployment.cancel) ??
             returnPorts(transaction, step) ??
             step,
         );

@@ -15,7 +15,7 @@ import {
   type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
-import { exitsOnPurpose, isScheduled, isWorker } from '#libs/orchestrator';
+import { isScheduled, isWorker } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen } from './deployment-table.js';
 import {
   countMin,
@@ -150,7 +150,7 @@ const isOut = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
 /** True for a worker that exits with code 0 and is started again. Neither its pauses nor its starts explain a site's errors. */
 export const isPeriodic = (view: ClusterView, service: Readonly<Service>): boolean =>
   !isJob(service.spec) &&
-  !exitsOnPurpose(service.spec.TaskTemplate) &&
+  (service.spec.TaskTemplate.RestartPolicy?.Condition || 'any') === 'any' &&
   isWorker(view, service) &&
   view.tasksOfService(service.id).some(({ status }) => status.state === 'complete');
 

@@ -41,7 +41,7 @@ import {
 import { doubtAbout, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
-import { completionOf } from './one-off-services.js';
+import { completionOf, mayBeMigrating } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
 import { withoutRequestWarning } from './request-outcome.js';
@@ -349,6 +349,7 @@ export function stopIfGivenUp(
   transaction: Transaction,
   steps: readonly Step[],
   { isNew, ...step }: Step,
+  cancel?: Deployment['cancel'],
 ): Step | undefined {
   const { view } = transaction;
   if (!isNew || step.isOverridden || (step.state !== 'failed' && step.state !== 'cancelled'))
@@ -372,6 +373,8 @@ export function stopIfGivenUp(
     );
   if (step.state === 'cancelled' && hasMadeWay(steps))
     return { ...step, text: `${step.text}; it stays, because a service was removed to make way for it` };
+  if (cancel && !cancel.stopsJobs && mayBeMigrating(view, service))
+    return { ...step, text: `${step.text}; it runs to its end` };
   if (mayBeNeeded && isServing)
     return {
       ...step,

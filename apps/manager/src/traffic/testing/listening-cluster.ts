@@ -162,7 +162,7 @@ export class Cluster {
   #listeners(task: Readonly<Task>): ListeningPort[] {
     const ageMs = this.#world.nowMs - (this.#started.get(task.id)?.atMs ?? Infinity);
     const at80 = (isOpen: boolean): ListeningPort[] => (isOpen ? [{ port: 80, isLoopback: false }] : []);
-    switch (this.#tagOf(task).replace(/\d+$/, '')) {
+    switch (this.#tagOf(task).replace(/(\d+|-lives\d+s)$/, '')) {
       case 'local':
         return [{ port: 80, isLoopback: true }];
       case 'moved':

@@ -1,0 +1,30 @@
+import type { NodeId, TrafficReport } from '#libs/model';
+import { expect } from 'chai';
+import { RecentRequests } from './recent-requests.js';
+import { Stage } from './testing/stage.js';
+
+describe("a site's errors beside a worker that waits for its restart", () => {
+  for (const [tag, isExcuse] of [
+    ['done', false],
+    ['crash', true],
+  ] as const)
+    it(`${isExcuse ? 'may be' : 'are not'} due to that worker if its image is "${tag}"`, () => {
+      const stage = new Stage();
+      const { world } = stage;
+      for (const line of ['deploy m:1 p:1,site', 'run 30', 'deploy m:1 p:slow,site', 'run 1'])
+        stage.run(line);
+      const { id, spec } = world.view.serviceByName('shop_m')!;
+      const TaskTemplate = { ContainerSpec: { Image: `demo:${tag}` }, RestartPolicy: { Delay: 3_600e9 } };
+      world.updateService(id, { ...spec, TaskTemplate });
+      world.runFor(60_000);
+      const [site, requests] = [world.view.serviceByName('shop_p')!, new RecentRequests(0)];
+      const traffic = { open: 0, held: 0, revisions: {}, routes: { site: { requests: 9, errors: 9 } } };
+      requests.add(
+        world.view,
+        'n1' as NodeId,
+        { services: { [site.id]: traffic } } as unknown as TrafficReport,
+        world.nowMs,
+      );
+      expect(requests.of(world.view, site, world.nowMs).recent[0]!.isBesideOutage).to.equal(isExcuse);
+    });
+});
