@@ -133,10 +133,10 @@ export function mayWriteUntilMs(input: PlanningInput, task: Readonly<Task>): num
 /** A failover follows the end of a lease, or the user's word that the node is off. */
 function hasFailedOver(view: ClusterView, task: Readonly<Task>): boolean {
   return [...promotions.rows(view).all()].some(
-    ({ loss, from, volumes, version }) =>
+    ({ loss, from, volumes, version, doneVersion = version }) =>
       loss !== undefined &&
       from.id === task.nodeId &&
-      version > task.version &&
+      doneVersion > task.version &&
       dataMountsOf(view, task).some(({ localVolume = '' }) => volumes.includes(localVolume)),
   );
 }

@@ -11,7 +11,9 @@ import { locationsOfVolume } from './tables.js';
  */
 function isReplaced(view: ClusterView, volume: string, copy: StandbyCopy, nowMs: number): boolean {
   const isPromotion = (version: number): boolean =>
-    [...promotions.rows(view).all()].some((each) => each.state === 'done' && each.version === version);
+    [...promotions.rows(view).all()].some(
+      (each) => each.state === 'done' && (each.doneVersion ?? each.version) === version,
+    );
   // A time after `nowMs` was stored before the clock was set back, and no round could get past it.
   const isLater = (atMs: number): boolean => copy.atMs < atMs && atMs <= nowMs;
   const { lastRestore, version = 0 } = backupRecords.rows(view).get(volume) ?? {};

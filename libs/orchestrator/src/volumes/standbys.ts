@@ -95,7 +95,9 @@ export interface Promotion extends ObjectMeta {
   diskFault?: string | undefined;
   /** With `isReturn`: what failed on `from`. The row stays, to keep the volumes away from that node. */
   refusal?: { serviceId: string; error: string } | undefined;
-  /** The services that worked on `from`, by ID, each with a hash of its container's spec. */
+  /** The version at which it ended, if `arrivals` has changed since. */
+  doneVersion?: number;
+  /** The services that worked on `from` and have yet to run on `to`, by ID, each with a hash of its container's spec. */
   arrivals?: Record<string, string> | undefined;
 }
 

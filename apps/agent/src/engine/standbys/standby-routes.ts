@@ -4,7 +4,6 @@
  * directly from the source. It then tells the standby's node to `commit` them.
  */
 import { validateBody, type Route } from '#libs/docker-api';
-import { isMissing } from '#libs/files';
 import {
   describeError,
   EnxameError,
@@ -17,13 +16,13 @@ import {
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString, Matches } from 'class-validator';
-import { access, stat } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource, FetchDto, requestCopy } from '../volumes/live-move-routes.js';
 import { slowRoute } from '../volumes/slow-route.js';
+import { kindOf } from './host-paths.js';
 import type { mountCheck, WantedVolume } from './mount-check.js';
 import type { StandbySource } from './standby-source.js';
 import type { StandbyStore } from './standby-store.js';
@@ -122,8 +121,11 @@ export function standbyRoutes({
       const { ports, paths, volumes = [] } = validateBody(NeedsDto, await request.json());
       const fault = await whyNothingStarts(request.query.has('start'));
       if (fault !== undefined) return fault;
-      for (const path of paths)
-        if (await access(path).then(() => false, isMissing)) return `the host path ${path} does not exist`;
+      for (const path of paths) {
+        const kind = await kindOf(path);
+        if (kind === 'missing') return `the host path ${path} does not exist`;
+        if (kind === 'unreadable') return `the host path ${path} cannot be read`;
+      }
       for (const volume of volumes) {
         const refusal = await whyNotMounted(volume, request.query.has('start'));
         if (refusal !== undefined) return refusal;
@@ -133,14 +135,13 @@ export function standbyRoutes({
     }),
     slowRoute('POST', '/:name/standby/directories', async (_id, request) => {
       const { paths } = validateBody(NeedsDto, await request.json());
-      return Promise.all(
-        paths.map((path) =>
-          stat(path).then(
-            (each) => each.isDirectory(),
-            () => null,
-          ),
-        ),
-      );
+      const answers: (boolean | null)[] = [];
+      for (const path of paths) {
+        const kind = await kindOf(path);
+        if (kind === 'unreadable') break;
+        answers.push(kind === 'missing' ? null : kind === 'directory');
+      }
+      return answers;
     }),
     slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),
     slowRoute('POST', '/:name/standby/revoke', async (id, { query }) =>

@@ -1,7 +1,8 @@
 import { copyDamage, isWanted, type NodeId } from '#libs/model';
-import { leases, standbys, volumeHomes } from '#libs/orchestrator';
+import { leases, promotions, standbys, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
+import { diskLoss } from './failed-disks.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
 import { standbyRule } from './standby-rule.js';
@@ -34,6 +35,22 @@ describe('drains and the standby on n2 of a database on n1', () => {
   function stallCopyTo(node: NodeId): void {
     cluster.disturb = () => rowOn(node) && !cluster.world.agents.isDead(node) && cluster.silence(node);
   }
+
+  it('waits for the lease if the home is lost during the takeover from a failed disk', async () => {
+    await start(automatic);
+    const failure = {
+      atMs: cluster.world.nowMs,
+      error: diskLoss('rows', { id: 'n1' as NodeId, hostname: 'n1' }),
+      code: 'not-found',
+    } as const;
+    cluster.commit([standbys.patch(rowOn('n2')!, { failure })]);
+    cluster.disturb = (step) =>
+      step === 'before age' && !cluster.world.agents.isDead('n1' as NodeId) && cluster.kill('n1');
+    await cluster.runFor(120_000);
+    const [{ isAutomatic, loss } = {}] = promotions.rows(view()).all();
+    expect([cluster.home, isAutomatic]).to.deep.equal(['n2', true]);
+    expect(loss!.untilMs - failure.atMs).to.be.above(30_000);
+  });
 
   it("takes over although a round has met the home's dying disk", async () => {
     await start(automatic);

@@ -87,6 +87,24 @@ describe('a node that cannot start the services of a promoted standby', () => {
     expect(cluster.places).to.deep.equal(['n1', 'n1']);
   });
 
+  it('keeps the volumes once the services have run there', async () => {
+    await start([]);
+    cluster.promote();
+    await cluster.runFor(30_000);
+    cluster.world.agents.refusing.add('n2');
+    update({ ForceUpdate: 1 });
+    await cluster.runFor(120_000);
+    expect(cluster.home).to.equal('n2');
+  });
+
+  it('is not blamed if the former home refuses them too', async () => {
+    await start(['n1', 'n2']);
+    cluster.setAvailability('n3', 'pause');
+    cluster.promote();
+    await cluster.runFor(200_000);
+    expect([cluster.home, cluster.standby, cluster.findings]).to.deep.equal(['n1', 'n2', []]);
+  });
+
   it('is not blamed for services that did not start at home either', async () => {
     await start(['n1', 'n2'], { Condition: 'none' });
     update({ ForceUpdate: 1 });

@@ -11,6 +11,7 @@ import {
   type Change,
   type ClusterView,
   type Service,
+  type ServiceId,
   type Task,
 } from '#libs/model';
 import {
@@ -80,6 +81,23 @@ export function awaitedArrivals(
   });
 }
 
+/** A service that has run on its new home has no way back, because the user may then switch the former one off. */
+export function planArrived(view: ClusterView, last: Readonly<Promotion>): Change | undefined {
+  const all = Object.entries(last.arrivals ?? {});
+  const left = all.filter(
+    ([id]) =>
+      !view
+        .tasksOfService(id as ServiceId)
+        .some(({ nodeId, status }) => status.state === 'running' && isNode(view, last.to, nodeId)),
+  );
+  return left.length < all.length
+    ? promotions.patch(last, {
+        arrivals: Object.fromEntries(left),
+        doneVersion: last.doneVersion ?? last.version,
+      })
+    : undefined;
+}
+
 export function refusalAfter(
   view: ClusterView,
   last: Readonly<Promotion>,
@@ -104,26 +122,37 @@ export function planFreshStarts(
   volumes: readonly string[],
   from: NodeReference,
 ): Change[] {
-  // A service that is never restarted may be a migration, unless it is what the standby is for.
-  const mayRunAgain = (service: Readonly<Service>): boolean =>
-    service.spec.TaskTemplate.RestartPolicy?.Condition !== 'none' ||
-    labelledServices(view.services).includes(service);
   return serversOf(view, volumes)
-    .flatMap((service) =>
-      tasksOn(view, service, from).filter(
-        (task) => isRefused(task) || (task.status.state === 'failed' && mayRunAgain(service)),
-      ),
-    )
+    .flatMap((service) => {
+      const { Condition, MaxAttempts } = service.spec.TaskTemplate.RestartPolicy ?? {};
+      if (Condition !== 'none' && !MaxAttempts) return [];
+      // A service that is never restarted may be a migration, unless it is what the standby is for.
+      const mayRunAgain = Condition !== 'none' || labelledServices(view.services).includes(service);
+      const completed = view.tasksOfService(service.id).filter(({ status }) => status.state === 'complete');
+      return tasksOn(view, service, from)
+        .filter((task) => isRefused(task) || (task.status.state === 'failed' && mayRunAgain))
+        .filter(
+          (task) => !completed.some(({ slot, version }) => slot === task.slot && version > task.version),
+        );
+    })
     .filter((task) => task.desiredState === 'shutdown' && !task.isHalted)
     .map(({ id }) => ({ op: 'patch', table: 'tasks', id, fields: { isHalted: true, cause: 'drain' } }));
 }
 
-/** True until the service leaves the standby, or a user promotes the volumes to that node again. */
+/** True until the service leaves the standby, fails on its former home too, or a user promotes the volumes to that node again. */
 export function isRefusalKept(view: ClusterView, row: Readonly<Promotion>): boolean {
-  const { state, refusal, from, startIndex = 0 } = row;
+  const { state, refusal, from, to, arrivals, startIndex = 0 } = row;
+  const service = view.services.get(refusal?.serviceId ?? '');
+  if (state !== 'done' || refusal === undefined || service === undefined) return false;
+  const since = tasksOn(view, service, to).filter(({ version }) => version > startIndex);
+  const failsAnywhere =
+    !arrivals?.[service.id] &&
+    since.some(isRefused) &&
+    since.every(
+      ({ runningAtMs, status }) => (runningAtMs ?? status.upMs) === undefined && status.state !== 'running',
+    );
   return (
-    state === 'done' &&
-    refusal !== undefined &&
+    !failsAnywhere &&
     groupsIn(view).some(
       (group) => overlap(group, row) && group.services.some(({ id }) => id === refusal.serviceId),
     ) &&

@@ -272,3 +272,22 @@ export function judgeFailover(
   const stale = whyTooStale(view, group, row, { nowMs, waitMs: forecastWaitMs(lease!, nowMs) });
   return stale === undefined ? { standbyId: row.id, to: referenceTo(node) } : { reason: stale };
 }
+
+/**
+ * A promotion from a home that has lost data waits for no lease, and relies on that home to stop the tasks. If the
+ * leader began it, the labels must still allow its loss.
+ */
+export function whyNotWithoutData(
+  view: ClusterView,
+  promotion: Readonly<Promotion>,
+  nowMs: number,
+): string | undefined {
+  const { id, from, isDataMissing, diskFault } = promotion;
+  if (!isDataMissing) return undefined;
+  if ((resolveNode(view, from)?.status.state ?? 'down') === 'down')
+    return `node ${from.hostname} is down now, and may still be writing`;
+  if (diskFault === undefined) return undefined;
+  const group = groupsIn(view).find((each) => overlap(each, promotion));
+  if (group?.maxLossMs === undefined) return 'no service asks for an automatic failover';
+  return whyTooStale(view, group, standbys.rows(view).get(id)!, { nowMs, waitMs: 0 });
+}

@@ -32,9 +32,9 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
-import { awaitedArrivals, isRefusalKept, refusalAfter } from './failed-arrivals.js';
+import { awaitedArrivals, isRefusalKept, planArrived, refusalAfter } from './failed-arrivals.js';
 import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
-import { confirmedLeaseOf, judgeFailover, planLeases } from './failover-rules.js';
+import { confirmedLeaseOf, judgeFailover, planLeases, whyNotWithoutData } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { storePromotion } from './promotion-rules.js';
@@ -158,6 +158,12 @@ export function planStandbys(input: Input): StandbyPlan {
   // Both may change a standby, and a transaction changes a row only once.
   if (plan.changes.length === 0) plan.changes.push(...planLeases(input, groups));
   plan.changes.push(...expiredPromotions(input));
+  if (plan.changes.length === 0)
+    plan.changes.push(
+      ...[...promotions.rows(view).all()].flatMap(
+        (row) => (row.state === 'done' && planArrived(view, row)) || [],
+      ),
+    );
   return plan;
 }
 
@@ -216,6 +222,8 @@ function planRunning(
     const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
     if (reason !== undefined) return fail(reason);
   }
+  const doubt = whyNotWithoutData(view, promotion, nowMs);
+  if (doubt !== undefined) return fail(doubt);
   if (cause === 'failover') return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
   if (group === undefined) return fail('no service asks for a standby any longer');

@@ -39,7 +39,7 @@ import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { arrivalsOf, planFreshStarts } from './failed-arrivals.js';
-import { judgeFailover, leaseToOutlast } from './failover-rules.js';
+import { judgeFailover, leaseToOutlast, whyNotWithoutData } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
 import { obstacleOf, takesTasks, whyUnsuitable } from './standby-nodes.js';
@@ -353,6 +353,8 @@ function requireOneWriter(view: ClusterView, promotion: Readonly<Promotion>, pro
   const lease = leaseToOutlast(view, promotion);
   if (lease !== undefined && (lease.id !== promoted.endedLeaseId || promoted.remainingMs(lease) > 0))
     throw new EnxameError('conflict', `the lease of node ${promotion.from.hostname} has not ended yet`);
+  const doubt = whyNotWithoutData(view, promotion, promoted.nowMs);
+  if (doubt !== undefined) throw new EnxameError('conflict', doubt);
   if (!promotion.isAutomatic) return;
   const group = groupsOf(view).find((each) => overlap(each, promotion));
   const { reason } = judgeFailover(view, group, { home: promotion.from, nowMs: promoted.nowMs });

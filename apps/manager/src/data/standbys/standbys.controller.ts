@@ -80,7 +80,12 @@ export class StandbysController {
       to: request.to.hostname,
       ...presentAge(this.ages.timeOf(request.id, { atMs: copiedAtMs }), this.clock.nowMs()),
       ...rest,
-      warnings: [...repeatWarnings(view, name, this.clock.nowMs()), ...warnings, ...namesakes],
+      warnings: [
+        ...repeatWarnings(view, name, this.clock.nowMs()),
+        ...warnings,
+        ...namesakes,
+        ...(await this.#diskWarnings(request)),
+      ],
     };
   }
 
@@ -128,6 +133,17 @@ export class StandbysController {
     if (source.state !== 'usable') return undefined;
     const signal = AbortSignal.timeout(answerWaitMs);
     return findLoss(this.nodes, source.home, originalsOf(view, volumes), signal).catch(() => undefined);
+  }
+
+  async #diskWarnings({ volumes, from, cause }: PromotionRequest): Promise<string[]> {
+    if (cause === 'failover') return [];
+    const signal = AbortSignal.timeout(answerWaitMs);
+    const answers = volumes.map((name) => this.nodes.facts(from, name, signal).catch(() => undefined));
+    return (await Promise.all(answers)).flatMap((facts) =>
+      facts?.volume?.isMountPoint
+        ? `volume ${facts.volume.name} has a disk of its own on ${from.hostname}. Until you unmount that, the volumes cannot go back there, even if a service fails to start`
+        : [],
+    );
   }
 
   /** Warns of the volumes on the standby's node that have the same names, and must make way. */
