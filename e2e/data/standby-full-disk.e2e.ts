@@ -81,7 +81,11 @@ describe('a database whose disk is full', function () {
   });
 
   for (const [fault, command, isLossy] of [
-    ['turns read-only', 'mount -o remount,ro wal', false],
+    [
+      'turns read-only',
+      '(timeout 3 sh -c "while echo row; do :; done" > wal/busy 2>&1 &); sleep 0.1; mount -o remount,errors=remount-ro,abort wal',
+      false,
+    ],
     // EXT4_IOC_SHUTDOWN makes every access fail with EIO.
     ['fails', `perl -e 'open F, "wal"; ioctl F, 0x8004587d, $_ = pack "I", 2 or die'`, true],
   ] as const)

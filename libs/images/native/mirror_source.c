@@ -122,6 +122,16 @@ bool await_writes(int file) {
   return (lseek(file, beyond, SEEK_DATA) >= 0 || errno == ENXIO) && pread(file, &byte, 1, beyond) >= 0;
 }
 
+/* A file system that has turned read-only fails every flush, but its files can still be rescued. Keeps errno. */
+static bool is_read_only(int file) {
+  int cause = errno;
+  bool refuses =
+      cause == EROFS ||
+      (futimens(file, (struct timespec[]){{.tv_nsec = UTIME_NOW}, {.tv_nsec = UTIME_OMIT}}) < 0 && errno == EROFS);
+  errno = cause;
+  return refuses;
+}
+
 int open_flushed(const struct original *from, enum flush flush) {
   int file = open(path_of(from->fd).text, O_RDONLY | O_NOATIME);
   if (file < 0) fail_system("cannot open \"%s\"", from->name);
@@ -130,7 +140,7 @@ int open_flushed(const struct original *from, enum flush flush) {
   if (!await_writes(file)) fail_system("cannot read \"%s\"", from->name);
   /* Write back dirty pages, because a write through mmap updates the file's times only if its page was clean. */
   int wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-  if ((flush == flush_pages ? sync_file_range(file, 0, 0, wait) : fdatasync(file)) < 0)
+  if ((flush == flush_pages ? sync_file_range(file, 0, 0, wait) : fdatasync(file)) < 0 && !is_read_only(file))
     fail_system("cannot write \"%s\" to the disk", from->name);
   flush_ns += clock_ns(CLOCK_MONOTONIC) - start;
   return file;
