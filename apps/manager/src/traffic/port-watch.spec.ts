@@ -44,6 +44,11 @@ describe("the ports in a rollout's proof", () => {
         );
       });
 
+  it('fail such a version although the failure action is continue', async () => {
+    const cluster = await running('good', { failureAction: 'continue' });
+    expect(await cluster.release('hung-lives7s')).to.match(/^failed/);
+  });
+
   it('keep old tasks serving if all new ones may be waiting for a lock', async () => {
     const cluster = await running('good', { replicas: 3, parallelism: 3, order: 'start-first' });
     expect(await cluster.release('stuck')).to.match(/^rolled-back/);

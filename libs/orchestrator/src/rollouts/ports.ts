@@ -153,13 +153,13 @@ function crashWhileAwaited(
   moment: 'during' | 'end',
 ): PortVerdict | undefined {
   const { id, stage } = latestOf(board.service);
-  const entrance = entrances.find(hasServed);
+  const entrance = entrances.find(hasServed) ?? entrances.find(({ isPublished }) => !isPublished);
   if (stage !== 'replacing' || entrance === undefined) return undefined;
   if (!isAnnounced(board) && (moment === 'during' || judgedTasks(board).length > 0)) return undefined;
   if (judgedTasks(board).some((task) => entrance.findingOf(task)?.is === 'open')) return undefined;
   const task = board.tasks().find((each) => each.rolloutId === id && endedByItself(each));
   const action = task && actionFor(board, entrance, task);
-  if (task === undefined || action === 'record') return undefined;
+  if (task === undefined || (action === 'record' && moment === 'during')) return undefined;
   return {
     is: 'failed',
     action: action!,

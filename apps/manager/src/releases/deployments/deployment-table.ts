@@ -338,6 +338,8 @@ function hasExitedForGood(view: ClusterView, version: ServiceSpec): boolean {
   const service = view.serviceByName(version.Name);
   const stable = view.revisions.get(service?.stableRevisionId ?? '');
   if (!service || !stable || isJob(version) || isScheduled(view, service)) return false;
+  // A program that has listened on its ports is a server that was shut down.
+  if (service.rollouts?.some(({ servedPorts }) => servedPorts !== undefined)) return false;
   if (programOf({ ...version, TaskTemplate: stable.taskTemplate }) !== programOf(version)) return false;
   const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === stable.id);
   return tasks.length > 0 && tasks.every(({ status }) => status.state === 'complete');

@@ -1,8 +1,8 @@
 /** What keeps a queued step of a deployment from starting. Pure. */
 import { replicasMaxOf } from '#libs/compose/changes';
-import { isWanted, type ClusterView, type ServiceId, type Task } from '#libs/model';
+import { isWanted, type ClusterView, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { dependenciesOf, findDependency } from '#libs/orchestrator';
+import { dependenciesOf, findDependency, isWorker } from '#libs/orchestrator';
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
 import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
@@ -74,10 +74,9 @@ export function awaitedBy(
     deployment.kind === 'deploy' &&
     step.action === 'update' &&
     deployment.content.services.some(({ spec }) => spec.Name === step.name && replicasMaxOf(spec) === 0);
-  const goes = step.stage === 'prune' || stops();
-  const isAhead = ({ name }: Step) =>
-    deployment.kind === 'undo' && step.after?.some((each) => each.name === name);
-  if (hasStoppingUser(view, step, goes ? steps : steps.filter(isAhead))) return [drainWait];
+  if ((step.stage === 'prune' || stops()) && hasStoppingUser(view, step, steps)) return [drainWait];
+  if (deployment.kind === 'undo' && step.after?.some(({ name }) => finishesRequestsTo(view, name, step.name)))
+    return [drainWait];
   const givesFirst = (): boolean =>
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&
@@ -115,25 +114,36 @@ function portGiver(
   );
 }
 
-/** A task that is stopping still finishes its requests, and needs its dependencies for them. */
-function hasStoppingUser(view: ClusterView, { kind, name }: Step, steps: readonly Step[]): boolean {
-  const needed = kind === 'service' ? view.serviceByName(name) : undefined;
-  const isUser = (task: Readonly<Task>): boolean => {
-    const revision = view.revisions.get(task.revisionId);
-    if (!revision || isWanted(task) || task.status.state !== 'running') return false;
-    const spec = {
-      Name: revision.serviceName,
-      Labels: revision.serviceLabels,
-      TaskTemplate: revision.taskTemplate,
-    };
-    return (
-      view.nodes.get(task.nodeId ?? '')?.status.state === 'ready' &&
-      dependenciesOf(spec).some((each) => findDependency(view, spec, each.name) === needed)
-    );
-  };
+/** A task that is stopping still finishes its requests, and needs its dependencies for them, also the indirect ones. */
+function isStoppingUser(view: ClusterView, task: Readonly<Task>, needed: string): boolean {
+  const revision = view.revisions.get(task.revisionId);
+  if (!revision || isWanted(task) || task.status.state !== 'running') return false;
+  if (view.nodes.get(task.nodeId ?? '')?.status.state !== 'ready') return false;
+  const specs = new Set<ServiceSpec>([
+    { Name: revision.serviceName, Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate },
+  ]);
+  for (const spec of specs)
+    for (const { name } of dependenciesOf(spec)) {
+      const next = findDependency(view, spec, name)?.spec;
+      if (next?.Name === needed) return true;
+      if (next !== undefined) specs.add(next);
+    }
+  return false;
+}
+
+const hasStoppingUser = (view: ClusterView, { kind, name }: Step, steps: readonly Step[]): boolean =>
+  kind === 'service' &&
+  steps.some(({ objectId = '' }) =>
+    view.tasksOfService(objectId as ServiceId).some((task) => isStoppingUser(view, task, name)),
+  );
+
+/** An undo does not wait for a worker, which may take many minutes to stop. */
+function finishesRequestsTo(view: ClusterView, name: string, needed: string): boolean {
+  const service = view.serviceByName(name);
   return (
-    needed !== undefined &&
-    steps.some(({ objectId = '' }) => view.tasksOfService(objectId as ServiceId).some(isUser))
+    service !== undefined &&
+    !isWorker(view, service) &&
+    view.tasksOfService(service.id).some((task) => isStoppingUser(view, task, needed))
   );
 }
 
