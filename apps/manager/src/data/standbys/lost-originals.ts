@@ -4,6 +4,7 @@
  */
 import { describeError, type ClusterView } from '#libs/model';
 import {
+  completeStandbysOf,
   dataNodesOf,
   isStandbyLastCopy,
   planRescuedStandbys,
@@ -14,6 +15,7 @@ import {
 } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { diskLoss } from './failed-disks.js';
+import { isDiskFailure } from './failover-rules.js';
 import { newestFirst } from './plan-standbys.js';
 
 type Originals = StandbyCopy['volumes'];
@@ -75,8 +77,17 @@ export async function prepareRescue(
 ): Promise<typeof planRescuedStandbys> {
   const [home] = dataNodesOf(view, volume);
   if (home === undefined || isStandbyLastCopy(view, volume)) return planStandbysKept;
+  // The original may be there, but damaged.
+  if (
+    completeStandbysOf(view, volume).some(
+      ({ failure }) => failure && !failure.isFull && isDiskFailure(failure.error),
+    )
+  )
+    return planStandbysKept;
   const signal = AbortSignal.any([cancelled, AbortSignal.timeout(answerWaitMs)]);
-  const loss = await findLoss(nodes, home, originalsOf(view, [volume]), signal).catch(describeError);
+  const loss = await findLoss(nodes, home, originalsOf(view, [volume]), signal, {
+    wasUnreadable: true,
+  }).catch(describeError);
   return loss === undefined ? planRescuedStandbys : planStandbysKept;
 }
 

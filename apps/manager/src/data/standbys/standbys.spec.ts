@@ -387,13 +387,14 @@ describe('the standby of a database on n1', () => {
     for (const facts of [
       async () => ({ volume: { createdAtMs } }),
       async () => ({ volume: { createdAtMs: 1 } }),
+      async () => ({ volume: { createdAtMs, diskFault: 'read-only' } }),
       async () => ({}),
       () => Promise.reject(new Error('silent')),
     ]) {
       const plan = await prepareRescue({ facts } as never, view(), 'rows', new AbortController().signal);
       kept.push(plan(view(), 'rows').length);
     }
-    expect(kept).to.deep.equal([0, 1, 1, 1]);
+    expect(kept).to.deep.equal([0, 1, 1, 1, 1]);
   });
 
   it('is kept if the restore of a lost volume was never recorded', async () => {

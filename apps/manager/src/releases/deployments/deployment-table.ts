@@ -320,7 +320,7 @@ export function withheldSitesOf(
 
 /** Identifies what a version runs. Its code may be in a config. */
 export function programOf({ Name, TaskTemplate: { ContainerSpec, RestartPolicy } }: ServiceSpec): string {
-  const { Image = '', Command, Args, Env, Configs = [] } = ContainerSpec ?? {};
+  const { Image = '', Command, Args, Env, Configs = [], Secrets = [] } = ContainerSpec ?? {};
   const parts = [
     Name,
     Image,
@@ -329,6 +329,7 @@ export function programOf({ Name, TaskTemplate: { ContainerSpec, RestartPolicy }
     Env ?? [],
     RestartPolicy?.Condition,
     ...Configs.map(({ ConfigID }) => ConfigID),
+    ...Secrets.map(({ SecretID }) => SecretID),
   ];
   return hash('sha256', JSON.stringify(parts)).slice(0, 16);
 }
