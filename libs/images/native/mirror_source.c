@@ -3,10 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
@@ -132,6 +135,16 @@ static bool is_read_only(int file) {
   return refuses;
 }
 
+/*
+ * Writes back the whole file. `sync_file_range` and `fdatasync` would mark a write error as reported, so a database that
+ * opens the file later for its own `fsync` would take lost writes for durable. FIEMAP leaves the error in place.
+ */
+static int write_back(int file) {
+  struct fiemap request = {.fm_length = 1, .fm_flags = FIEMAP_FLAG_SYNC};
+  if (ioctl(file, FS_IOC_FIEMAP, &request) == 0) return 0;
+  return errno == EOPNOTSUPP || errno == ENOTTY ? fdatasync(file) : -1;
+}
+
 int open_flushed(const struct original *from, enum flush flush) {
   int file = open(path_of(from->fd).text, O_RDONLY | O_NOATIME);
   if (file < 0) fail_system("cannot open \"%s\"", from->name);
@@ -139,8 +152,7 @@ int open_flushed(const struct original *from, enum flush flush) {
   int64_t start = clock_ns(CLOCK_MONOTONIC);
   if (!await_writes(file)) fail_system("cannot read \"%s\"", from->name);
   /* Write back dirty pages, because a write through mmap updates the file's times only if its page was clean. */
-  int wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-  if ((flush == flush_pages ? sync_file_range(file, 0, 0, wait) : fdatasync(file)) < 0 && !is_read_only(file))
+  if ((flush == flush_pages ? write_back(file) : fdatasync(file)) < 0 && !is_read_only(file))
     fail_system("cannot write \"%s\" to the disk", from->name);
   flush_ns += clock_ns(CLOCK_MONOTONIC) - start;
   return file;

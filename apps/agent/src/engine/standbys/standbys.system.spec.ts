@@ -168,6 +168,22 @@ describe('a standby', function () {
       await round();
     });
 
+  it("leaves a disk's write error for the database's own fsync", async () => {
+    const disk = home.sourceOf('data');
+    sh(
+      'mkdir pool; mount -t tmpfs -o size=12m none pool; mkfs.ext4 -qF -O ^has_journal pool/image 100M',
+      root,
+    );
+    try {
+      sh(`mount -o loop pool/image ${disk}; head -c 20M /dev/urandom > ${disk}/rows; sleep 5`, root);
+      expect(await failureOf(round())).to.include('cannot write "rows"');
+      sh('mount -o remount,size=200m pool', root);
+      expect(() => sh('sync rows')).to.throw('error syncing');
+    } finally {
+      sh(`umount -l ${disk} pool`, root);
+    }
+  });
+
   it('gives one volume away, which later rounds leave alone', async () => {
     sh('echo old > rows');
     await round();
