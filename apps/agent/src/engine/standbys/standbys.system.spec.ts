@@ -168,6 +168,7 @@ describe('a standby', function () {
       await round();
     });
 
+  // The sleep is needed because a round flushes only files that have not changed for three seconds.
   it("leaves a disk's write error for the database's own fsync", async () => {
     const disk = home.sourceOf('data');
     sh(

@@ -31,7 +31,7 @@ describe('a node that cannot start the services of a promoted standby', () => {
         expect([cluster.places, cluster.standby, cluster.findings]).to.deep.equal([['n1', 'n1'], 'n3', []]);
       });
 
-      it('is passed over by a drain', async () => {
+      it('is skipped by a drain', async () => {
         await start(['n2'], policy);
         cluster.setAvailability('n1', 'drain');
         await cluster.runFor(200_000);
