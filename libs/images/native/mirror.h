@@ -100,7 +100,7 @@ int64_t disk_share(const struct stat *status);
 void read_target(int folder, const char *name, char target[PATH_MAX]);
 /* Returns the end of the list. */
 char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name);
-enum flush { flush_none, flush_pages, flush_file };
+enum flush { flush_none, flush_pages, flush_twice };
 extern atomic_llong flush_ns;
 extern bool is_frozen;
 /* `command` is the byte from stdin that starts the pass. */

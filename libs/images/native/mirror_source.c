@@ -108,8 +108,8 @@ char *list_xattrs(const char *path, char keys[XATTR_LIST_MAX], const char *name)
 enum flush flush_for(int fd) {
   struct statfs disk;
   if (fstatfs(fd, &disk) < 0) fail_system("cannot read the type of a file system");
-  /* Prefer `flush_pages`, which does not flush the disk's cache for each file. Not on btrfs, which may defer it. */
-  if (disk.f_type == BTRFS_SUPER_MAGIC) return flush_file;
+  /* With compression, the first write-back on btrfs only starts the work. */
+  if (disk.f_type == BTRFS_SUPER_MAGIC) return flush_twice;
   /* Some file systems, such as tmpfs, do not update times for writes through mmap. */
   return disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == XFS_SUPER_MAGIC ? flush_pages : flush_none;
 }
@@ -152,7 +152,7 @@ int open_flushed(const struct original *from, enum flush flush) {
   int64_t start = clock_ns(CLOCK_MONOTONIC);
   if (!await_writes(file)) fail_system("cannot read \"%s\"", from->name);
   /* Write back dirty pages, because a write through mmap updates the file's times only if its page was clean. */
-  if ((flush == flush_pages ? write_back(file) : fdatasync(file)) < 0 && !is_read_only(file))
+  if ((write_back(file) < 0 || (flush == flush_twice && write_back(file) < 0)) && !is_read_only(file))
     fail_system("cannot write \"%s\" to the disk", from->name);
   flush_ns += clock_ns(CLOCK_MONOTONIC) - start;
   return file;
