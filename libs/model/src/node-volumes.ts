@@ -116,7 +116,8 @@ export interface ReplicaVolume {
 export interface Clones {
   /** How long ago the copies were taken. It is an age because a timestamp would depend on the node's clock. */
   ageMs: number;
-  clones: { volume: string; digest: string; diskBytes: number }[];
+  /** `content` counts the regular files and their sizes. Older nodes do not send it. */
+  clones: { volume: string; digest: string; diskBytes: number; content?: { files: number; bytes: number } }[];
   /** How much more space a second set of these copies would need. Older nodes do not say. */
   missingBytes?: number;
 }

@@ -18,6 +18,8 @@ export interface SnapshotCopy {
   name: string;
   node: NodeReference;
   sizeBytes: number;
+  /** The regular files and their sizes when the copy was taken. A container can mount it, and change that. */
+  content?: { files: number; bytes: number };
   /** The image of the service that wrote the data. */
   image?: string;
   /** The user has removed the copy. */

@@ -35,10 +35,10 @@ export function cloneRoutes({ volumes, staging, snapshots, nowMs }: Dependencies
         );
         const clones: Clones['clones'] = [];
         try {
-          for (const { name: volume, directory, diskBytes } of snapshot.volumes) {
+          for (const { name: volume, directory, diskBytes, files, bytes } of snapshot.volumes) {
             signal.throwIfAborted();
             const digest = await staging.fill(targets[volume]!, (staged) => rename(directory, staged));
-            clones.push({ volume, digest, diskBytes });
+            clones.push({ volume, digest, diskBytes, content: { files, bytes } });
           }
           signal.throwIfAborted();
         } catch (error) {

@@ -57,7 +57,7 @@ class FakeNodes {
     const clones = Object.entries(targets).map(([volume, target]) => {
       const digest = this.volumes.get(`${hostname} ${volume}`)!.content;
       this.staged.set(`${hostname} ${target}`, digest);
-      return { volume, digest, diskBytes: 1_000 };
+      return { volume, digest, diskBytes: 1_000, content: { files: 1, bytes: digest.length } };
     });
     return { ageMs: 0, clones, missingBytes: this.missingBytes[hostname] };
   }
@@ -455,6 +455,12 @@ describe('the data of a deployment', () => {
         expectRestoredOnce(await finish().finally(() => disconnect(new Error('aborted'))));
       });
     }
+
+    it('refuses a snapshot whose files have changed', async () => {
+      [...nodes.volumes].find(([key]) => key.includes('shop_c-snapshot'))![1].content = '';
+      expect((await undo()).reason).to.include('have changed since it was taken');
+      expect([contents(/replaced/), nodes.staged.size]).to.deep.equal([[], 0]);
+    });
 
     it('refuses a snapshot of which the user has removed a part', async () => {
       const { name } = keptSnapshots(store.view())[0]!.copies[2]!;

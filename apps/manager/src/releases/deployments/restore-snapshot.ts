@@ -14,6 +14,7 @@ import {
 } from '#libs/model';
 import { holdOn, planFound, stackSnapshots, type NodeReference, type SnapshotCopy } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { planReplaced } from '../../data/volume-backups/replaced-data.js';
 import { checkOnlyTasksUse } from '../../data/volumes/move-rules.js';
@@ -87,6 +88,11 @@ async function stage({ nodes }: DataRun, { copy, from, to }: Part, signal: Abort
   const { volume, name } = copy;
   const { volume: source } = await nodes.facts(from, name, signal);
   if (source === undefined) throw refusal(`node ${from.hostname} no longer has its volume ${name}`);
+  const changed = (): Error =>
+    refusal(
+      `the files of volume ${name} on ${from.hostname} have changed since it was taken. To use it anyway, export it and import it as ${volume}`,
+    );
+  if (source.isEmpty && copy.content?.files) throw changed();
   if (from.id === to.id) {
     const request = { targets: { [name]: volume }, maxPauseMs: serviceLabels.backup.maxPauseMs.defaultValue };
     const { clones } = await nodes.clone(to, request, signal).catch((error: unknown) => {
@@ -94,7 +100,9 @@ async function stage({ nodes }: DataRun, { copy, from, to }: Part, signal: Abort
         throw error;
       throw new EnxameError('resource-exhausted', `on node ${to.hostname}: ${describeError(error)}`);
     });
-    return clones[0]!.digest;
+    const { digest, content } = clones[0]!;
+    if (content && copy.content && !isDeepStrictEqual(content, { ...copy.content })) throw changed();
+    return digest;
   }
   const { freeBytes } = await nodes.facts(to, volume, signal);
   if (source.diskBytes > freeBytes)

@@ -103,9 +103,9 @@ async function copyAll(
     missingBytes.set(node.id, missing);
     times.push(run.clock.nowMs() - ageMs);
     for (const copy of own) {
-      const { digest, diskBytes } = clones.find(({ volume }) => volume === copy.volume)!;
+      const { digest, diskBytes, content } = clones.find(({ volume }) => volume === copy.volume)!;
       await run.nodes.commit(node, copy.name, { moveId: draft.id, digest, labels: {} }, either);
-      copies.push({ ...copy, sizeBytes: diskBytes });
+      copies.push({ ...copy, sizeBytes: diskBytes, ...(content && { content }) });
     }
   });
   await Promise.all(jobs.map((job) => job.catch((error: unknown) => failed.abort(error))));
