@@ -1,6 +1,7 @@
 export { diskError, isMissing } from './disk-error.js';
 export { makeFolderSync, replaceDurably, replaceDurablySync, syncFolder, syncFolderSync } from './durable.js';
 export { LogLimiter } from './log-limiter.js';
+export { kindOf, requireAnswer } from './path-kind.js';
 export { takeLock, type ProcessLock } from './process-lock.js';
 export { buildOf } from './program-build.js';
 export { readIfPresent } from './read-if-present.js';

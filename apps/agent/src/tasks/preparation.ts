@@ -34,7 +34,7 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
     blocksOutside: deps.blocksOutside?.(),
   });
   // Reject an invalid request before pulling its image.
-  containers.check(body);
+  await containers.check(body);
   filesOf(deps, work);
   const { Image: image } = containerSpecOf(revision);
   for (const reference of [image, ...mountedImagesOf(body)]) {

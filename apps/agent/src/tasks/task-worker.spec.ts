@@ -60,7 +60,7 @@ describe('tasks of a node', () => {
       node: { id: 'node1' as NodeId, hostname: 'host-1', os: 'linux', architecture: 'x86_64', cpus: 2 },
       runtime: runtime as unknown as ContainerRuntime,
       containers: {
-        check: () => undefined,
+        check: async () => undefined,
         create: async (body, { id = container, name = '' } = {}) => {
           const { Labels: labels, Healthcheck: health } = body as ContainerCreateDto;
           const mounts = [{ type: 'bind', source: '/srv/data', target: '/data', readOnly: !writes }];

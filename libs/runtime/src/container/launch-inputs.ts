@@ -1,4 +1,5 @@
 /** Reads the inputs of a launch plan from the node's disk: resolves the user and prepares the mounts. */
+import { requireAnswer } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { lstatSync } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';
@@ -68,6 +69,7 @@ export async function prepareMounts(config: ContainerConfig): Promise<void> {
       await mkdir(dirname(socket.source), { recursive: true });
       continue;
     }
+    await requireAnswer(mount.source);
     if (mount.type === 'bind' && mount.createSource === true) await makeSource(mount.source);
     if (!(await exists(mount.source))) {
       throw new EnxameError(

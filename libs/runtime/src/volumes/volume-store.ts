@@ -2,7 +2,7 @@
  * Stores each volume as a directory, `<stateDir>/volumes/<name>/_data`, with its record next to it. A plugin's volume
  * is mounted on that directory.
  */
-import { makeFolderSync, replaceDurably, replaceWhole, syncFolder } from '#libs/files';
+import { makeFolderSync, replaceDurably, replaceWhole, requireAnswer, syncFolder } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
@@ -138,6 +138,8 @@ class FolderVolumeStore implements VolumeStore {
     const asked = request.driver ?? '';
     const plugin = asked === 'local' || asked === '' ? undefined : this.#plugins.nameOf(asked);
     const driver = plugin ?? asked;
+    const earlier = this.#volumes.get(name);
+    if (earlier && (earlier.driver ?? earlier.options) === undefined) await requireAnswer(earlier.source);
     while (this.#removing.has(name)) await this.#removing.get(name)?.catch(() => undefined);
     // A volume whose directory was deleted by hand is created again.
     const known = this.#volumes.get(name);

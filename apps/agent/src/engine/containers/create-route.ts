@@ -20,7 +20,7 @@ import { checkedBody } from './request/checked-body.js';
 import type { ContainerCreateDto } from './request/create-body.dto.js';
 import type { TaskPlaces } from '../networks/container-networks.js';
 import type { EnginePlaces } from './request/docker-paths.js';
-import { checkMount } from './request/mount-rules.js';
+import { checkMount, requireSource } from './request/mount-rules.js';
 import { mountsOf, withTag } from './request/mount-requests.js';
 import { attachmentsOf } from '../networks/attachment-requests.js';
 import { fromOlderClient } from './request/older-clients.js';
@@ -86,13 +86,16 @@ export interface CreateOptions {
 }
 
 /** Runs the checks that do not need the image, and returns the validated body. */
-export function checkedRequest(places: EnginePlaces, raw: unknown): ContainerCreateDto {
+export async function checkedRequest(places: EnginePlaces, raw: unknown): Promise<ContainerCreateDto> {
   if (raw === undefined || raw === null || isEmptyConfig(raw))
     throw new EnxameError('invalid-argument', 'config cannot be empty in order to create a container');
   const body = checkedBody(raw);
   checkRequest(body);
   try {
-    for (const mount of body.HostConfig?.Mounts ?? []) checkMount(mount, places);
+    for (const mount of body.HostConfig?.Mounts ?? []) {
+      checkMount(mount);
+      await requireSource(mount, places);
+    }
   } catch (error) {
     throw withFailureKind('volume', error);
   }
@@ -113,7 +116,7 @@ export async function createContainer(
 ): Promise<{ id: ContainerId; warnings: string[] }> {
   const { images, volumes, runtime } = deps;
   const node = options.isBuildStep ? forBuildSteps(deps.node ?? {}) : (deps.node ?? {});
-  const body = applyNetworkDisabled(checkedRequest(deps, withNodeDefaults(raw, node)));
+  const body = applyNetworkDisabled(await checkedRequest(deps, withNodeDefaults(raw, node)));
   await othersAreAnswered();
   const host = body.HostConfig ?? {};
   const reference = body.Image ?? '';

@@ -22,7 +22,7 @@ import { watchVolumeUse } from '../volumes/volume-events.js';
 export interface ContainerEngine {
   routes: Route[];
   /** Throws if `create` would reject this body whatever the image. */
-  check(body: unknown): void;
+  check(body: unknown): Promise<void>;
   /**
    * Creates a container as `POST /containers/create` does. For callers within the agent, such as tasks and build steps.
    */
@@ -46,7 +46,7 @@ export function createContainerEngine(options: Omit<ContainerRouteDependencies, 
   let stopWatching: (() => void) | undefined;
   return {
     routes: containerRoutes(deps, remover),
-    check: (body) => void checkedRequest(deps, body),
+    check: async (body) => void (await checkedRequest(deps, body)),
     create: (body, how) => createContainer(deps, body, how).then(({ id }) => id),
     remove: (id) => removeContainer(options.runtime, remover, id),
     local: {

@@ -4,6 +4,7 @@
  * directly from the source. It then tells the standby's node to `commit` them.
  */
 import { validateBody, type Route } from '#libs/docker-api';
+import { kindOf } from '#libs/files';
 import {
   describeError,
   EnxameError,
@@ -22,7 +23,6 @@ import type { Readable } from 'node:stream';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource, FetchDto, requestCopy } from '../volumes/live-move-routes.js';
 import { slowRoute } from '../volumes/slow-route.js';
-import { kindOf } from './host-paths.js';
 import type { mountCheck, WantedVolume } from './mount-check.js';
 import type { StandbySource } from './standby-source.js';
 import type { StandbyStore } from './standby-store.js';
@@ -80,6 +80,8 @@ class TakeOverDto {
  * link.
  */
 const keepAliveMs = 10_000;
+/** A host path that hangs must not hold up the rounds. */
+const pathWaitMs = 5_000;
 
 /** In these paths, `:name` is the standby's ID. */
 export function standbyRoutes({
@@ -122,9 +124,9 @@ export function standbyRoutes({
       const fault = await whyNothingStarts(request.query.has('start'));
       if (fault !== undefined) return fault;
       for (const path of paths) {
-        const kind = await kindOf(path);
+        const kind = await kindOf(path, pathWaitMs);
         if (kind === 'missing') return `the host path ${path} does not exist`;
-        if (kind === 'unreadable') return `the host path ${path} cannot be read`;
+        if (kind === 'unreadable' || kind === 'silent') return `the host path ${path} cannot be read`;
       }
       for (const volume of volumes) {
         const refusal = await whyNotMounted(volume, request.query.has('start'));
@@ -137,11 +139,15 @@ export function standbyRoutes({
       const { paths } = validateBody(NeedsDto, await request.json());
       const answers: (boolean | null)[] = [];
       for (const path of paths) {
-        const kind = await kindOf(path);
-        if (kind === 'unreadable') break;
+        const kind = await kindOf(path, pathWaitMs);
+        if (kind === 'unreadable' || kind === 'silent') break;
         answers.push(kind === 'missing' ? null : kind === 'directory');
       }
       return answers;
+    }),
+    slowRoute('POST', '/:name/standby/kill', async (_id, request) => {
+      await source.killWriters(validateBody(PromoteDto, await request.json()).volumes);
+      return null;
     }),
     slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),
     slowRoute('POST', '/:name/standby/revoke', async (id, { query }) =>

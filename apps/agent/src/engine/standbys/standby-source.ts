@@ -2,6 +2,7 @@
  * The source node's side of standby copies. It sends rounds of changes, each of which captures all volumes of a standby
  * at one instant.
  */
+import { kindOf } from '#libs/files';
 import {
   EnxameError,
   formatDuration,
@@ -12,12 +13,11 @@ import {
 } from '#libs/model';
 import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { readdir, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { reserveBytesOf } from '../volumes/disk-space.js';
-import { diskFaultOf, lacksItsData, mountsIn } from '../volumes/host-volumes.js';
+import { diskFaultOf, lacksItsData, mountsIn, requireAnswers } from '../volumes/host-volumes.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import { copyLive } from '../volumes/snapshots.js';
 import { requireIdle, requireLocal } from '../volumes/transfer-routes.js';
@@ -26,7 +26,7 @@ import { TreeFollower } from './tree-follower.js';
 
 export interface SourceDependencies {
   volumes: VolumeStore;
-  runtime: Pick<ContainerRuntime, 'list' | 'freezeWriters'>;
+  runtime: Pick<ContainerRuntime, 'list' | 'freezeWriters' | 'kill'>;
 }
 
 export interface RoundRequest {
@@ -57,6 +57,7 @@ interface Sender {
 }
 
 const ticketLifeMs = 3_600_000;
+const answerCheckMs = 10_000;
 const tmpfsMagic = 0x01021994;
 
 export class StandbySource {
@@ -81,9 +82,29 @@ export class StandbySource {
     this.#offers.delete(standbyId);
   }
 
+  /** For a takeover from a node that has lost some of the data. Whatever these containers still write is lost. */
+  async killWriters(volumes: readonly string[]): Promise<void> {
+    const { runtime } = this.#deps;
+    const writers = runtime
+      .list()
+      .filter(
+        ({ phase, config }) =>
+          phase !== 'exited' &&
+          config.mounts.some(
+            (mount) => mount.type === 'volume' && !mount.readOnly && volumes.includes(mount.name),
+          ),
+      );
+    await Promise.allSettled(writers.map(({ config }) => runtime.kill(config.id, 'SIGKILL')));
+  }
+
   async offer(request: RoundRequest): Promise<RoundOffer> {
     const { standbyId, volumes: names, copiedVolumes, isLast } = request;
     const volumes = names.map((name) => this.#volumeOf(name, isLast));
+    for (const { name, source } of volumes) {
+      await requireAnswers(source);
+      if (['missing', 'unreadable'].includes(await kindOf(source)))
+        throw new EnxameError('not-found', `the directory of volume ${name} is missing`);
+    }
     const faults = await Promise.all(volumes.map(diskFaultOf));
     if (faults.includes('failed')) throw new EnxameError('not-found', 'the disk of a volume has failed');
     for (const { name, source, createdAtMs, moveId } of volumes) {
@@ -161,7 +182,10 @@ export class StandbySource {
       signal.throwIfAborted();
       if (description !== undefined) await follower.readDescription(description);
       const { result, sentBytes } = await follower.round(output, () =>
-        this.#capture(follower, offer, signal),
+        whileAnswering(
+          offer.names.map((name) => this.#volumeOf(name, false).source),
+          this.#capture(follower, offer, signal),
+        ),
       );
       sender.lastRoundId = roundId;
       sender.expiry = setTimeout(close, keepMs).unref();
@@ -218,8 +242,17 @@ export class StandbySource {
   #volumeOf(name: string, mustBeIdle: boolean): LocalVolume {
     const volume = (mustBeIdle ? requireIdle : requireLocal)(this.#deps, name);
     refuseOldCopy(volume);
-    if (!existsSync(volume.source))
-      throw new EnxameError('not-found', `the directory of volume ${name} is missing`);
     return volume;
   }
+}
+
+/** Gives up waiting for `work` once a volume hangs. The program that reads it may never return. */
+function whileAnswering<T>(sources: readonly string[], work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setInterval(
+      () => void Promise.all(sources.map(requireAnswers)).catch(reject),
+      answerCheckMs,
+    ).unref();
+    void work.then(resolve, reject).finally(() => clearInterval(timer));
+  });
 }

@@ -45,7 +45,7 @@ describe('a standby', function () {
     Promise.all(names.map((name) => treeDigest(pathOf(name), signal)));
   const original = () => digests((name) => home.sourceOf(name));
   const copied = (of = folder()) => digests((name) => join(of, '_data', name));
-  const runtime = { list: () => [] };
+  const runtime = { list: () => [], kill: async () => undefined };
 
   function patchState(fields: object): void {
     const file = join(folder(), 'state.json');

@@ -1,6 +1,7 @@
 /** Tells a volume on another of this node's directories or disks from one that other nodes can mount too. */
+import { requireAnswer } from '#libs/files';
 import { mountedPaths, type LocalVolume, type volumeSource } from '#libs/runtime';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { chown, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
@@ -33,13 +34,23 @@ export async function hasOwnMount(source: string): Promise<boolean> {
   return (await stat(source)).dev !== (await stat(folder)).dev;
 }
 
+const mountsBelow = async (path: string): Promise<string[]> =>
+  [...(await mountedPaths())].filter((each) => each.startsWith(`${path}/`));
+
+/** Throws if the volume's directory hangs, or a disk or share that is mounted in it. */
+export async function requireAnswers(source: string): Promise<void> {
+  if ((await requireAnswer(source)) !== 'directory') return;
+  await Promise.all((await mountsBelow(await realpath(source).catch(() => source))).map(requireAnswer));
+}
+
 /**
  * Where a plain volume has other disks, such as `/wal`. The empty path is its directory itself. Each is identified by the
  * creation time of its root, because device numbers change with a reboot.
  */
 export async function mountsIn(source: string): Promise<Record<string, number>> {
+  await requireAnswers(source);
   const path = await realpath(source);
-  const below = [...(await mountedPaths())].filter((each) => each.startsWith(`${path}/`));
+  const below = await mountsBelow(path);
   const mounts: Record<string, number> = {};
   for (const each of (await hasOwnMount(source)) ? [path, ...below] : below)
     mounts[each.slice(path.length)] = (await stat(each)).birthtimeMs;
@@ -48,7 +59,7 @@ export async function mountsIn(source: string): Promise<Record<string, number>> 
 
 /** A disk that is not mounted, or was replaced, leaves a bare directory, on which a database would start afresh. */
 export const lacksItsData = async (volume: Pick<LocalVolume, 'source' | 'notes'>): Promise<boolean> =>
-  !existsSync(volume.source) || (await lostMountOf(volume)) !== undefined;
+  (await requireAnswer(volume.source)) !== 'directory' || (await lostMountOf(volume)) !== undefined;
 
 export async function lostMountOf({
   source,

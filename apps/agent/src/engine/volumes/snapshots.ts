@@ -3,15 +3,15 @@
  * runs, and the last changes are read while every writer is frozen. A snapshot is used once and never outlives the
  * agent, so a partial one cannot be mistaken for a complete one.
  */
+import { requireAnswer } from '#libs/files';
 import { ClockEpochs, TreeMirror, TreeView, unmountView, ViewUnavailable, type TreeSize } from '#libs/images';
 import type { Log } from '#libs/log';
 import { EnxameError, formatDuration, isEnxameError } from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
-import { statSync } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { canClone, requireSpace, reserveBytesOf, spareBytes } from './disk-space.js';
-import { lacksItsData } from './host-volumes.js';
+import { lacksItsData, requireAnswers } from './host-volumes.js';
 import { readTopAttributes } from './tree-archive.js';
 import { measureTree, removeVolumeTree } from './volume-tree.js';
 
@@ -147,18 +147,21 @@ export class Snapshots {
 
   async #inTurn<T>(request: SnapshotRequest, run: (work: Work) => Promise<T>): Promise<T> {
     const volumes = [...new Set(request.volumes)];
-    for (const name of volumes) this.#sourceOf(name);
+    for (const name of volumes) this.#directoryOf(name);
     const earlier = [this.#swept, ...volumes.map((name) => this.#queues.get(name))];
     const turn = Promise.allSettled(earlier).then(async () => {
+      for (const name of volumes) await requireAnswers(this.#directoryOf(name));
       const work: Work = {
         ...request,
         action: `take a snapshot of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`,
-        trees: volumes.map((name) => ({
-          name,
-          ...this.#sourceOf(name),
-          copy: join(this.#directory, name),
-          exclude: request.exclude?.get(name),
-        })),
+        trees: await Promise.all(
+          volumes.map(async (name) => ({
+            name,
+            ...(await this.#sourceOf(name)),
+            copy: join(this.#directory, name),
+            exclude: request.exclude?.get(name),
+          })),
+        ),
         scratch: join(this.#directory, `.${volumes[0]}`),
       };
       return run(work).finally(() => this.#discard(directoriesOf(work)));
@@ -272,7 +275,7 @@ export class Snapshots {
     sizes: readonly TreeSize[],
   ): Promise<Snapshot> {
     const volumes = trees.map(async ({ name, copy, identity }, index): Promise<VolumeSnapshot> => {
-      if (this.#sourceOf(name).identity !== identity)
+      if ((await this.#sourceOf(name)).identity !== identity)
         throw new EnxameError('conflict', `cannot ${action}: ${name} was replaced meanwhile`);
       if (await lacksItsData(this.#deps.volumes.get(name)!))
         throw new EnxameError(
@@ -286,20 +289,25 @@ export class Snapshots {
     return { ...times, directory: this.#directory, volumes: await Promise.all(volumes) };
   }
 
-  #sourceOf(name: string): { source: string; identity: string } {
+  #directoryOf(name: string): string {
     const volume = this.#deps.volumes.get(name);
     if (volume === undefined) throw new EnxameError('not-found', `no such volume: ${name}`);
-    const refusal = (reason: string): EnxameError =>
-      new EnxameError('failed-precondition', `cannot take a snapshot of volume ${name}: ${reason}`);
     if ((volume.driver ?? volume.options?.['device']) !== undefined)
       throw refusal(
+        name,
         'it uses a volume plugin or the "device" option, so this node cannot pause all of its writers',
       );
     if (volume.notes?.movedTo !== undefined)
-      throw refusal(`it was moved to ${volume.notes.movedTo}, and this node has only the old copy`);
-    const stats = statSync(volume.source, { bigint: true, throwIfNoEntry: false });
-    if (stats === undefined) throw refusal(`its directory ${volume.source} is missing`);
-    return { source: volume.source, identity: `${stats.ino} ${volume.createdAtMs}` };
+      throw refusal(name, `it was moved to ${volume.notes.movedTo}, and this node has only the old copy`);
+    return volume.source;
+  }
+
+  async #sourceOf(name: string): Promise<{ source: string; identity: string }> {
+    const source = this.#directoryOf(name);
+    const { createdAtMs } = this.#deps.volumes.get(name)!;
+    if ((await requireAnswer(source)) === 'missing')
+      throw refusal(name, `its directory ${source} is missing`);
+    return { source, identity: `${(await stat(source, { bigint: true })).ino} ${createdAtMs}` };
   }
 
   async #discard(directories: readonly string[]): Promise<void> {
@@ -309,6 +317,9 @@ export class Snapshots {
       );
   }
 }
+
+const refusal = (name: string, reason: string): EnxameError =>
+  new EnxameError('failed-precondition', `cannot take a snapshot of volume ${name}: ${reason}`);
 
 const directoriesOf = ({ scratch, trees }: Work): string[] => [scratch, ...trees.map(({ copy }) => copy)];
 

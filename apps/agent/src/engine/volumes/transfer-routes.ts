@@ -18,7 +18,14 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { spareBytes } from './disk-space.js';
-import { diskFaultOf, hasOwnMount, isOnHost, lacksItsData, lostMountOf } from './host-volumes.js';
+import {
+  diskFaultOf,
+  hasOwnMount,
+  isOnHost,
+  lacksItsData,
+  lostMountOf,
+  requireAnswers,
+} from './host-volumes.js';
 import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
@@ -124,6 +131,7 @@ async function readFacts(
   const freeBytes = await spareBytes(dirname(dirname(deps.volumes.stagingOf(name))));
   const volume = deps.volumes.get(name);
   if (volume === undefined) return { freeBytes };
+  if (describe(deps, volume).isLocal) await requireAnswers(volume.source);
   const diskFault = await diskFaultOf(volume);
   const { labels, createdAtMs } = volume;
   const unreadable = {

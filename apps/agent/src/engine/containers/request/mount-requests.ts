@@ -4,7 +4,7 @@ import { EnxameError, plainVolumeLabel, type ContainerId } from '#libs/model';
 import { volumeSource, type ContainerConfig, type ContainerMount, type VolumeStore } from '#libs/runtime';
 import { refuseOldCopy } from '../../volumes/old-copy.js';
 import { createHash } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import type { HostConfigDto, MountDto } from './create-body.dto.js';
 import { placeOf, type EnginePlaces } from './docker-paths.js';
 import { propagations, wrongTarget } from './mount-rules.js';
@@ -175,7 +175,7 @@ async function containerMountOf(
   switch (mount.Type) {
     case 'bind': {
       const options = mount.BindOptions ?? {};
-      if (options.CreateMountpoint === true) mkdirSync(source, { recursive: true });
+      if (options.CreateMountpoint === true) await mkdir(source, { recursive: true });
       return {
         type: 'bind',
         ...placeOf(trimmed(source), places),

@@ -6,7 +6,7 @@ import { checkMount } from './mount-rules.js';
 describe('rules of --mount', () => {
   const refusal = (mount: object): string => {
     try {
-      checkMount({ Target: '/place', ...mount } as MountDto, { stateDir: '/nowhere' });
+      checkMount({ Target: '/place', ...mount } as MountDto);
       return '';
     } catch (error) {
       return describeError(error);

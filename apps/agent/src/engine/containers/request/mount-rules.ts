@@ -1,6 +1,6 @@
 /** Validates the mounts of `--mount` and of services, with Docker's messages. Source: moby `volume/mounts`. */
+import { requireAnswer } from '#libs/files';
 import { EnxameError } from '#libs/model';
-import { statSync } from 'node:fs';
 import { posix } from 'node:path';
 import type { MountDto } from './create-body.dto.js';
 import { placeOf, type EnginePlaces } from './docker-paths.js';
@@ -24,7 +24,7 @@ const foreignOptions: Readonly<Record<string, readonly OptionsField[]>> = {
 };
 
 /** Throws `invalid-argument`, and `not-implemented` for kinds of mounts that this version does not have. */
-export function checkMount(mount: MountDto, places: EnginePlaces): void {
+export function checkMount(mount: MountDto): void {
   const { Target: target = '', Type: type = '' } = mount;
   const wrong = (why: string): EnxameError =>
     new EnxameError('invalid-argument', `invalid mount config for type "${type}": ${why}`);
@@ -35,7 +35,7 @@ export function checkMount(mount: MountDto, places: EnginePlaces): void {
   if (foreign !== undefined) throw wrong(`field ${foreign} must not be specified`);
   switch (type) {
     case 'bind':
-      return checkBind(mount, places, wrong);
+      return checkBind(mount, wrong);
     case 'volume':
       return checkVolume(mount, wrong);
     case 'tmpfs':
@@ -54,18 +54,12 @@ export function checkMount(mount: MountDto, places: EnginePlaces): void {
   }
 }
 
-function checkBind(
-  { Source, BindOptions }: MountDto,
-  places: EnginePlaces,
-  wrong: (why: string) => EnxameError,
-): void {
+function checkBind({ Source, BindOptions }: MountDto, wrong: (why: string) => EnxameError): void {
   const source = Source ?? '';
   if (source === '') throw wrong('field Source must not be empty');
   if (!source.startsWith('/')) throw wrong(`invalid mount path: '${source}' mount path must be absolute`);
   const propagation = BindOptions?.Propagation;
   if (propagation && !propagations.has(propagation)) throw wrong(`invalid propagation mode: ${propagation}`);
-  if (BindOptions?.CreateMountpoint !== true && !exists(placeOf(source, places).source))
-    throw wrong(`bind source path does not exist: ${source}`);
 }
 
 function checkVolume(
@@ -89,12 +83,16 @@ export function wrongTarget(target: string): string | undefined {
   return undefined;
 }
 
-function exists(path: string): boolean {
-  try {
-    statSync(path);
-    return true;
-  } catch {
-    // A path that cannot be read cannot be mounted either.
-    return false;
-  }
+/** The mount must have passed `checkMount`. A path that cannot be read cannot be mounted either. */
+export async function requireSource(
+  { Type, Source, BindOptions }: MountDto,
+  places: EnginePlaces,
+): Promise<void> {
+  if (Type !== 'bind') return;
+  const kind = await requireAnswer(placeOf(Source!, places).source);
+  if (BindOptions?.CreateMountpoint !== true && (kind === 'missing' || kind === 'unreadable'))
+    throw new EnxameError(
+      'invalid-argument',
+      `invalid mount config for type "bind": bind source path does not exist: ${Source}`,
+    );
 }
