@@ -379,7 +379,13 @@ export class StandbyJobs {
           .some((task) => isLeaving(task.id)),
       );
     return this.#hold(volumes, cancelled, async (lock) => {
-      await lock.stopTasks([job.from, job.to]);
+      // The copy would age during the tasks' grace period. An older node cannot kill them, and stops them as usual.
+      await lock.stopTasks([job.from, job.to], async () => {
+        const signal = AbortSignal.any([lock.signal, AbortSignal.timeout(leaseCheckMs)]);
+        const call = { node: job.from, method: 'POST', path: `/${job.standbyId}/standby/kill`, signal };
+        if (promotion.isDataMissing)
+          await this.#deps.nodes.ask({ ...call, body: { volumes } }).catch(() => undefined);
+      });
       while (hasEndpoint()) await sleep(pollMs, lock.signal);
       await disownAnonymousVolumes(this.#deps.nodes, store.view(), { volumes, to: job.to }, lock.signal);
       await this.#promote(job, lock, volumes, { endedLeaseId: lease?.id });
@@ -516,7 +522,10 @@ export class StandbyJobs {
    */
   async #checkHome(job: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes, clock } = this.#deps;
-    const { volumes, failure } = this.#rowOf(job);
+    const { volumes, failure, node } = this.#rowOf(job);
+    // No round will replace a time that came from a wrong clock.
+    if (node !== undefined && !this.#deps.ages.isMeasured(job.standbyId))
+      await this.#checkAge({ ...job, to: node }, signal).catch(() => undefined);
     // A volume that no service mounts any more must not hold up the others.
     const wanted = groupsOf(store.view()).flatMap((group) =>
       group.volumes.filter((name) => volumes.includes(name)),

@@ -13,6 +13,7 @@ import {
   isSameNode,
   leases,
   promotions,
+  recordedLossOf,
   replacementWarning,
   resolveNode,
   standbys,
@@ -20,6 +21,7 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
+import { isDiskLoss } from './failed-disks.js';
 import {
   chooseSuccessor,
   confirmedLeaseOf,
@@ -128,7 +130,12 @@ function failoverOf(
       `service ${group.keptManualBy} shares the volumes and has ${serviceLabels.standby.failover.name}=manual`,
     );
   if (source.state === 'unclear') return not();
-  if (source.state === 'missing') return not(`node ${source.home.hostname} is up`);
+  if (source.state === 'missing') {
+    if (!isDiskLoss(recordedLossOf(view, group.volumes, source.home)?.failure))
+      return not(`node ${source.home.hostname} is up`);
+    const { reason } = chooseSuccessor(view, group, view.nodes.get(source.home.id)!, nowMs);
+    return reason === undefined ? { isReady: true } : not(reason);
+  }
   const lease = confirmedLeaseOf(view, group.volumes, source.home);
   if (source.state !== 'down' && lease !== undefined && isTooLong(view, lease, nowMs)) return not();
   if (source.state !== 'usable') {

@@ -411,6 +411,7 @@ export class StandbyWorld {
         ticket: '',
         volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
       };
+    if (step === 'kill') return null;
     if (step === 'age')
       return {
         ageMs: this.world.nowMs - (this.#committedAtMs.get(id) ?? this.world.nowMs),
