@@ -28,6 +28,15 @@ describe('a service that runs once', () => {
     ['an undo', ['deploy m:done2,on-failure p:2', 'undo'], undone],
     ['an undo of its pruning', ['deploy p:2 prune=service:m', 'undo'], undone],
   ];
+  it('keeps its added dependencies while an undo spares it', () => {
+    const { said } = play('deploy p:1', 'deploy p:2 y:y z:z,needs=y m:m,no-restart,needs=z', 'undo', 'show');
+    expect(said).to.include(undone).and.include('y: demo:y running').and.include('z: demo:z running');
+  });
+
+  it("is named in an undo's note on the data if it was added", () => {
+    expect(play('deploy p:1', 'deploy p:2 m:done1,no-restart', 'undo').said).to.include('Job m has run');
+  });
+
   for (const [what, lines, outcome] of table)
     it(`does not run its old command again in ${what}`, () => {
       const { said, started } = play('deploy m:done1,on-failure p:1', ...lines);

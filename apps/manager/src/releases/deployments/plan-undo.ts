@@ -45,7 +45,13 @@ import { lingeringWriters, requireWritersInTurn, withLateStops } from './handove
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp, mayRunAgain } from './judge-service.js';
 import { mountNotes } from './mount-notes.js';
-import { mayBeMigrating, rerunWarnings, sparedNote, withLateCompletions } from './one-off-services.js';
+import {
+  completionOf,
+  mayBeMigrating,
+  rerunWarnings,
+  sparedNote,
+  withLateCompletions,
+} from './one-off-services.js';
 import { isParked } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
@@ -146,6 +152,16 @@ export function planUndo(
       stage === 'prune' && kind === 'service' && mayBeMigrating(view, view.serviceByName(name)!),
   );
   notes.push(...spared.map(({ name }) => sparedNote(name)));
+  // The list grows during the loop, so that indirect dependencies stay too.
+  for (const { name: user } of spared) {
+    const { spec } = view.serviceByName(user)!;
+    for (const { name } of dependenciesOf(spec)) {
+      const step = removals.find(({ objectId }) => objectId === findDependency(view, spec, name)?.id);
+      if (step?.stage !== 'prune' || spared.includes(step)) continue;
+      spared.push(step);
+      notes.push(`Service ${step.name} stays, because ${user} depends on it.`);
+    }
+  }
   const stepsFor = (services: readonly DeployedService[]): Step[] =>
     withLateStops(
       view,
@@ -277,7 +293,8 @@ function migrationNotes(
         hasWritten &&
         (isJob ||
           (action !== 'remove' &&
-            target.content.services.some(({ spec, hasCompleted }) => hasCompleted && spec.Name === name))),
+            (completionOf(view, name).completedProgram !== undefined ||
+              target.content.services.some(({ spec, hasCompleted }) => hasCompleted && spec.Name === name)))),
     );
   const notes = [...new Set(jobs.map(({ name }) => name))].map((name) =>
     jobs.some((step) => step.name === name && step.state === 'done')

@@ -6,6 +6,7 @@ import { mountedDataOf, replicasMaxOf } from '#libs/compose/changes';
 import { isWanted, wantedReplicas, type ClusterView, type Task } from '#libs/model';
 import { hasTagMoved, isTaskOf, tasksOf, unpinnedImageOf, withImage } from '#libs/orchestrator';
 import type { DeployedService, Deployment, StackContent, Step } from './deployment-table.js';
+import { isPeriodic } from './recent-requests.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
 const isRunning = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
@@ -48,8 +49,9 @@ export function withRecordedImage(
   const kept = running.filter((task) => isTaskOf(view, spec, task));
   const live = view.serviceByName(spec.Name);
   const wanted = spec.Mode?.Replicated?.Replicas ?? (live && wantedReplicas(live)) ?? running.length;
+  const isResting = live !== undefined && isPeriodic(view, live) && isSameSpec(view, live.spec, spec);
   const needsNoTask =
-    kept.length >= Math.max(1, wanted) &&
+    (kept.length >= Math.max(1, wanted) || isResting) &&
     kept.every(({ status }) => status.container?.image?.id === image.id) &&
     // A restore stops the services that mount its volumes, and all that change.
     (restored.length === 0 ||
