@@ -25,6 +25,7 @@ import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, skippedServices } from './left-out-services.js';
+import { failureBeforePromotion, judgeBothVersions, unpromotedNotes } from './live-site.js';
 import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
 import { withLostWork } from './lost-jobs.js';
 import { withCompletions } from './one-off-services.js';
@@ -112,7 +113,9 @@ export function planDeployment(
       isBlocked,
       blockedMsMax = blockedMsUsual,
       ...verdict
-    } = held ?? (hasReturned(step) ? judgeReturn : judgeService)(input.view, step);
+    } = held ??
+    judgeBothVersions(input, step) ??
+    (hasReturned(step) ? judgeReturn : judgeService)(input.view, step);
     // Restart the timer whenever another service comes up, because the tasks may have been waiting for it.
     const key = `${step.objectId} ${countArrived(deployment.steps)}`;
     if (isBlocked) watches.set(key, earlier.get(key) ?? input.nowMs);
@@ -174,11 +177,15 @@ export function planDeployment(
   const reclaimed =
     isUnsuccessful(outcome) && !undoesHandovers() ? reclaimPorts(transaction, stranded()) : undefined;
   if (reclaimed !== undefined) outcome = { notes: [...deployment.notes, reclaimed] };
+  const failureBeforeWaiting = (): RouteFailure | undefined =>
+    deployment.state === 'running' && steps.some(({ state }) => state === 'waiting')
+      ? failureBeforePromotion(input, deployment, steps, earlier.get(routesKey))
+      : failureBeforePruning(input.view, steps);
   const unreached =
     outcome.state === 'succeeded'
       ? (routeFailure(input.view, steps) ?? requestDoubt(steps))
       : outcome.state === 'waiting'
-        ? failureBeforePruning(input.view, steps)
+        ? failureBeforeWaiting()
         : unanswered;
   if (unreached !== undefined) {
     watches.set(routesKey, earlier.get(routesKey) ?? input.nowMs);
@@ -218,7 +225,11 @@ export function planDeployment(
       watches,
     };
   if (isUnsuccessful(fields))
-    fields.notes = [...(fields.notes ?? deployment.notes), ...stranded().map(handoverNote)];
+    fields.notes = [
+      ...(fields.notes ?? deployment.notes),
+      ...stranded().map(handoverNote),
+      ...unpromotedNotes(steps),
+    ];
   if (deployment.steps.every(({ state }) => state === 'queued')) fields.begunAtMs = input.nowMs;
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }

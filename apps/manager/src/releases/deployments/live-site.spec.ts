@@ -1,0 +1,49 @@
+import { expect } from 'chai';
+import { Stage } from './testing/stage.js';
+import { Visitors, type Answer } from './testing/visitors.js';
+
+describe('a release whose back end goes live before its site', () => {
+  let stage: Stage;
+  const play = (...lines: string[]): string => lines.map((line) => stage.run(line)).join('\n');
+  const release = (api: number, strategy: string): string =>
+    `deploy api:${api} web:2,site,after=api,${strategy}`;
+
+  function start(strategy: string, answer: Answer = 'error'): void {
+    stage = new Stage();
+    play(`deploy api:1 web:1,site,after=api,${strategy}`, 'run 10');
+    stage.visitors = new Visitors(4, (_web, api) => (api === '2' ? answer : 'ok'));
+    play('run 10');
+  }
+
+  for (const answer of ['error', 'none'] as const)
+    it(`fails before the promotion, each time, if the visitors' answer is "${answer}"`, () => {
+      start('manual', answer);
+      for (const number of [2, 3])
+        expect(play(release(2, 'manual'), 'run 90'))
+          .to.contain(`Deployment ${number} of shop failed`)
+          .and.contain('The new version of web still waits');
+    });
+
+  it('waits for the promotion once the back end is fixed', () => {
+    start('manual');
+    play(release(2, 'manual'), 'run 90');
+    expect(play(release(3, 'manual'), 'run 90', 'promote web', 'run 30')).to.contain(
+      'Deployment 3 of shop succeeded',
+    );
+  });
+
+  it('fails before the promotion if the old version keeps crashing', () => {
+    start('manual');
+    stage.visitors = undefined;
+    expect(play(release(3, 'manual'), 'run 2', 'spoil 1 crash', 'crash web', 'run 90')).to.contain(
+      'the old version of service web keeps crashing',
+    );
+  });
+
+  for (const strategy of ['manual', 'canary'])
+    it(`is undone by itself under a ${strategy} rollout`, () => {
+      start(strategy);
+      play(`${release(2, strategy)} on-failure=rollback`, 'run 90');
+      expect(play('show')).to.contain('api: demo:1 running\nweb: demo:1 running');
+    });
+});

@@ -1,0 +1,106 @@
+/**
+ * A canary or blue-green rollout only compares its two versions. These rules notice that the rest of the deployment,
+ * such as a migration or a back end, has broken what the visitors get meanwhile. Pure.
+ */
+import type { ClusterView } from '#libs/model';
+import { endedByItself, hasLostLease, latestRollout, rolloutWaitOf } from '#libs/orchestrator';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import type { Verdict } from './judge-service.js';
+import { requestFailure, uncountedRequests, type RequestInput } from './request-outcome.js';
+import { hasRecovered, shares, whyBroken, whyHanging } from './request-shares.js';
+import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js';
+
+/** As long as an unchanged service gets to recover. */
+const recoveryMs = 45_000;
+
+/** For a deployment that is about to wait for a promotion, which its command reports as a success. */
+export function failureBeforePromotion(
+  input: RequestInput,
+  { stack }: Readonly<Deployment>,
+  steps: readonly Step[],
+  sinceMs: number | undefined,
+): RouteFailure | undefined {
+  const { view } = input;
+  const history = historyOf(view, stack);
+  const attempts = history.slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1);
+  const written = attempts.flatMap((row) => row.steps.filter(({ hasWritten }) => hasWritten));
+  const live = steps.filter(
+    ({ state, name }) => state === 'done' && written.some((each) => each.name === name),
+  );
+  if (live.length === 0) return undefined;
+  // What still serves its old version is judged like an unchanged service.
+  const served = steps.map((step): Step => {
+    const { hasWritten: _hasWritten, ...unchanged } = step;
+    return step.state === 'done' ? step : unchanged;
+  });
+  const failure =
+    routeFailure(view, live) ??
+    crashSince(view, steps, live) ??
+    requestFailure(input, served, sinceMs) ??
+    uncountedRequests(input, served, sinceMs);
+  const { name } = steps.find(({ state }) => state === 'waiting')!;
+  return failure && { ...failure, reason: `before the promotion of ${name}, ${failure.reason}` };
+}
+
+/** Finds an old version that has crashed after all of the `live` changes had proven themselves. */
+function crashSince(
+  view: ClusterView,
+  steps: readonly Step[],
+  live: readonly Step[],
+): RouteFailure | undefined {
+  const index = Math.max(...servicesOf(view, live).map(({ version }) => version));
+  const crashing = servicesOf(
+    view,
+    steps.filter(({ state, isJob }) => state !== 'done' && !isJob),
+  ).find(({ id, stableRevisionId }) => {
+    const crashes = view
+      .tasksOfService(id)
+      .filter(
+        (task) =>
+          task.revisionId === stableRevisionId && task.run === undefined && task.status.state === 'failed',
+      )
+      .filter((task) => endedByItself(task) && !hasLostLease(task));
+    // One crash may be a lost connection to a dependency that was restarted.
+    return crashes.some(({ version, cause }) => version > index && cause === 'restart');
+  });
+  const name = crashing?.spec.Name;
+  return (
+    crashing && {
+      reason: `the old version of service ${name} keeps crashing. See "enxame logs ${name}"`,
+      waitMs: 0,
+    }
+  );
+}
+
+/** If both versions fail, their comparison passes or waits for ever, and no fix or undo could start. */
+export function judgeBothVersions({ view, nowMs, requests }: RequestInput, step: Step): Verdict | undefined {
+  const [service] = step.hasWritten && step.state !== 'waiting' ? servicesOf(view, [step]) : [];
+  if (service?.rollout === undefined || requests === undefined) return undefined;
+  const { id, state } = latestRollout(view, service);
+  const awaits = rolloutWaitOf(view, service)?.awaits;
+  if (id !== step.rolloutId || state !== 'running' || awaits === 'promotion') return undefined;
+  const counted = requests.of(view, service, nowMs);
+  const { current, before } = counted;
+  const failsToo =
+    whyBroken(service, { recent: current, before }, shares.failure) !== undefined && !hasRecovered(current);
+  const fault =
+    failsToo || awaits === 'verdict'
+      ? (whyBroken(service, counted, shares.failure) ?? whyHanging(service, counted, counted.recent))
+      : undefined;
+  return fault === undefined
+    ? undefined
+    : {
+        state: 'running',
+        text: 'requests to its old and new tasks fail',
+        isBlocked: true,
+        blockedMsMax: recoveryMs,
+      };
+}
+
+/** For a deployment that has failed. After a migration, the version that waits may be the only one that works. */
+export const unpromotedNotes = (steps: readonly Step[]): string[] =>
+  steps.flatMap(({ name, state }) =>
+    state === 'waiting'
+      ? `The new version of ${name} still waits. If it works, run "enxame rollout promote ${name}" and deploy again.`
+      : [],
+  );
