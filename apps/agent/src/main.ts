@@ -98,7 +98,8 @@ async function main(): Promise<void> {
     const stopping = readMachineStop().then((reason) => {
       // No exit timeout here: containers have their own timeouts, and systemd enforces the final one.
       if (reason !== undefined) return started.then(() => agent.shutDownWithMachine(reason));
-      return agent.stop(() => setTimeout(() => process.exit(1), exitWaitMs).unref());
+      // `process.exit` would wait for a thread that hangs on a network share.
+      return agent.stop(() => setTimeout(() => process.kill(process.pid, 'SIGKILL'), exitWaitMs).unref());
     });
     stopping.catch((error: unknown) => {
       log('error', 'cannot stop the agent cleanly', { error });

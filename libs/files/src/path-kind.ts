@@ -1,50 +1,77 @@
 /** Looks at users' paths. One on a network share that hangs must stop neither the process nor its other file calls. */
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
-import { stat } from 'node:fs/promises';
+import { lstat, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { isMissing } from './disk-error.js';
 
 type Kind = 'directory' | 'file' | 'missing' | 'unreadable' | 'silent';
 
-/** A call that hangs occupies one of Node.js's few threads, so only so many run in this process. */
-const ownCallsMax = 2;
-/** How long a call waits for its turn before it starts a program instead. */
-const turnMs = 200;
+/** File systems that wait for a server or a program, perhaps for ever. */
+const shareTypes =
+  /^(nfs\d*$|cifs|smb|ceph|gfs2|ocfs2|lustre|gpfs|beegfs|glusterfs|9p|virtiofs|autofs|fuse(\.|blk|$))/;
+const waitMsMin = 200;
 /** Enough for an automount, or for a disk that must spin up. */
 const answerMs = 20_000;
 
 /** A path is not asked again until it has answered. */
-const pending = new Map<string, Promise<Kind>>();
-const ownCalls = new Set<Promise<Kind>>();
+const pending = new Map<string, { answer: Promise<Kind>; sinceMs: number }>();
 
 export async function kindOf(path: string, waitMs = answerMs): Promise<Kind> {
-  const asking = pending.get(path) ?? ask(path).finally(() => pending.delete(path));
+  const asking = pending.get(path) ?? {
+    answer: ask(path).finally(() => pending.delete(path)),
+    sinceMs: performance.now(),
+  };
   pending.set(path, asking);
-  return within(waitMs, asking);
+  return within(Math.max(waitMsMin, asking.sinceMs + waitMs - performance.now()), asking.answer);
 }
 
 /** Call it before other file calls on the path. A missing or unreadable path is an answer too. */
-export async function requireAnswer(path: string): Promise<Kind> {
-  const kind = await kindOf(path);
+export async function requireAnswer(path: string, waitMs?: number): Promise<Kind> {
+  const kind = await kindOf(path, waitMs);
   if (kind === 'silent')
     throw new EnxameError('unavailable', `the disk or network share at ${path} does not answer`);
   return kind;
 }
 
+/** A call that hangs would occupy one of Node.js's few threads and keep the process from exiting, so a program makes it. */
 async function ask(path: string): Promise<Kind> {
-  while (ownCalls.size >= ownCallsMax)
-    if ((await within(turnMs, Promise.race(ownCalls))) === 'silent') {
-      await new Promise((resolve) => execFile('stat', ['-L', '--', path], resolve));
-      break;
-    }
-  const call: Promise<Kind> = stat(path)
-    .then(
-      (found): Kind => (found.isDirectory() ? 'directory' : 'file'),
-      (error: unknown): Kind => (isMissing(error) ? 'missing' : 'unreadable'),
-    )
-    .finally(() => ownCalls.delete(call));
-  ownCalls.add(call);
-  return call;
+  if (await mayBeOnShare(path))
+    return new Promise((resolve, reject) => {
+      const child = execFile(
+        'stat',
+        ['-Lc%F', '--', path],
+        { env: { ...process.env, LC_ALL: 'C' } },
+        (error, type, message) => {
+          if (error === null) resolve(type.trim() === 'directory' ? 'directory' : 'file');
+          // A program that could not run has said nothing about the path.
+          else if (error.code !== 1) reject(error);
+          else resolve(message.includes('No such file') ? 'missing' : 'unreadable');
+        },
+      );
+      for (const handle of [child, child.stdin, child.stdout, child.stderr])
+        (handle as { unref(): void } | null)?.unref();
+    });
+  return stat(path).then(
+    (found) => (found.isDirectory() ? 'directory' : 'file'),
+    (error: unknown) => (isMissing(error) ? 'missing' : 'unreadable'),
+  );
+}
+
+/** Touches nothing on a share. A link may lead anywhere. */
+async function mayBeOnShare(path: string): Promise<boolean> {
+  const shares = (await readFile('/proc/self/mounts', 'utf8')).split('\n').flatMap((line) => {
+    const [, target = '', type = ''] = line.split(' ');
+    return shareTypes.test(type) && !target.startsWith('/proc/') ? target.replaceAll('\\040', ' ') : [];
+  });
+  if (shares.length === 0) return false;
+  let prefix = '/';
+  for (const name of path.split('/')) {
+    prefix = join(prefix, name);
+    if (shares.includes(prefix) || (await lstat(prefix).catch(() => undefined))?.isSymbolicLink())
+      return true;
+  }
+  return false;
 }
 
 function within(ms: number, answer: Promise<Kind>): Promise<Kind> {

@@ -1,5 +1,7 @@
 /** A container's files as it sees them itself, for `docker cp`, `diff` and `export`. */
+import { requireAnswer } from '#libs/files';
 import { existsSync } from 'node:fs';
+import { requireAnswers } from '../volumes/mounted-paths.js';
 import type { Container } from './container.js';
 import { withHeldRoot, type HeldRootOptions, type RootView, type UseRoot } from './held-root.js';
 
@@ -15,6 +17,10 @@ export async function withRoot<T>(container: Container, view: RootView, use: Use
     const running = view === 'own' && container.isRunning ? { pid: container.pid } : {};
     return roots.use(() => held({ view, ...running }));
   }
+  // Callers use synchronous file calls, so a share that hangs would stop the whole agent.
+  for (const mount of container.config.mounts)
+    if (mount.type === 'bind') await requireAnswer(mount.source);
+    else if (mount.type === 'volume') await requireAnswers(mount.source);
   const asItIs = (): Promise<T> => use(`/proc/${container.pid}/root`, container.config.userNamespace);
   if (container.isRunning && existsSync(`/proc/${container.pid}/root/`)) return asItIs();
   // If the container still counts as running, its process has just exited. Wait until the shim reports that.

@@ -5,10 +5,11 @@
 import { makeFolderSync, replaceDurably, replaceWhole, requireAnswer, syncFolder } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isMissing } from '../files/errno.js';
 import { folderSize } from '../files/folder-size.js';
+import { mountsBelow, requireAnswers } from './mounted-paths.js';
 import { VolumePlugins, type PluginVolume } from './volume-plugins.js';
 import { checkVolumeOptions, sameOrConflict } from './volume-options.js';
 import type { LocalVolume, VolumeNotes } from './volume-options.js';
@@ -37,8 +38,8 @@ export interface VolumeStore {
   others(): Promise<LocalVolume[]>;
   /** The plugin's description of a volume; `{}` for the local driver. */
   statusOf(volume: LocalVolume): Promise<Pick<PluginVolume, 'Mountpoint' | 'Status'>>;
-  /** Returns the size of the volume's files in bytes. */
-  sizeOf(name: string): Promise<number>;
+  /** Returns the size of the volume's files in bytes, or undefined if their disk fails or hangs. */
+  sizeOf(name: string): Promise<number | undefined>;
   /** A directory on the volumes' disk for copies that are not volumes. Its user creates it and cleans it up. */
   scratchOf(use: (typeof scratchUses)[number]): string;
   /** Where a volume of this name is or would be. */
@@ -67,6 +68,7 @@ const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 /** A name plus a prefix must still fit into a file name. */
 const nameLengthMax = 200;
 const scratchUses = ['snapshots', 'drills', 'standbys'] as const;
+const sizeWaitMs = 3_000;
 const recordFile = 'volume.json';
 
 export function createVolumeStore(options: {
@@ -87,6 +89,8 @@ class FolderVolumeStore implements VolumeStore {
   readonly #volumes = new Map<string, LocalVolume>();
   /** Volumes whose record is being written. */
   readonly #making = new Map<string, Promise<LocalVolume>>();
+  /** Callers share a walk, because each one that hangs would occupy a thread. */
+  readonly #measuring = new Map<string, Promise<number>>();
   /** Removals in progress. Creating a volume of the same name waits for them. */
   readonly #removing = new Map<string, Promise<void>>();
 
@@ -239,8 +243,18 @@ class FolderVolumeStore implements VolumeStore {
     return (await Promise.all(lists)).flat();
   }
 
-  sizeOf(name: string): Promise<number> {
-    return folderSize(this.sourceOf(name));
+  async sizeOf(name: string): Promise<number | undefined> {
+    const source = this.sourceOf(name);
+    try {
+      await requireAnswers(source, sizeWaitMs);
+      const size =
+        this.#measuring.get(name) ?? folderSize(source).finally(() => this.#measuring.delete(name));
+      this.#measuring.set(name, size);
+      return await size;
+    } catch {
+      // One bad disk must not hide the other volumes from a list.
+      return undefined;
+    }
   }
 
   scratchOf(use: string): string {
@@ -332,6 +346,8 @@ class FolderVolumeStore implements VolumeStore {
   }
 
   async #remove(name: string): Promise<void> {
+    const [nested] = await mountsBelow(join(await realpath(this.#folder), name, '_data'));
+    if (nested !== undefined) throw stillMounted(name, nested);
     await this.#refuseMounted(name);
     const driver = this.#volumes.get(name)?.driver;
     if (driver !== undefined) await this.#plugins.remove(driver, name);
@@ -347,14 +363,13 @@ class FolderVolumeStore implements VolumeStore {
     const [folder, data] = await Promise.all(
       [join(this.#folder, name), this.sourceOf(name)].map((path) => stat(path).catch(unlessMissing)),
     );
-    if (folder !== undefined && data !== undefined && folder.dev !== data.dev) {
-      throw new EnxameError(
-        'conflict',
-        `remove ${name}: a file system is mounted at ${this.sourceOf(name)}. Unmount it first`,
-      );
-    }
+    if (folder !== undefined && data !== undefined && folder.dev !== data.dev)
+      throw stillMounted(name, this.sourceOf(name));
   }
 }
+
+const stillMounted = (name: string, path: string): EnxameError =>
+  new EnxameError('conflict', `remove ${name}: a file system is mounted at ${path}. Unmount it first`);
 
 /** Ignores a folder that was removed by hand. */
 function unlessMissing(error: unknown): undefined {

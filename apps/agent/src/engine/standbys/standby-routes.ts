@@ -146,7 +146,7 @@ export function standbyRoutes({
       return answers;
     }),
     slowRoute('POST', '/:name/standby/kill', async (_id, request) => {
-      await source.killWriters(validateBody(PromoteDto, await request.json()).volumes);
+      await source.killUsers(validateBody(PromoteDto, await request.json()).volumes);
       return null;
     }),
     slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),

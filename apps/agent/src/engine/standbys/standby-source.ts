@@ -11,13 +11,13 @@ import {
   type RoundOffer,
   type RoundResult,
 } from '#libs/model';
-import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
+import { requireAnswers, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
 import { randomUUID } from 'node:crypto';
 import { readdir, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { reserveBytesOf } from '../volumes/disk-space.js';
-import { diskFaultOf, lacksItsData, mountsIn, requireAnswers } from '../volumes/host-volumes.js';
+import { diskFaultOf, lacksItsData, mountsIn } from '../volumes/host-volumes.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import { copyLive } from '../volumes/snapshots.js';
 import { requireIdle, requireLocal } from '../volumes/transfer-routes.js';
@@ -83,18 +83,16 @@ export class StandbySource {
   }
 
   /** For a takeover from a node that has lost some of the data. Whatever these containers still write is lost. */
-  async killWriters(volumes: readonly string[]): Promise<void> {
+  async killUsers(volumes: readonly string[]): Promise<void> {
     const { runtime } = this.#deps;
-    const writers = runtime
+    const users = runtime
       .list()
       .filter(
         ({ phase, config }) =>
           phase !== 'exited' &&
-          config.mounts.some(
-            (mount) => mount.type === 'volume' && !mount.readOnly && volumes.includes(mount.name),
-          ),
+          config.mounts.some((mount) => mount.type === 'volume' && volumes.includes(mount.name)),
       );
-    await Promise.allSettled(writers.map(({ config }) => runtime.kill(config.id, 'SIGKILL')));
+    await Promise.allSettled(users.map(({ config }) => runtime.kill(config.id, 'SIGKILL')));
   }
 
   async offer(request: RoundRequest): Promise<RoundOffer> {
@@ -250,7 +248,7 @@ export class StandbySource {
 function whileAnswering<T>(sources: readonly string[], work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = setInterval(
-      () => void Promise.all(sources.map(requireAnswers)).catch(reject),
+      () => void Promise.all(sources.map((source) => requireAnswers(source))).catch(reject),
       answerCheckMs,
     ).unref();
     void work.then(resolve, reject).finally(() => clearInterval(timer));

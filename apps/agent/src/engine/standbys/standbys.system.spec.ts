@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { mountHungShare } from '../../../../../libs/files/src/testing/hung-share.js';
 import { treeDigest } from '../volumes/tree-digest.js';
 import { volumeRoutes } from '../volumes/volume-routes.js';
 import { StandbySource } from './standby-source.js';
@@ -183,6 +184,22 @@ describe('a standby', function () {
     } finally {
       sh(`umount -l ${disk} pool`, root);
     }
+  });
+
+  it('gives up a round when a share in a volume hangs, and goes on once that is gone', async () => {
+    sh('mkdir nas; echo one > rows');
+    let unmount = (): void => undefined;
+    beforePause = async () => (unmount = mountHungShare(join(home.sourceOf('data'), 'nas')));
+    try {
+      expect(await failureOf(round())).to.include('nas does not answer');
+      expect(await home.sizeOf('data')).to.equal(undefined);
+      expect(await failureOf(home.remove('data'))).to.include('Unmount it first');
+    } finally {
+      unmount();
+    }
+    beforePause = '';
+    await round();
+    expect(await copied()).to.deep.equal(await original());
   });
 
   it('gives one volume away, which later rounds leave alone', async () => {

@@ -96,7 +96,7 @@ async function volumesOf({ volumes, runtime }: UsageDependencies): Promise<objec
   const shown: object[] = [];
   for (const volume of volumes.list()) {
     const users = usersOf(runtime, volume.name);
-    shown.push(presentVolume(volume, { bytes: await volumes.sizeOf(volume.name), users }));
+    shown.push(presentVolume(volume, { bytes: (await volumes.sizeOf(volume.name)) ?? -1, users }));
   }
   return shown;
 }

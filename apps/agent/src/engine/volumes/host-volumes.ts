@@ -1,6 +1,12 @@
 /** Tells a volume on another of this node's directories or disks from one that other nodes can mount too. */
 import { requireAnswer } from '#libs/files';
-import { mountedPaths, type LocalVolume, type volumeSource } from '#libs/runtime';
+import {
+  mountedPaths,
+  mountsBelow,
+  requireAnswers,
+  type LocalVolume,
+  type volumeSource,
+} from '#libs/runtime';
 import { readFileSync } from 'node:fs';
 import { chown, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -32,15 +38,6 @@ export async function hasOwnMount(source: string): Promise<boolean> {
   const [mounted, folder] = [await mountedPaths(), await realpath(dirname(source))];
   if (mounted.has(folder) || mounted.has(`${folder}/_data`)) return true;
   return (await stat(source)).dev !== (await stat(folder)).dev;
-}
-
-const mountsBelow = async (path: string): Promise<string[]> =>
-  [...(await mountedPaths())].filter((each) => each.startsWith(`${path}/`));
-
-/** Throws if the volume's directory hangs, or a disk or share that is mounted in it. */
-export async function requireAnswers(source: string): Promise<void> {
-  if ((await requireAnswer(source)) !== 'directory') return;
-  await Promise.all((await mountsBelow(await realpath(source).catch(() => source))).map(requireAnswer));
 }
 
 /**

@@ -7,11 +7,11 @@ import { requireAnswer } from '#libs/files';
 import { ClockEpochs, TreeMirror, TreeView, unmountView, ViewUnavailable, type TreeSize } from '#libs/images';
 import type { Log } from '#libs/log';
 import { EnxameError, formatDuration, isEnxameError } from '#libs/model';
-import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
+import { requireAnswers, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { canClone, requireSpace, reserveBytesOf, spareBytes } from './disk-space.js';
-import { lacksItsData, requireAnswers } from './host-volumes.js';
+import { lacksItsData } from './host-volumes.js';
 import { readTopAttributes } from './tree-archive.js';
 import { measureTree, removeVolumeTree } from './volume-tree.js';
 

@@ -12,20 +12,19 @@ import {
   type TransferFacts,
   type VolumeUser,
 } from '#libs/model';
-import { volumeSource, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
+import {
+  requireAnswers,
+  volumeSource,
+  type ContainerRuntime,
+  type LocalVolume,
+  type VolumeStore,
+} from '#libs/runtime';
 import { IsBoolean, IsObject, IsOptional, IsString } from 'class-validator';
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { spareBytes } from './disk-space.js';
-import {
-  diskFaultOf,
-  hasOwnMount,
-  isOnHost,
-  lacksItsData,
-  lostMountOf,
-  requireAnswers,
-} from './host-volumes.js';
+import { diskFaultOf, hasOwnMount, isOnHost, lacksItsData, lostMountOf } from './host-volumes.js';
 import { slowRoute } from './slow-route.js';
 import { diskUsage, packTree, unpackTree } from './tree-archive.js';
 import { treeDigest } from './tree-digest.js';
@@ -118,7 +117,8 @@ async function listVolumes(deps: TransferDependencies): Promise<NodeVolume[]> {
   const listed: NodeVolume[] = [];
   for (const volume of deps.volumes.list()) {
     const facts = describe(deps, volume);
-    listed.push(facts.isLocal ? { ...facts, sizeBytes: await deps.volumes.sizeOf(volume.name) } : facts);
+    const sizeBytes = facts.isLocal ? await deps.volumes.sizeOf(volume.name) : undefined;
+    listed.push(sizeBytes === undefined ? facts : { ...facts, sizeBytes });
   }
   return listed;
 }

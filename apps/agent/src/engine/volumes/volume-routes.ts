@@ -207,7 +207,7 @@ async function prune(
   let reclaimed = 0;
   for (const volume of candidates) {
     if (needed.includes(volume.name) || !isUnused(volumes.get(volume.name))) continue;
-    const bytes = await volumes.sizeOf(volume.name);
+    const bytes = (await volumes.sizeOf(volume.name)) ?? 0;
     // It may have come into use while it was measured.
     if (!isUnused(volumes.get(volume.name))) continue;
     await volumes.remove(volume.name);
