@@ -27,7 +27,7 @@ import { planSides } from './sides.js';
 import { isAsleepWithUpdate } from './sleeping.js';
 import { isOnTrial } from './status.js';
 import { startedAtMsOf } from './uptime.js';
-import { hasOpenErrors, judge, seemsToHang } from './verdict.js';
+import { hasOpenErrors, judge, onlyOldFails, seemsToHang } from './verdict.js';
 
 /**
  * Requests are not counted while there is no leader, so a new leader collects the gateways' reports for this long
@@ -151,6 +151,12 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     return isInDoubt(board, result)
       ? enter(board, { ...rollout, results: rollout.results.slice(0, -1) })
       : leaveStep(board, rollout);
+  if (
+    rollout.phase === 'testing' &&
+    onlyOldFails(result, rollout.steps[rollout.step]!) &&
+    !isInDoubt(board, result)
+  )
+    return finishStep(board, rollout);
   const isOver = hasWaited(board, board.service, {
     ms: stepTimeMs,
     sinceMs: Math.max(

@@ -100,6 +100,14 @@ export function hasOpenErrors({ verdict, new: { errors } }: Judgement): boolean 
   return verdict !== 'pass' && errors > 0;
 }
 
+/** True if a step only keeps visitors on a broken version, as after a migration. `percent` is the new version's share. */
+export function onlyOldFails({ old, new: newer }: Judgement, percent: number): boolean {
+  const isBroken = old.requests >= oldRequestsMin && 2 * old.errors >= old.requests;
+  return (
+    isBroken && percent < 100 && newer.errors === 0 && (percent === 0 || newer.requests >= 2 * badMin.errors)
+  );
+}
+
 /**
  * True if most requests have had no response. That alone does not fail a version, because the requests may be long
  * polls, or their clients impatient.
