@@ -68,8 +68,11 @@ function upResult(steps: readonly Step[], notes: readonly string[]): string {
 
 /** True if no step explains the failure, as when the gateway does not serve a route. */
 export function hasOwnReason({ reason, steps }: Deployment): boolean {
+  const awaitsPromotion = steps.some(({ state }) => state === 'waiting');
   const isFine = ({ state, action }: Step): boolean =>
-    state === 'done' || (state === 'skipped' && action === 'remove');
+    state === 'done' ||
+    state === 'waiting' ||
+    (state === 'skipped' && (action === 'remove' || awaitsPromotion));
   return reason !== undefined && steps.every(isFine);
 }
 

@@ -32,6 +32,30 @@ describe('a release whose back end goes live before its site', () => {
     );
   });
 
+  it('fails if the site breaks during the wait', () => {
+    start('manual');
+    expect(play(release(3, 'manual'), 'run 90')).to.not.contain('failed');
+    stage.visitors = new Visitors(4, () => 'error');
+    expect(play('run 60')).to.contain('Deployment 2 of shop failed');
+  });
+
+  it('ends a canary that it has inherited, if both versions fail', () => {
+    start('canary');
+    expect(play('update web:2', 'run 3', release(2, 'canary'), 'run 80')).to.contain(
+      'requests to its old and new tasks fail; the update is rolled back',
+    );
+  });
+
+  it('keeps the only version that fits a migration, and fails an undo to the other', () => {
+    start('manual');
+    play('deploy api:1 m:done,job web:2,site,after=m,manual on-failure=rollback', 'run 2');
+    stage.visitors = new Visitors(4, (web) => (web === '1' ? 'error' : 'ok'));
+    expect(play('run 90', 'show'))
+      .to.contain('Nothing was undone, because the data')
+      .and.contain('demo:2 running');
+    expect(play('undo', 'run 90')).to.contain('an undo to deployment 1, failed');
+  });
+
   it('fails before the promotion if the old version keeps crashing', () => {
     start('manual');
     stage.visitors = undefined;

@@ -6,6 +6,7 @@ import type { ClusterView } from '#libs/model';
 import { endedByItself, hasLostLease, latestRollout, rolloutWaitOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
+import { completionOf } from './one-off-services.js';
 import { requestFailure, uncountedRequests, type RequestInput } from './request-outcome.js';
 import { hasRecovered, shares, whyBroken, whyHanging } from './request-shares.js';
 import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js';
@@ -13,10 +14,10 @@ import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js'
 /** As long as an unchanged service gets to recover. */
 const recoveryMs = 45_000;
 
-/** For a deployment that is about to wait for a promotion, which its command reports as a success. */
+/** For a deployment that waits for a promotion, which its command reports as a success. */
 export function failureBeforePromotion(
   input: RequestInput,
-  { stack }: Readonly<Deployment>,
+  { stack, state: stored }: Readonly<Deployment>,
   steps: readonly Step[],
   sinceMs: number | undefined,
 ): RouteFailure | undefined {
@@ -34,12 +35,28 @@ export function failureBeforePromotion(
     return step.state === 'done' ? step : unchanged;
   });
   const failure =
-    routeFailure(view, live) ??
-    crashSince(view, steps, live) ??
-    requestFailure(input, served, sinceMs) ??
-    uncountedRequests(input, served, sinceMs);
-  const { name } = steps.find(({ state }) => state === 'waiting')!;
-  return failure && { ...failure, reason: `before the promotion of ${name}, ${failure.reason}` };
+    stored === 'waiting'
+      ? requestFailure(input, served, sinceMs)
+      : (routeFailure(view, live) ??
+        crashSince(view, steps, live) ??
+        requestFailure(input, served, sinceMs) ??
+        uncountedRequests(input, served, sinceMs));
+  if (failure === undefined) return undefined;
+  const waiting = steps.filter(({ state }) => state === 'waiting');
+  const migrations = live.filter(({ isJob, name }) => isJob || completionOf(view, name).completedProgram);
+  const isBackEnd = (step: Step): boolean =>
+    !migrations.includes(step) && waiting.some(({ after }) => after?.some(({ name }) => name === step.name));
+  const mayWork = servicesOf(view, waiting).some((service) => {
+    const { current = [] } = input.requests?.of(view, service, input.nowMs) ?? {};
+    // Without requests to tell, a back end that has changed is as likely a cause, and an undo would cure that.
+    return current.length > 0 ? hasRecovered(current) : !live.some(isBackEnd);
+  });
+  const isOnlyWayOut = migrations.length > 0 && mayWork;
+  return {
+    ...failure,
+    reason: `before the promotion of ${waiting[0]!.name}, ${failure.reason}`,
+    ...(isOnlyWayOut && { whyNoUndo: 'the data stays migrated, and may fit only the new version' }),
+  };
 }
 
 /** Finds an old version that has crashed after all of the `live` changes had proven themselves. */
@@ -74,7 +91,7 @@ function crashSince(
 
 /** If both versions fail, their comparison passes or waits for ever, and no fix or undo could start. */
 export function judgeBothVersions({ view, nowMs, requests }: RequestInput, step: Step): Verdict | undefined {
-  const [service] = step.hasWritten && step.state !== 'waiting' ? servicesOf(view, [step]) : [];
+  const [service] = step.state !== 'waiting' ? servicesOf(view, [step]) : [];
   if (service?.rollout === undefined || requests === undefined) return undefined;
   const { id, state } = latestRollout(view, service);
   const awaits = rolloutWaitOf(view, service)?.awaits;

@@ -178,7 +178,7 @@ export function planDeployment(
     isUnsuccessful(outcome) && !undoesHandovers() ? reclaimPorts(transaction, stranded()) : undefined;
   if (reclaimed !== undefined) outcome = { notes: [...deployment.notes, reclaimed] };
   const failureBeforeWaiting = (): RouteFailure | undefined =>
-    deployment.state === 'running' && steps.some(({ state }) => state === 'waiting')
+    steps.some(({ state }) => state === 'waiting')
       ? failureBeforePromotion(input, deployment, steps, earlier.get(routesKey))
       : failureBeforePruning(input.view, steps);
   const unreached =
@@ -212,9 +212,10 @@ export function planDeployment(
   if (fields.state === deployment.state && transaction.changes.length + holds.length === 0)
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
-  if (fields.state === 'failed' && unreached?.isDoubt) {
+  const whyNoUndo = unreached?.isDoubt ? 'the stack may work by now' : unreached?.whyNoUndo;
+  if (fields.state === 'failed' && whyNoUndo !== undefined) {
     if (deployment.onFailure === 'rollback')
-      fields.notes = [...deployment.notes, 'Nothing was undone, because the stack may work by now.'];
+      fields.notes = [...deployment.notes, `Nothing was undone, because ${whyNoUndo}.`];
   } else if (
     (fields.state === 'failed' &&
       (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))) ||

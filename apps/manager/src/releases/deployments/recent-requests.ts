@@ -77,7 +77,7 @@ export class RecentRequests {
       // Gateways avoid a task that hangs, so the requests that it already has may be all that a new leader learns of it.
       if (last === services && holdOnRollout(view, service) !== undefined)
         ofCurrent.stuck += traffic.revisions[service.revisionId]?.waiting ?? 0;
-      const { recent, current, older, before } = this.#listsOf(view, service, nowMs);
+      const { recent, current, older, before, visitedAtMs } = this.#listsOf(view, service, nowMs);
       if (batch.errors > 0) {
         batch.index = view.index;
         batch.deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
@@ -91,6 +91,7 @@ export class RecentRequests {
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         sites: sitesOf(service),
+        visitedAtMs: batch.requests > 0 ? nowMs : visitedAtMs,
         recent: withBatch(recent, batch),
         current: withBatch(current, ofCurrent),
         older: withBatch(older, ofOlder),
@@ -121,6 +122,7 @@ export class RecentRequests {
       current: listed('current'),
       older: listed('older'),
       before: known?.before ?? [],
+      visitedAtMs: known?.visitedAtMs,
     };
   }
 }

@@ -229,7 +229,7 @@ export function uncountedRequests(
   };
   const suspects = servicesOf(
     view,
-    steps.filter(({ hasWritten }) => hasWritten && !isUndo),
+    steps.filter(({ hasWritten }) => hasWritten),
   ).filter((service) => hasOnlyFailed(requests.of(view, service, nowMs)));
   const isUndecided = (step: Step): boolean =>
     servicesOf(view, [step]).some((service) => {
@@ -249,7 +249,13 @@ export function uncountedRequests(
         )
       );
     });
+  // A return to tasks that still run, as from a canary, is over before any gateway has reported.
+  const isUnheard = (service: Readonly<Service>): boolean => {
+    const { recent, visitedAtMs = -Infinity } = requests.of(view, service, nowMs);
+    return isEarly(visitedAtMs) && recent.length === 0 && isSite(service);
+  };
   const waits =
+    (isEarly(sinceMs) && servicesOf(view, steps).some(isUnheard)) ||
     (isEarly(sinceMs) && !isUndo && steps.some(isUndecided)) ||
     (Math.abs(nowMs - sinceMs) < waitsMs.long && suspects.length > 0) ||
     (Math.abs(nowMs - sinceMs) < answerMsMax && servicesOf(view, steps).some(awaitsAnswer)) ||

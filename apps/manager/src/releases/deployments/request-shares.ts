@@ -38,6 +38,8 @@ export interface ServiceRequests {
   before: readonly Batch[];
   /** The requests that the current version's tasks have yet to answer. */
   waiting: number;
+  /** When any of its versions last had a request. */
+  visitedAtMs?: number | undefined;
 }
 
 /** Within this time, every gateway that has requests reports. */

@@ -16,6 +16,8 @@ export interface RouteFailure {
   waitMs: number;
   /** The service may work by now, so nothing is undone or held against its version. */
   isDoubt?: boolean;
+  /** Why an automatic undo would make it worse. */
+  whyNoUndo?: string;
 }
 
 /**

@@ -108,7 +108,7 @@ export class FailingRequests {
       const { Name: name } = service.spec;
       const logs = `enxame logs ${name} --tail 20`;
       if (isSuspect && judged.length === 0) {
-        const what = `Requests to service ${name} were failing, and none has arrived since to show that it works again.`;
+        const what = `Requests to service ${name} were failing, and none has shown since that it works again.`;
         found.push(
           Promise.resolve(
             aboutService(

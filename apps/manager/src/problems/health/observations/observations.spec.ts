@@ -71,7 +71,7 @@ describe('failing requests', () => {
         if (counts) add(counts, 31_000);
         return (await watch.findings(view, second * 1000, { withUnconfirmed }))[0]?.what;
       }
-      expect(await shown(32)).to.contain('were failing, and none has arrived since');
+      expect(await shown(32)).to.contain('were failing, and none has shown since');
       expect(await shown(32, { requests: 2, errors: 2 })).to.contain('are failing: 2 of the last 2');
       expect(await shown(32, { requests: 2, errors: 2 }, false)).to.equal(undefined);
       expect(await shown(32, { requests: 1, errors: 0 })).to.equal(undefined);
