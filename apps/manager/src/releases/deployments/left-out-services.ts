@@ -1,10 +1,12 @@
 /** The services of a stack that a deployment has no step for. Pure. */
-import type { ClusterView } from '#libs/model';
+import { isJob, type ClusterView } from '#libs/model';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { doubtAbout, replicasOf } from './final-verdict.js';
 import { isUp } from './judge-service.js';
 import { requestFailure, type RequestInput } from './request-outcome.js';
 import { hasSuccess } from './request-shares.js';
-import { runsOnce } from './stack-content.js';
+import type { RouteFailure } from './route-outcome.js';
+import { isSameSpec, runsOnce } from './stack-content.js';
 
 /** Those that were already broken do not fail it. The CLI recognizes this note, and does not call the stack up. */
 export function leftOutNotes(input: RequestInput, deployment: Readonly<Deployment>): string[] {
@@ -47,4 +49,25 @@ function servicesWithoutSteps(view: ClusterView, { content, steps }: Readonly<De
       ? { stage: 'services', kind: 'service', name, objectId, action: 'keep', state: 'done', text: '' }
       : [];
   });
+}
+
+/** An automatic undo does not check what it leaves unchanged, but the stack is not back while some of that is down. */
+export function skippedOutage(
+  view: ClusterView,
+  { kind, steps, content }: Readonly<Deployment>,
+): RouteFailure | undefined {
+  const down = (kind === 'undo' ? content.services : []).find(({ spec, hasCompleted, isUnproven }) => {
+    const live = view.serviceByName(spec.Name);
+    if (live === undefined || hasCompleted || isUnproven || isJob(live.spec)) return false;
+    if (steps.some(({ objectId }) => objectId === live.id) || !isSameSpec(view, live.spec, spec))
+      return false;
+    return doubtAbout(view, live, Infinity) !== undefined && replicasOf(view, live).running === 0;
+  })?.spec.Name;
+  return down === undefined
+    ? undefined
+    : {
+        reason: `service ${down} has no running task. See "enxame why ${down}"`,
+        waitMs: 60_000,
+        isDoubt: true,
+      };
 }

@@ -100,9 +100,11 @@ export function judgeBothVersions({ view, nowMs, requests }: RequestInput, step:
   const { current, before } = counted;
   const failsToo =
     whyBroken(service, { recent: current, before }, shares.failure) !== undefined && !hasRecovered(current);
+  // Earlier errors are no excuse for a rollout that they would keep waiting for ever.
+  const whole = awaits === 'verdict' ? { ...counted, before: [] } : counted;
   const fault =
     failsToo || awaits === 'verdict'
-      ? (whyBroken(service, counted, shares.failure) ?? whyHanging(service, counted, counted.recent))
+      ? (whyBroken(service, whole, shares.failure) ?? whyHanging(service, counted, counted.recent))
       : undefined;
   return fault === undefined
     ? undefined

@@ -24,7 +24,7 @@ import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
-import { leftOutNotes, skippedServices } from './left-out-services.js';
+import { leftOutNotes, skippedOutage, skippedServices } from './left-out-services.js';
 import { failureBeforePromotion, judgeBothVersions, unpromotedNotes } from './live-site.js';
 import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
 import { withLostWork } from './lost-jobs.js';
@@ -183,7 +183,7 @@ export function planDeployment(
       : failureBeforePruning(input.view, steps);
   const unreached =
     outcome.state === 'succeeded'
-      ? (routeFailure(input.view, steps) ?? requestDoubt(steps))
+      ? (routeFailure(input.view, steps) ?? skippedOutage(input.view, deployment) ?? requestDoubt(steps))
       : outcome.state === 'waiting'
         ? failureBeforeWaiting()
         : unanswered;
