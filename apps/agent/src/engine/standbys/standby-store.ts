@@ -23,7 +23,7 @@ import { mountedPaths, type ContainerRuntime, type VolumeStore } from '#libs/run
 import { spawn } from 'node:child_process';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
@@ -88,6 +88,7 @@ export class StandbyStore {
       const state = await settle(folder);
       if (state.isPromoted) throw new EnxameError('failed-precondition', promotedAlready);
       makeFolderSync(join(folder, '_data'));
+      await requireVolumesMount(dirname(folder));
       const outline = await outlineOf(folder);
       const goesOn = follows !== undefined && follows === state.roundId && outline === state.outline;
       if (!goesOn) await writeState(folder, { ...state, roundId: undefined });
@@ -428,3 +429,17 @@ async function* withinSpace(
 
 const noSpace = (bytes: number): EnxameError =>
   new EnxameError('resource-exhausted', `not enough disk space for ${formatBytes(bytes)} or more of changes`);
+
+/** A promotion renames the copy, which works only within one mount. The code makes the leader choose another node. */
+async function requireVolumesMount(standbys: string): Promise<void> {
+  const mounted = [...(await mountedPaths())].sort((a, b) => b.length - a.length);
+  const placeOf = async (directory: string): Promise<string> => {
+    const path = `${await realpath(directory)}/`;
+    return `${(await stat(path)).dev} ${mounted.find((each) => path.startsWith(`${each}/`))}`;
+  };
+  if ((await placeOf(standbys)) !== (await placeOf(dirname(standbys))))
+    throw new EnxameError(
+      'resource-exhausted',
+      `a copy in ${standbys} cannot be promoted, because that is on another mount. Move it to the disk of ${dirname(standbys)}`,
+    );
+}

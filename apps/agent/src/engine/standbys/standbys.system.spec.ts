@@ -202,6 +202,15 @@ describe('a standby', function () {
     expect(await copied()).to.deep.equal(await original());
   });
 
+  it('takes no round on another mount than that of the volumes', async () => {
+    const directory = there.scratchOf('standbys');
+    await round();
+    sh(`mount --bind ${directory} ${directory}`);
+    expect(await failureOf(round()).finally(() => sh(`umount -l ${directory}`))).to.include(
+      'cannot be promoted',
+    );
+  });
+
   it('gives one volume away, which later rounds leave alone', async () => {
     sh('echo old > rows');
     await round();
