@@ -32,11 +32,20 @@ describe('a release whose back end goes live before its site', () => {
     );
   });
 
-  it('fails if the site breaks during the wait', () => {
+  it('is not undone by maintenance during the wait', () => {
     start('manual');
-    expect(play(release(3, 'manual'), 'run 90')).to.not.contain('failed');
+    play(`${release(3, 'manual')} on-failure=rollback`, 'run 90', 'scale api 0');
     stage.visitors = new Visitors(4, () => 'error');
-    expect(play('run 60')).to.contain('Deployment 2 of shop failed');
+    expect(play('run 120', 'show')).to.contain('api: no task').and.not.contain('undo');
+  });
+
+  it('fails an undo that only the last requests of the newer version speak for', () => {
+    start('manual');
+    play(release(2, 'manual'), 'run 90');
+    let count = 0;
+    play('rollback web', 'rollback api', 'run 20');
+    stage.visitors = new Visitors(4, () => (count++ < 4 ? 'ok' : 'error'));
+    expect(play('run 0.5', 'undo', 'run 90')).to.contain('an undo to deployment 1, failed');
   });
 
   it('ends a canary that it has inherited, if both versions fail', () => {

@@ -14,10 +14,13 @@ import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js'
 /** As long as an unchanged service gets to recover. */
 const recoveryMs = 45_000;
 
-/** For a deployment that waits for a promotion, which its command reports as a success. */
+/**
+ * For a deployment that is about to wait for a promotion, which its command reports as a success. Later errors do not
+ * fail it: they may come from maintenance, and nobody would be watching the automatic undo.
+ */
 export function failureBeforePromotion(
   input: RequestInput,
-  { stack, state: stored }: Readonly<Deployment>,
+  { stack }: Readonly<Deployment>,
   steps: readonly Step[],
   sinceMs: number | undefined,
 ): RouteFailure | undefined {
@@ -35,12 +38,10 @@ export function failureBeforePromotion(
     return step.state === 'done' ? step : unchanged;
   });
   const failure =
-    stored === 'waiting'
-      ? requestFailure(input, served, sinceMs)
-      : (routeFailure(view, live) ??
-        crashSince(view, steps, live) ??
-        requestFailure(input, served, sinceMs) ??
-        uncountedRequests(input, served, sinceMs));
+    routeFailure(view, live) ??
+    crashSince(view, steps, live) ??
+    requestFailure(input, served, sinceMs) ??
+    uncountedRequests(input, served, sinceMs);
   if (failure === undefined) return undefined;
   const waiting = steps.filter(({ state }) => state === 'waiting');
   const migrations = live.filter(({ isJob, name }) => isJob || completionOf(view, name).completedProgram);

@@ -178,7 +178,7 @@ export function planDeployment(
     isUnsuccessful(outcome) && !undoesHandovers() ? reclaimPorts(transaction, stranded()) : undefined;
   if (reclaimed !== undefined) outcome = { notes: [...deployment.notes, reclaimed] };
   const failureBeforeWaiting = (): RouteFailure | undefined =>
-    steps.some(({ state }) => state === 'waiting')
+    deployment.state === 'running' && steps.some(({ state }) => state === 'waiting')
       ? failureBeforePromotion(input, deployment, steps, earlier.get(routesKey))
       : failureBeforePruning(input.view, steps);
   const unreached =

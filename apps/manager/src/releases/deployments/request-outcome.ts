@@ -200,7 +200,7 @@ const hasStartedSince = (
  * either can break a site. A few clients that all wait for an answer send no more requests. `sinceMs` is when the deployment began to wait.
  */
 export function uncountedRequests(
-  { view, nowMs, requests, isUndo }: RequestInput,
+  { view, nowMs, requests, isUndo, isRescue }: RequestInput,
   steps: readonly Step[],
   sinceMs = nowMs,
 ): RouteFailure | undefined {
@@ -252,7 +252,11 @@ export function uncountedRequests(
   // A return to tasks that still run, as from a canary, is over before any gateway has reported.
   const isUnheard = (service: Readonly<Service>): boolean => {
     const { recent, visitedAtMs = -Infinity } = requests.of(view, service, nowMs);
-    return isEarly(visitedAtMs) && recent.length === 0 && isSite(service);
+    // The last successes of a version that was rolled back may be reported late.
+    const isHeard = isRescue
+      ? hasSuccess(recent.filter(({ atMs }) => atMs > sinceMs + roundMs))
+      : recent.length > 0;
+    return isEarly(visitedAtMs) && !isHeard && isSite(service);
   };
   const waits =
     (isEarly(sinceMs) && servicesOf(view, steps).some(isUnheard)) ||
