@@ -40,7 +40,13 @@ describe('a database with an automatic failover', function () {
 
   it('is killed on a node whose agent hangs, before it starts on the standby', async () => {
     const old = database.home;
+    const onOld = (line: string) => cluster.docker(line.split(' '), { node: old });
+    await onOld(
+      'run -d --rm --name by-path -v /var/lib/docker/volumes/data/_data:/files enxame/postgres:1 sleep 9999',
+    );
+    const pid = Number(await onOld('inspect -f {{.State.Pid}} by-path'));
     const { lostRows, reportedSeconds } = await database.failOver('freeze');
+    expect(() => process.kill(pid, 0), 'a container that mounts the volume by its path').to.throw('ESRCH');
     expect(lostRows).to.be.above(0);
     database.repair();
     await database.untilProtected();

@@ -25,6 +25,8 @@ export interface VolumeUser {
   /** Set for the container of a task. */
   taskId?: string;
   service?: string;
+  /** It mounts a host path in the volume, so it neither stops nor moves with the volume's tasks. */
+  isByPath?: true;
 }
 
 export interface NodeVolume {

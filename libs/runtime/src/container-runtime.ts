@@ -53,6 +53,7 @@ import type {
   StopOptions,
 } from './contract.js';
 import { NodePlugins } from './plugins/node-plugins.js';
+import { withBoundVolumes } from './volumes/bound-volumes.js';
 import { VolumeMounts } from './volumes/volume-mounts.js';
 
 const adoptionsAtOnce = 64;
@@ -121,7 +122,8 @@ class ShimRuntime implements ContainerRuntime {
     const records: ContainerRecord[] = [];
     await forEachLimited(await this.#disk.ids(), adoptionsAtOnce, async (id) => {
       const record = await this.#loadRecord(id);
-      if (record !== undefined) records.push(record);
+      if (record !== undefined)
+        records.push({ ...record, config: await withBoundVolumes(record.config, this.#options.stateDir) });
     });
     for (const record of records.sort((a, b) => a.config.createdAtMs - b.config.createdAtMs))
       this.#add(record);
@@ -179,8 +181,9 @@ class ShimRuntime implements ContainerRuntime {
 
   async create(asked: ContainerConfig): Promise<ContainerState> {
     checkConfig(asked);
+    const resolved = await withBoundVolumes(asked, this.#options.stateDir);
     const { facts } = this.#startedNode();
-    const config = withAppArmor(withUsers(asked, this.#users()), facts.appArmor);
+    const config = withAppArmor(withUsers(resolved, this.#users()), facts.appArmor);
     if (this.#containers.size >= containersMax) {
       throw new EnxameError(
         'resource-exhausted',

@@ -114,6 +114,8 @@ export type ContainerMount =
   | {
       type: 'bind';
       source: string;
+      /** The volume whose directory contains `source`. The runtime sets it. */
+      inVolume?: string;
       target: string;
       readOnly: boolean;
       propagation?: string;
@@ -136,6 +138,8 @@ export type ContainerMount =
       name: string;
       /** Folder of the volume. */
       source: string;
+      /** As for a bind mount, if the volume's options bind a path in another volume. */
+      inVolume?: string;
       /** Below `source`, resolved without leaving it. */
       subpath?: string;
       target: string;

@@ -1,7 +1,7 @@
 /** Stops all of a node's containers, and defines the route that shuts the node down. */
 import type { Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
-import type { ContainerRuntime, ContainerState } from '#libs/runtime';
+import { reachesAny, type ContainerRuntime, type ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
 
 const usualGraceMsMax = 10_000;
@@ -35,15 +35,16 @@ export async function stopAllContainers(
   return stopped;
 }
 
-/** A standby cannot take over while a container that is not a task mounts its volumes. */
+/** A standby cannot take over while its volumes have a user that the leader does not stop. */
 export async function stopPlainUsersOf(
   volumes: readonly string[],
   runtime: Pick<ContainerRuntime, 'list' | 'stop'>,
   log: Log,
 ): Promise<void> {
   const isUser = ({ config: { labels, mounts } }: ContainerState): boolean =>
-    labels['com.docker.swarm.task.id'] === undefined &&
-    mounts.some((mount) => mount.type === 'volume' && volumes.includes(mount.name));
+    reachesAny({ mounts }, volumes) &&
+    (labels['com.docker.swarm.task.id'] === undefined ||
+      !mounts.some((mount) => mount.type === 'volume' && volumes.includes(mount.name)));
   await stopAllContainers(
     { list: () => runtime.list().filter(isUser), stop: runtime.stop.bind(runtime) },
     log,

@@ -1,7 +1,7 @@
 /** A node that returns after its volumes were promoted elsewhere must stop writing to them, and keep them under another name. */
 import type { Log } from '#libs/log';
 import { replacedVolumesNotice, type DivergedItem, type NodeId } from '#libs/model';
-import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
+import { reachesAny, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
 
 export interface DivergedDependencies {
   nodeId: NodeId;
@@ -27,15 +27,14 @@ export async function setDivergedAside(
       .map((volume) => ({ ...volume, createdByMs: item.createdByMs })),
   );
   if (diverged.length === 0) return;
-  const users = runtime
-    .list()
-    .filter(
-      ({ phase, config }) =>
-        phase === 'running' &&
-        config.mounts.some(
-          (mount) => mount.type === 'volume' && diverged.some(({ name }) => name === mount.name),
-        ),
-    );
+  const users = runtime.list().filter(
+    ({ phase, config }) =>
+      phase === 'running' &&
+      reachesAny(
+        config,
+        diverged.map(({ name }) => name),
+      ),
+  );
   await Promise.all(users.map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })));
   // One volume that cannot be renamed must not keep the others' names.
   const errors: unknown[] = [];
@@ -62,8 +61,6 @@ export async function killReplacedTasks(
   const users = runtime
     .list()
     .filter(({ phase, config }) => phase === 'running' && 'com.docker.swarm.task.id' in config.labels)
-    .filter(({ config }) =>
-      config.mounts.some((mount) => mount.type === 'volume' && names.includes(mount.name)),
-    );
+    .filter(({ config }) => reachesAny(config, names));
   await Promise.all(users.map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })));
 }

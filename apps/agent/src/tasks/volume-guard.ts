@@ -1,6 +1,6 @@
 /** The node's last check of a task's pinned volumes. The leader's records may be out of date: after a restore, or with a replaced disk. */
 import type { GuardedVolume, VolumeFault } from '#libs/model';
-import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
+import { reachesAny, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
 import { readdir } from 'node:fs/promises';
 import { lacksItsData } from '../engine/volumes/host-volumes.js';
 
@@ -28,9 +28,7 @@ export async function findVolumeFault(
       .list()
       .some(
         ({ phase, config }) =>
-          phase !== 'exited' &&
-          !('com.docker.swarm.task.id' in config.labels) &&
-          config.mounts.some((mount) => mount.type === 'volume' && mount.name === name),
+          phase !== 'exited' && !('com.docker.swarm.task.id' in config.labels) && reachesAny(config, [name]),
       );
     if (isBeingFilled || (!volume.notes?.isChosen && (await readdir(volume.source)).length === 0))
       return earlier;

@@ -105,9 +105,15 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   };
   let promotion = await client.call('promoteVolume', { params, body });
   console.log('The promotion continues if you interrupt this command.');
-  for (let shown: string | undefined; promotion.state === 'running'; promotion = await read())
-    if (promotion.waitsFor !== undefined && promotion.waitsFor !== shown)
-      console.log(`Waiting for a ${(shown = promotion.waitsFor)} of the volume to end`);
+  for (const shown = new Set<string>(); promotion.state === 'running'; promotion = await read()) {
+    const { waitsFor, stoppingTasks = [] } = promotion;
+    const waits = stoppingTasks.map((task) => `task ${task} to exit, at most for its grace period`);
+    if (waitsFor !== undefined) waits.push(`a ${waitsFor} of the volume to end`);
+    for (const wait of waits.filter((each) => !shown.has(each))) {
+      shown.add(wait);
+      console.log(`Waiting for ${wait}`);
+    }
+  }
   const { state, error = '', volumes, to, lostSeconds, divergedVolumes } = promotion;
   if (state === 'failed')
     throw new UserError(

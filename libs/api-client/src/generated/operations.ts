@@ -377,7 +377,7 @@ export interface Deployment {
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
-  /** Why it did not succeed */
+  /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;
   message?: string;
@@ -461,7 +461,7 @@ export interface DeploymentSummary {
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
-  /** Why it did not succeed */
+  /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;
   message?: string;
@@ -960,6 +960,8 @@ export interface Promotion {
   state: 'running' | 'done' | 'failed';
   /** The operation that must end first */
   waitsFor?: string;
+  /** The tasks that must exit first */
+  stoppingTasks?: Array<string>;
   error?: string;
   /** The writes after this time were lost. Omitted if none were */
   lostSince?: string;
@@ -1476,6 +1478,8 @@ export interface StackUndoPlan {
   target: DeploymentSummary;
   /** Pass it to the undo, so that it fails if the plan is out of date */
   basedOn: number;
+  /** The same, for changes outside deployments */
+  stateId?: string;
   /** False if the stack is already there */
   hasChanges: boolean;
   /** The snapshot that `withData` restores, if there is one */
@@ -1497,6 +1501,8 @@ export interface StackUndoRequest {
   requestId?: string;
   /** Fail with 409 unless this is the number of the stack's latest deployment */
   basedOn?: number;
+  /** The plan's `stateId`. Fail with 409 if a service has changed since */
+  stateId?: string;
   /** The deployment to return to. Default: the last different one that succeeded or, after an undo, the same one again */
   to?: number;
   /** Also restore the snapshot that has the data of that deployment. The replaced data is kept */

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ContainerConfig, VolumeFences } from '../contract.js';
+import { volumesReachedBy } from '../volumes/bound-volumes.js';
 
 interface FenceOptions {
   runDir: string;
@@ -25,7 +26,7 @@ const renewalWaitMs = 15_000;
 const pollMs = 100;
 
 const writtenVolumesOf = ({ mounts }: Pick<ContainerConfig, 'mounts'>): string[] =>
-  mounts.flatMap((mount) => (mount.type === 'volume' && !mount.readOnly ? mount.name : []));
+  mounts.flatMap((mount) => ('readOnly' in mount && mount.readOnly ? [] : volumesReachedBy(mount)));
 
 export class Fences implements VolumeFences {
   readonly #options: FenceOptions;

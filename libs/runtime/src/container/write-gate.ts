@@ -19,7 +19,12 @@ export function canWrite({ mounts }: Mounter, directories: readonly string[]): b
     (mount) =>
       (mount.type === 'volume' || mount.type === 'bind') &&
       !mount.readOnly &&
-      directories.some((directory) => contains(directory, mount.source) || contains(mount.source, directory)),
+      directories.some(
+        (directory) =>
+          contains(directory, mount.source) ||
+          contains(mount.source, directory) ||
+          (mount.inVolume !== undefined && directory.endsWith(`/${mount.inVolume}/_data`)),
+      ),
   );
 }
 

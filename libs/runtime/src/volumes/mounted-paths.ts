@@ -3,12 +3,19 @@ import { requireAnswer } from '#libs/files';
 import { readFile, realpath } from 'node:fs/promises';
 
 /** In the order they were mounted. */
-export async function mountedPaths(): Promise<Set<string>> {
+export const mountedPaths = async (): Promise<Set<string>> =>
+  new Set((await readMounts()).map(({ target }) => target));
+
+/** `origin` is the device's number, followed by the mounted directory's path on it. */
+export async function readMounts(): Promise<{ target: string; origin: string }[]> {
   const lines = (await readFile('/proc/self/mountinfo', 'utf8')).split('\n');
   // mountinfo writes spaces and similar characters as octal escapes.
   const plain = (path: string): string =>
     path.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
-  return new Set(lines.map((line) => plain(line.split(' ')[4] ?? '')));
+  return lines.filter(Boolean).map((line) => {
+    const [, , device, root = '', target = ''] = line.split(' ');
+    return { target: plain(target), origin: `/${device}${plain(root)}` };
+  });
 }
 
 export const mountsBelow = async (path: string): Promise<string[]> =>

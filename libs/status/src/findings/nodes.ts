@@ -134,13 +134,16 @@ export function diskAndCertificate(node: {
   const { bytes, freeBytes, path, fullInMs } = health.disk;
   const found: Identified[] = [];
   const free = `${formatBytes(freeBytes)} of ${formatBytes(bytes)} free in ${path}`;
+  // Images are on another disk then.
+  const cures = path.endsWith('/volumes')
+    ? [
+        'enxame volume ls   # see what uses the space',
+        'enxame volume move VOLUME --to NODE   # or "promote", with a standby',
+      ]
+    : [node.at(freeSpace(node.version))];
   if (freeBytes < Math.min(freeBytesMin, bytes / 2) || freeBytes < bytes * freeShareMin) {
     found.push(
-      aboutNode(
-        'disk',
-        node,
-        critical(problem(`The disk of ${name} is nearly full: ${free}.`, node.at(freeSpace(node.version)))),
-      ),
+      aboutNode('disk', node, critical(problem(`The disk of ${name} is nearly full: ${free}.`, ...cures))),
     );
   } else if (fullInMs !== undefined) {
     const what = `The disk of ${name} will be full in about ${formatSpan(fullInMs)} at the current rate: ${free}.`;
@@ -148,11 +151,7 @@ export function diskAndCertificate(node: {
       aboutNode(
         'disk',
         node,
-        problem(
-          what,
-          node.at('docker system df -v   # see what uses the space'),
-          node.at(freeSpace(node.version)),
-        ),
+        problem(what, node.at('docker system df -v   # see what uses the space'), cures.at(-1)!),
       ),
     );
   }

@@ -1,7 +1,13 @@
 /** Starting, stopping, waiting for and removing a container. */
 import { queryFlag, type Route } from '#libs/docker-api';
 import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
-import type { ContainerConfig, ContainerExit, ContainerRuntime, ContainerState } from '#libs/runtime';
+import {
+  volumesReachedBy,
+  type ContainerConfig,
+  type ContainerExit,
+  type ContainerRuntime,
+  type ContainerState,
+} from '#libs/runtime';
 import type { AutoRemover } from './auto-remover.js';
 import { existingContainer } from '../events/container-lookup.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
@@ -182,7 +188,7 @@ async function prepareOthers(
 ): Promise<void> {
   try {
     for (const mount of state.config.mounts)
-      if (mount.type === 'volume') refuseOldCopy(volumes.get(mount.name));
+      for (const name of volumesReachedBy(mount)) refuseOldCopy(volumes.get(name));
     refusePrivateIpc(runtime, state.config);
     await settleNetworkOwner(runtime, state);
     await networks?.beforeStart(state.config);

@@ -14,10 +14,10 @@ import {
   type PortConflict,
 } from '#libs/model';
 import { readStoredIdentity } from '#libs/pki';
-import { statfs } from 'node:fs/promises';
 import type { ClusterForward } from './cluster-forward.js';
 import { DiskForecast } from './disk-forecast.js';
 import type { ContainerHealth } from '../../node/container-health.js';
+import { fullestDisk } from './fullest-disk.js';
 
 /** Leaves time for the manager to wait for unresponsive nodes. */
 const gatheringWaitMs = 60_000;
@@ -115,10 +115,9 @@ export function healthRoutes(options: {
 }
 
 async function healthIn(stateDir: string): Promise<Omit<NodeHealth, 'nowMs'>> {
-  const { bsize, blocks, bavail } = await statfs(stateDir);
   const certificate = readStoredIdentity(stateDir)?.facts;
   return {
-    disk: { path: stateDir, bytes: blocks * bsize, freeBytes: bavail * bsize },
+    disk: await fullestDisk(stateDir),
     ...(certificate === undefined ? {} : { certificateEndsAtMs: certificate.notAfterMs }),
   };
 }

@@ -119,8 +119,9 @@ export function standbyRoutes({
       await store.promote(id, volumes, { afterLease });
       return null;
     }),
-    slowRoute('POST', '/:name/standby/obstacle', async (_id, request) => {
+    slowRoute('POST', '/:name/standby/obstacle', async (id, request) => {
       const { ports, paths, volumes = [] } = validateBody(NeedsDto, await request.json());
+      if (store.keepsChanging(id)) return `something keeps changing the copy in volumes/.standbys/${id}`;
       const fault = await whyNothingStarts(request.query.has('start'));
       if (fault !== undefined) return fault;
       for (const path of paths) {

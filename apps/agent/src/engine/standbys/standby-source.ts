@@ -11,13 +11,19 @@ import {
   type RoundOffer,
   type RoundResult,
 } from '#libs/model';
-import { requireAnswers, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
+import {
+  reachesAny,
+  requireAnswers,
+  type ContainerRuntime,
+  type LocalVolume,
+  type VolumeStore,
+} from '#libs/runtime';
 import { randomUUID } from 'node:crypto';
 import { readdir, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { reserveBytesOf } from '../volumes/disk-space.js';
-import { diskFaultOf, lacksItsData, mountsIn } from '../volumes/host-volumes.js';
+import { diskFaultOf, lacksItsData, mountsIn, whileAnswering } from '../volumes/host-volumes.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import { copyLive } from '../volumes/snapshots.js';
 import { requireIdle, requireLocal } from '../volumes/transfer-routes.js';
@@ -57,7 +63,6 @@ interface Sender {
 }
 
 const ticketLifeMs = 3_600_000;
-const answerCheckMs = 10_000;
 const tmpfsMagic = 0x01021994;
 
 export class StandbySource {
@@ -87,11 +92,7 @@ export class StandbySource {
     const { runtime } = this.#deps;
     const users = runtime
       .list()
-      .filter(
-        ({ phase, config }) =>
-          phase !== 'exited' &&
-          config.mounts.some((mount) => mount.type === 'volume' && volumes.includes(mount.name)),
-      );
+      .filter(({ phase, config }) => phase !== 'exited' && reachesAny(config, volumes));
     await Promise.allSettled(users.map(({ config }) => runtime.kill(config.id, 'SIGKILL')));
   }
 
@@ -242,15 +243,4 @@ export class StandbySource {
     refuseOldCopy(volume);
     return volume;
   }
-}
-
-/** Gives up waiting for `work` once a volume hangs. The program that reads it may never return. */
-function whileAnswering<T>(sources: readonly string[], work: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setInterval(
-      () => void Promise.all(sources.map((source) => requireAnswers(source))).catch(reject),
-      answerCheckMs,
-    ).unref();
-    void work.then(resolve, reject).finally(() => clearInterval(timer));
-  });
 }

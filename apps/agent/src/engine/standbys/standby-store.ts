@@ -31,6 +31,7 @@ import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
 import { finished, syncTree } from '../volumes/tree-archive.js';
 import { removeVolumeTree } from '../volumes/volume-tree.js';
+import { isHeldOpen } from './held-volumes.js';
 
 interface State {
   /** Absent until the first round is complete. */
@@ -68,6 +69,8 @@ export class StandbyStore {
   readonly #received = new Map<string, State & { beganAtMs: number }>();
   /** When the last committed round began, on the monotonic clock. */
   readonly #copiedAtMs = new Map<string, number>();
+  /** How many rounds in a row have found the copy changed. */
+  readonly #repairs = new Map<string, number>();
   readonly #witness = new Witness(new Grants(performance.now()));
 
   constructor(deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> }) {
@@ -90,6 +93,10 @@ export class StandbyStore {
       makeFolderSync(join(folder, '_data'));
       await requireVolumesMount(dirname(folder));
       const outline = await outlineOf(folder);
+      const isChanged = state.outline !== undefined && ofData(outline) !== ofData(state.outline);
+      // Without a round's ID, the last repair has not finished.
+      if (state.roundId !== undefined)
+        this.#repairs.set(id, isChanged ? (this.#repairs.get(id) ?? 0) + 1 : 0);
       const goesOn = follows !== undefined && follows === state.roundId && outline === state.outline;
       if (!goesOn) await writeState(folder, { ...state, roundId: undefined });
       const hasJournal = state.volumes !== undefined;
@@ -149,6 +156,11 @@ export class StandbyStore {
     });
   }
 
+  /** Such a copy is whole only for a moment after each round. */
+  keepsChanging(id: string): boolean {
+    return (this.#repairs.get(id) ?? 0) > 1;
+  }
+
   async ageOf(id: string): Promise<CopyAge> {
     const atMs = this.#copiedAtMs.get(id);
     if (atMs !== undefined) return { ageMs: Math.ceil(performance.now() - atMs), isCounted: true };
@@ -200,6 +212,7 @@ export class StandbyStore {
           'data-damaged',
           `${copyDamage}. The next round repairs it. If the home is lost, restore a backup, which keeps what is left of the copy as a volume`,
         );
+      await requireVolumesMount(dirname(folder));
       const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
       for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
       if (afterLease) this.#witness.requireEnded(id, performance.now());
@@ -300,6 +313,7 @@ export class StandbyStore {
   async discard(id: string): Promise<void> {
     await this.#inTurn(id, async (folder) => {
       this.#copiedAtMs.delete(id);
+      this.#repairs.delete(id);
       this.#received.delete(id);
       // A copy that is partly removed must not count as complete. This must work on a full disk.
       await rm(join(folder, 'state.json'), { force: true });
@@ -331,6 +345,8 @@ async function makeReusable(source: string): Promise<void> {
   const hasMount = [...(await mountedPaths())].some((each) => `${each}/`.startsWith(`${path}/`));
   if (hasMount || (await lstat(source)).isSymbolicLink())
     throw new EnxameError('conflict', `${source} is a link, or has a file system mounted in it`);
+  if (await isHeldOpen(path))
+    throw new EnxameError('conflict', `a program or a mount on this node still uses ${source}`);
   const program = spawn(defaultUnpackProgram(), ['unlock', source], { env: {} });
   program.stdout.resume();
   await finished(program, new AbortController().signal);
@@ -440,6 +456,6 @@ async function requireVolumesMount(standbys: string): Promise<void> {
   if ((await placeOf(standbys)) !== (await placeOf(dirname(standbys))))
     throw new EnxameError(
       'resource-exhausted',
-      `a copy in ${standbys} cannot be promoted, because that is on another mount. Move it to the disk of ${dirname(standbys)}`,
+      `a copy in ${standbys} cannot be promoted, because that is on another mount. Stop Enxame there, and move it to the disk of ${dirname(standbys)} with "cp -a"`,
     );
 }

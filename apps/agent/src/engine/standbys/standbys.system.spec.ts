@@ -7,7 +7,17 @@ import fc from 'fast-check';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
@@ -314,6 +324,27 @@ describe('a standby', function () {
       await round();
       await store.promote('one', names);
     });
+
+  it('is reported while each round finds it changed', async () => {
+    const seen = [];
+    await round();
+    for (const script of ['touch x', 'touch y', 'true']) {
+      sh(script, join(folder(), '_data', 'data'));
+      await round();
+      seen.push(store.keepsChanging('one'));
+    }
+    expect(seen).to.deep.equal([false, true, false]);
+  });
+
+  it('is not made of a volume that a program or a mount still uses', async () => {
+    const takeOver = () =>
+      failureOf(new StandbyStore({ volumes: home, runtime }).takeOver('two', home.list()));
+    const fd = openSync(join(home.sourceOf('data'), 'log'), 'w');
+    expect(await takeOver().finally(() => closeSync(fd))).to.contain('still uses');
+    sh(`mkdir ${root}/export; mount --bind . ${root}/export`);
+    expect(await takeOver().finally(() => sh('umount -l export', root))).to.contain('still uses');
+    expect(await takeOver()).to.equal('no failure');
+  });
 
   it('is repaired if it loses a file in a crash, before its journal is applied', async () => {
     await round();

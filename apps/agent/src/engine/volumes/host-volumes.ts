@@ -84,3 +84,16 @@ export async function diskFaultOf({
   );
   return codes.includes('EIO') ? 'failed' : codes.includes('EROFS') ? 'read-only' : undefined;
 }
+
+const answerCheckMs = 10_000;
+
+/** Gives up waiting for `work` once a volume hangs. The program that reads it may never return. */
+export function whileAnswering<T>(sources: readonly string[], work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setInterval(
+      () => void Promise.all(sources.map((source) => requireAnswers(source))).catch(reject),
+      answerCheckMs,
+    ).unref();
+    void work.then(resolve, reject).finally(() => clearInterval(timer));
+  });
+}

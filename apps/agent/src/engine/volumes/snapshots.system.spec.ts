@@ -1,9 +1,10 @@
 import { createVolumeStore, type VolumeStore } from '#libs/runtime';
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { mountHungShare } from '../../../../../libs/files/src/testing/hung-share.js';
 import { Snapshots } from './snapshots.js';
 
 describe('snapshots', () => {
@@ -59,6 +60,16 @@ describe('snapshots', () => {
     expect(await read(['data'])).to.contain('data was replaced meanwhile');
     expect(readdirSync(volumes.scratchOf('snapshots'))).to.deep.equal([]);
   });
+
+  it('is given up if a share in the volume begins to hang, and works again afterwards', async () => {
+    let unmount = (): void => undefined;
+    writeFileSync(join(volumes.sourceOf('data'), 'file'), 'row');
+    mkdirSync(join(volumes.sourceOf('data'), 'nas'));
+    beforeFreeze = () => (unmount = mountHungShare(join(volumes.sourceOf('data'), 'nas')));
+    expect(await read(['data']).finally(() => unmount())).to.contain('nas does not answer');
+    beforeFreeze = () => undefined;
+    expect(await read(['data'])).to.equal('row');
+  }).timeout(90_000);
 
   it('omits excluded paths as they are during the pause, in copies and in views', async () => {
     const sh = (script: string, cwd: string): string =>

@@ -11,7 +11,7 @@ import { requireAnswers, type ContainerRuntime, type VolumeStore } from '#libs/r
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { canClone, requireSpace, reserveBytesOf, spareBytes } from './disk-space.js';
-import { lacksItsData } from './host-volumes.js';
+import { lacksItsData, whileAnswering } from './host-volumes.js';
 import { readTopAttributes } from './tree-archive.js';
 import { measureTree, removeVolumeTree } from './volume-tree.js';
 
@@ -147,12 +147,15 @@ export class Snapshots {
 
   async #inTurn<T>(request: SnapshotRequest, run: (work: Work) => Promise<T>): Promise<T> {
     const volumes = [...new Set(request.volumes)];
-    for (const name of volumes) this.#directoryOf(name);
+    const sources = volumes.map((name) => this.#directoryOf(name));
+    const givenUp = new AbortController();
     const earlier = [this.#swept, ...volumes.map((name) => this.#queues.get(name))];
     const turn = Promise.allSettled(earlier).then(async () => {
+      givenUp.signal.throwIfAborted();
       for (const name of volumes) await requireAnswers(this.#directoryOf(name));
       const work: Work = {
         ...request,
+        signal: AbortSignal.any([request.signal, givenUp.signal]),
         action: `take a snapshot of ${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`,
         trees: await Promise.all(
           volumes.map(async (name) => ({
@@ -167,8 +170,12 @@ export class Snapshots {
       return run(work).finally(() => this.#discard(directoriesOf(work)));
     });
     for (const name of volumes) this.#queues.set(name, turn);
-    return turn.finally(() => {
+    const ended = turn.finally(() => {
       for (const name of volumes) if (this.#queues.get(name) === turn) this.#queues.delete(name);
+    });
+    return whileAnswering(sources, ended).catch((error: unknown) => {
+      givenUp.abort(error);
+      throw error;
     });
   }
 

@@ -13,6 +13,7 @@ import {
   type VolumeUser,
 } from '#libs/model';
 import {
+  reachesAny,
   requireAnswers,
   volumeSource,
   type ContainerRuntime,
@@ -95,14 +96,16 @@ function describe({ runtime }: VolumeReader, volume: LocalVolume): NodeVolume {
   const { name, driver, options } = volume;
   const users = runtime
     .list()
-    .filter(({ config }) => config.mounts.some((mount) => mount.type === 'volume' && mount.name === name))
+    .filter(({ config }) => reachesAny(config, [name]))
     .map(({ config, phase }): VolumeUser => {
       const taskId = config.labels['com.docker.swarm.task.id'];
       const service = config.labels['com.docker.swarm.service.name'];
+      const isByName = config.mounts.some((mount) => mount.type === 'volume' && mount.name === name);
       return {
         name: config.name,
         isRunning: phase === 'running',
         ...(taskId && service ? { taskId, service } : {}),
+        ...(!isByName && { isByPath: true }),
       };
     });
   return {

@@ -126,7 +126,7 @@ describe('the automatic failover of a database on n1', () => {
     };
     await cluster.runFor(90_000);
     expect([cluster.places, held(), cluster.findings]).to.deep.equal([['n1', 'n1'], ['n1 true'], []]);
-    expect(latestPromotionOf(view(), 'rows')!.error).to.equal('node n1 is back');
+    expect(latestPromotionOf(view(), 'rows')!.error).to.equal('node n1 was down for a moment, and is back');
   });
 
   for (const by of ['itself', 'a user'])

@@ -210,7 +210,8 @@ function planRunning(
     return fail(`the volumes are now on ${source.home.hostname}`);
   if (source.state === 'busy') return;
   // A failover withholds the home's lease, so it ends when the home is back, even while the standby's node reconnects.
-  if (promotion.isAutomatic && source.state !== 'down') return fail(`node ${source.home.hostname} is back`);
+  if (promotion.isAutomatic && source.state !== 'down')
+    return fail(`node ${source.home.hostname} was down for a moment, and is back`);
   // The old node is usable, so do a handover, which loses no data, even if a failover was requested.
   // That node writes again, so the user's confirmation that it is off must not count if it disappears once more.
   if (cause === 'failover' && source.state === 'usable' && !promotion.isDataMissing)

@@ -344,7 +344,7 @@ export class StandbyJobs {
         this.#stops.requireTurn(job.standbyId);
       for (const node of [from, to])
         for (const name of group.volumes)
-          checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume);
+          checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume, group.services);
       const imageError = await this.#pullImages(group, to, signal);
       if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
       const obstacle = await findObstacle(nodes, job, signal);
@@ -437,9 +437,10 @@ export class StandbyJobs {
     const holder = referenceTo(store.view().nodes.get(lease.holderId)!);
     const signal = AbortSignal.any([cancelled, AbortSignal.timeout(leaseCheckMs)]);
     for (const name of abandonedVolumesOf(store.view(), lease))
-      for (const { isRunning, taskId } of (await nodes.facts(holder, name, signal)).volume?.users ?? []) {
+      for (const { isRunning, taskId, isByPath } of (await nodes.facts(holder, name, signal)).volume?.users ??
+        []) {
         const task = store.view().tasks.get(taskId ?? '');
-        if (isRunning && taskId !== undefined && !(task && isWanted(task))) return false;
+        if (isRunning && taskId !== undefined && (isByPath || !(task && isWanted(task)))) return false;
       }
     return true;
   }

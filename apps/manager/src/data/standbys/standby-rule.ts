@@ -17,6 +17,7 @@ import {
   isPerNode,
   needsSeveralNodes,
   resolveNode,
+  standbyOwners,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, slowFailoverMs, whyNoLeases } from './failover-rules.js';
@@ -148,4 +149,19 @@ export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
     yield `service ${auto.Name} will not fail over by itself, because it shares a standby with ${manual.Name}, which has ${name}=manual`;
   else if (undecided !== undefined)
     yield `service ${undecided.Name} shares a standby with ${auto.Name}, so it fails over by itself too, and then loses its latest writes. To prevent that for both, give it ${name}=manual`;
+}
+
+/** The leader moves only the services that name a volume. */
+export function* boundVolumeRule({ view, spec }: RuleInput): Objections {
+  const others = asks(spec)
+    ? [...view.services.all()].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))
+    : [];
+  const isOwn = (name: string): boolean => asks(spec) && fixedVolumesOf(spec.TaskTemplate).has(name);
+  for (const { Name, TaskTemplate } of [spec, ...others])
+    for (const { Source = '' } of TaskTemplate.ContainerSpec?.Mounts ?? []) {
+      const name = /\/volumes\/([\w.-]+)\/_data(\/|$)/.exec(Source)?.[1];
+      if (name === undefined || fixedVolumesOf(TaskTemplate).has(name)) continue;
+      if (isOwn(name) || (Name === spec.Name && standbyOwners(view).has(name)))
+        yield `service ${Name} mounts volume ${name} through a host path, so it does not move with the standby: it holds up a drain, and a failover stops it. Mount the volume by its name`;
+    }
 }

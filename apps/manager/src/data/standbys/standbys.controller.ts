@@ -1,5 +1,5 @@
 import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
-import { isScheduled, lostSecondsOf, operationOn } from '#libs/orchestrator';
+import { isScheduled, lockHolding, lostSecondsOf, operationOn } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
@@ -210,6 +210,7 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
     to: to.hostname,
     state,
     waitsFor: state === 'running' ? ahead : undefined,
+    stoppingTasks: state === 'running' ? stoppingTasksOf(view, volumes) : undefined,
     error,
     ...(loss && { lostSince: new Date(loss.sinceMs).toISOString(), lostSeconds: lostSecondsOf(loss) }),
     divergedVolumes: diverged?.volumes.map(({ keptAs }) => keptAs) ?? [],
@@ -219,4 +220,14 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
       .flatMap((task) => (isWanted(task) && task.status.state === 'running' ? task.id : []))
       .sort(),
   };
+}
+
+function stoppingTasksOf(view: ClusterView, volumes: readonly string[]): string[] {
+  return usersOf(view, volumes).flatMap(({ id, spec }) =>
+    view
+      .tasksOfService(id)
+      .filter((task) => task.status.state === 'running' && lockHolding(view, task) !== undefined)
+      .filter(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state === 'ready')
+      .map((task) => taskNameOf(spec.Name, task)),
+  );
 }

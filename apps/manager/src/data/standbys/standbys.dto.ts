@@ -63,6 +63,8 @@ export class PromotionDto {
   @Field('string') to!: string;
   @Field('string', { values: promotionStates }) state!: (typeof promotionStates)[number];
   @Field('string', { optional: true, description: 'The operation that must end first' }) waitsFor?: string;
+  @Field(['string'], { optional: true, description: 'The tasks that must exit first' })
+  stoppingTasks?: string[];
   @Field('string', { optional: true }) error?: string;
   @Field('string', {
     optional: true,

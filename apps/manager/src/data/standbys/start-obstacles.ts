@@ -21,7 +21,9 @@ export async function findObstacle(
     const { users = [], isLocal, isMountPoint } = (await nodes.facts(to, name, signal)).volume ?? {};
     if (isLocal === false || isMountPoint)
       return `${cannotStart} ${to.hostname}: it has another volume named ${name}, ${isMountPoint ? 'on a disk of its own. Unmount or unlink that' : 'with a plugin or a device. Remove that'}`;
-    const user = users.find(({ isRunning, taskId }) => isRunning && taskId === undefined);
+    const user = users.find(
+      ({ isRunning, taskId, isByPath }) => isRunning && (taskId === undefined || isByPath),
+    );
     if (user)
       return `${cannotStart} ${to.hostname}: container ${user.name} uses another volume named ${name}`;
   }

@@ -114,7 +114,11 @@ export function chooseNode(
 export function checkRestore(view: ClusterView, volumes: readonly string[], node: Readonly<Node>): string[] {
   const obstacle = obstacleOn(view, volumes, node);
   if (obstacle !== undefined && holdersOf(view, volumes).some(({ id }) => id !== node.id))
-    throw refusal(obstacle);
+    throw refusal(
+      obstacle.includes('also needs')
+        ? `${obstacle}. Bring it there first, with "enxame volume move" or "promote"`
+        : obstacle,
+    );
   // A restore that finishes an interrupted one leaves out the volumes that already have their data.
   const interrupted = volumes.flatMap((name) => lostVolumes.rows(view).get(name)?.restoreId ?? []);
   const companions = companionsOf(view, volumes).filter(

@@ -6,12 +6,14 @@ import {
   isWanted,
   managersWithout,
   satisfiesConstraints,
+  stackLabel,
   type Change,
   type ClusterView,
   type Draft,
   type Node,
+  type Service,
   type TransferFacts,
-  stackLabel,
+  type VolumeUser,
 } from '#libs/model';
 import {
   fixedVolumesOf,
@@ -163,10 +165,7 @@ export function checkVolumes(
       const task = view.tasks.get(taskId ?? '');
       return isRunning && (task === undefined || !isHeldBy(view, task, move));
     });
-    if (user !== undefined)
-      throw refuse(
-        `volume ${name} on node ${hostname} is in use by container ${user.name}. Stop the container first`,
-      );
+    if (user !== undefined) throw inUse(name, hostname, user);
   }
   if (target.volume?.isEmpty === false && !move.replace && target.volume.moveId !== move.moveId) {
     throw refuse(
@@ -182,12 +181,23 @@ export function checkVolumes(
 }
 
 /** Throws if a standalone container uses the volume. A restore or an import stops only the volume's tasks. */
-export function checkOnlyTasksUse({ hostname }: NodeReference, volume: TransferFacts['volume']): void {
-  const user = volume?.users.find(({ isRunning, taskId }) => isRunning && taskId === undefined);
-  if (user !== undefined)
-    throw refuse(
-      `volume ${volume?.name} on node ${hostname} is in use by container ${user.name}. Stop the container first`,
-    );
+export function checkOnlyTasksUse(
+  { hostname }: NodeReference,
+  volume: TransferFacts['volume'],
+  stopping: readonly Readonly<Service>[] = [],
+): void {
+  const stops = ({ taskId, isByPath, service }: VolumeUser): boolean =>
+    taskId !== undefined && (!isByPath || stopping.some(({ spec }) => spec.Name === service));
+  const user = volume?.users.find((each) => each.isRunning && !stops(each));
+  if (user !== undefined) throw inUse(volume!.name, hostname, user);
+}
+
+function inUse(volume: string, hostname: string, { name, service, isByPath }: VolumeUser): EnxameError {
+  const user =
+    isByPath && service
+      ? `service ${service}, through a host path. Mount the volume by its name there, or stop that service first`
+      : `container ${name}. Stop the container first`;
+  return refuse(`volume ${volume} on node ${hostname} is in use by ${user}`);
 }
 
 /** Returns the changes that update the volume's home and locations after the move. */

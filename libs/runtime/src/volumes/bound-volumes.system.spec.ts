@@ -1,0 +1,48 @@
+import { expect } from 'chai';
+import { execSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ContainerMount } from '../contract.js';
+import { volumesReachedBy, withBoundVolumes } from './bound-volumes.js';
+
+describe('the volume that a host path leads into', () => {
+  let cwd = '';
+  before(() => {
+    cwd = mkdtempSync(join(tmpdir(), 'enxame-bound-'));
+    execSync('mkdir -p disk/db/_data/wal && ln -s disk volumes && ln -s volumes/db/_data/wal link', { cwd });
+    execSync('mkdir -p export a b disk/linked disk/mounted/_data && ln -s ../../a disk/linked/_data', {
+      cwd,
+    });
+    execSync('mount --bind disk/db/_data export && mount --bind b disk/mounted/_data', { cwd });
+  });
+  after(() => {
+    execSync('umount export disk/mounted/_data', { cwd });
+    rmSync(cwd, { recursive: true });
+  });
+
+  const cases = {
+    'volumes/db/_data': ['db'],
+    'volumes/db/_data/missing': ['db'],
+    'volumes/db': ['db'],
+    'disk/db/_data': ['db'],
+    link: ['db'],
+    'export/wal': ['db'],
+    a: ['linked'],
+    b: ['mounted'],
+    volumes: [],
+    'backup/volumes/db/_data': [],
+  };
+  for (const [path, expected] of Object.entries(cases))
+    it(`is ${expected[0] ?? 'none'} for ${path}`, async () => {
+      const source = join(cwd, path);
+      const mounts = [
+        { type: 'bind', source },
+        { type: 'volume', name: 'alias', source },
+      ] as ContainerMount[];
+      expect((await withBoundVolumes({ mounts }, cwd)).mounts.map(volumesReachedBy)).to.deep.equal([
+        expected,
+        ['alias', ...expected],
+      ]);
+    });
+});
