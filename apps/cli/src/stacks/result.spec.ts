@@ -85,6 +85,7 @@ describe('an undo that has failed', () => {
     kind: 'undo',
     state: 'failed',
     restores: 1,
+    notes: [],
     steps,
   });
   const served = { number: 2, kind: 'deploy', state: 'succeeded', steps: [] };
@@ -99,6 +100,12 @@ describe('an undo that has failed', () => {
     ['names it if a service is back already', undo(3, { ...web, state: 'rolled-back' }), [served], back],
     ['names it when repeated', undo(4, { ...web, action: 'keep' }), [undo(3, web), served], back],
     ['does not name its own target', undo(3, web), [{ ...served, number: 1 }], other],
+    [
+      'names none after a migration',
+      { ...undo(3, web), notes: ['Job m has run since then. The data stays migrated'] },
+      [{ ...served, number: 1 }],
+      ['If this version does not fit the migrated data, deploy one that does.'],
+    ],
     ['names none on replaced data', undo(3, { kind: 'volume' }, web), [served], []],
     ['names none when repeated on replaced data', undo(4, web), [undo(3, { kind: 'volume' }), served], []],
   ];

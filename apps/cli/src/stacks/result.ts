@@ -182,6 +182,8 @@ export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): 
     (each) => each.kind === 'undo' && each.steps.some((step) => step.kind === 'volume'),
   );
   if (served === 0 || hasData) return [];
+  if (served === restores && undo.notes.some((note) => note.includes('The data stays migrated')))
+    return ['If this version does not fit the migrated data, deploy one that does.'];
   return served === restores
     ? [
         `To try another version from "enxame stack history ${stack}", run: enxame stack undo ${stack} --to NUMBER`,

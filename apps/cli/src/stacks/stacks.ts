@@ -53,6 +53,7 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
   // An automatic undo means that the deployment that the user requested has failed.
   if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
     process.exitCode = 1;
+  if (deployment.state === 'waiting' && deployment.reason !== undefined) process.exitCode = 1;
 }
 
 export async function showHistory(stack: string, { json }: Output): Promise<void> {
@@ -118,6 +119,7 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
     to: plan.target.number,
     withData,
     basedOn: plan.basedOn,
+    stateId: options.yes ? undefined : plan.stateId,
     message: options.message,
   };
   const deployment = await retryDuringOutage(() => api.call('undoStack', { params, body })).catch(

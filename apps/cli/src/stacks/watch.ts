@@ -70,6 +70,8 @@ export async function watchToEnd(
     const params = { stack, number: String(ended.causedBy) };
     const cause = await api.call('getDeployment', { params }).catch(() => undefined);
     const isBack = ended.state === 'succeeded';
+    if (started.causedBy !== undefined && cause?.reason)
+      terminal.print(`Deployment ${cause.number} was undone: ${cause.reason}`);
     if (isBack) terminal.print(...ended.notes);
     throw new UserError(
       `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} ${cause?.state === 'cancelled' ? 'was cancelled' : 'failed'}, and ${isBack ? `the stack ${undoResult(ended)}` : `the return to deployment ${ended.restores} did not succeed`}`,
@@ -83,6 +85,8 @@ export async function watchToEnd(
     throw new UserError(
       `deployment ${ended.number} of ${stack} was ${ended.state === 'replaced' ? 'replaced: ' : ''}${ended.reason}`,
     );
+  if (ended.state === 'waiting' && ended.reason !== undefined)
+    throw new UserError(`${stack} waits for a promotion, but ${ended.reason}`);
   await options.beforeSuccess?.();
   await printSuccess(api, ended, nameOf, terminal);
 }

@@ -213,7 +213,7 @@ function Changes({ steps, notes }: { steps: readonly Step[]; notes: readonly str
 function askToUndo(stack: string, to?: number, withData?: true): void {
   const params = { stack };
   api.call('planStackUndo', { params, query: { to, withData } }).then(
-    ({ target, basedOn, steps, notes, stops }) =>
+    ({ target, basedOn, stateId, steps, notes, stops }) =>
       ask({
         title: `Return ${stack} to deployment ${target.number}?`,
         text: withData
@@ -224,7 +224,7 @@ function askToUndo(stack: string, to?: number, withData?: true): void {
         isDestructive: true,
         run: () =>
           api
-            .call('undoStack', { params, body: { to: target.number, basedOn, withData } })
+            .call('undoStack', { params, body: { to: target.number, basedOn, stateId, withData } })
             .then(() => `Returning ${stack} to deployment ${target.number}`),
       }),
     notifyFailure,

@@ -33,7 +33,7 @@ export {
 } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
 export { isRescue, rollbackAction, undoAction, undoesProven } from './record.js';
-export { restoredSpec } from './restored-spec.js';
+export { restoredSpec, withNewFields, withNewGuards } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
 export { refutation, rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';
 export { isOnTrial, isRolloutActive } from './status.js';

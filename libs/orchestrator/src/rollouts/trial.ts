@@ -34,6 +34,8 @@ import { hasOpenErrors, judge, onlyOldFails, seemsToHang } from './verdict.js';
  * before it ends a step.
  */
 const listeningMs = 10_000;
+/** A long step time is meant to keep the old tasks, and must not hold up a deployment that only needs a promotion. */
+const previewMsMax = 60_000;
 
 /** Returns true if it has planned the service's tasks, so that the usual planners must not run in this pass. */
 export function planTrial(board: ServiceBoard): boolean {
@@ -157,8 +159,10 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     !isInDoubt(board, result)
   )
     return finishStep(board, rollout);
+  const isPreview =
+    rollout.phase === 'testing' && strategy === 'blue-green' && needsPromotion(board, rollout);
   const isOver = hasWaited(board, board.service, {
-    ms: stepTimeMs,
+    ms: isPreview ? Math.min(stepTimeMs, previewMsMax) : stepTimeMs,
     sinceMs: Math.max(
       ...[rollout.sinceMs, rollout.windowMs].map((ms) => ownTime(board.input, board.service, ms)),
     ),

@@ -103,9 +103,8 @@ export function hasOpenErrors({ verdict, new: { errors } }: Judgement): boolean 
 /** True if a step only keeps visitors on a broken version, as after a migration. `percent` is the new version's share. */
 export function onlyOldFails({ old, new: newer }: Judgement, percent: number): boolean {
   const isBroken = old.requests >= oldRequestsMin && 2 * old.errors >= old.requests;
-  return (
-    isBroken && percent < 100 && newer.errors === 0 && (percent === 0 || newer.requests >= 2 * badMin.errors)
-  );
+  const needed = old.errors === old.requests ? 2 : 2 * badMin.errors;
+  return isBroken && percent < 100 && newer.errors === 0 && (percent === 0 || newer.requests >= needed);
 }
 
 /**

@@ -10,6 +10,7 @@ import { expect } from 'chai';
 import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
 import { World } from '../../cluster/leader/testing/world.js';
 import { checkRestore } from '../../data/volume-backups/restore-rules.js';
+import { repairRule } from '../../objects/services/exclusive-volumes.js';
 import { runSpecOf } from './run-spec.js';
 import { isAbandoned } from './task-choice.js';
 
@@ -89,6 +90,17 @@ describe('the job of a run', () => {
     expect(running(['sh'], true)).to.not.throw();
     expect(running([], false)).to.not.throw();
   });
+
+  for (const write of [true, false])
+    it(`${write ? 'keeps' : 'that only reads does not keep'} a stopped exclusive service from starting`, () => {
+      const { world, db } = runningDatabase();
+      world.createService(runSpecOf(world.view, db, { command: ['sh'], write }, 'abcdef'));
+      world.runFor(150);
+      const before = { ...db, spec: { ...db.spec, Mode: { Replicated: { Replicas: 0 } } } };
+      const started = { ...db.spec, Labels: { 'enxame.volumes.exclusive': 'true' } };
+      const objections = [...repairRule({ view: world.view, spec: started, before })];
+      expect(objections.map((each) => each instanceof Error)).to.deep.equal(write ? [true] : []);
+    });
 
   it('does not prevent a restore to another node', () => {
     const { world, db } = runningDatabase();

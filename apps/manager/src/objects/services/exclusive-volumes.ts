@@ -3,6 +3,7 @@ import { mountedDataOf, replicasMaxOf, writes as writesData } from '#libs/compos
 import {
   compareTaskStates,
   EnxameError,
+  isCommandRun,
   isJob,
   isTerminal,
   isWanted,
@@ -87,5 +88,27 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
           `${fact}, and the volume is exclusive. Wait for that, or stop the service`,
         )
       : `${fact}. If ${spec.Name} starts before then, both write to it, which corrupts a database`;
+  }
+}
+
+/** A service that was stopped for a repair with `enxame run --write` must not start beside it. */
+export function* repairRule({ view, spec, before }: RuleInput): Objections {
+  if (
+    before === undefined ||
+    replicasMaxOf(before.spec) > 0 ||
+    replicasMaxOf(spec) === 0 ||
+    isScheduled(view, before)
+  )
+    return;
+  for (const { id, spec: run } of view.services.all()) {
+    const volume = isCommandRun(run) && writtenOnlyBy(spec, undefined).find((each) => writesData(run, each));
+    if (!volume || view.tasksOfService(id).every(({ status }) => isTerminal(status.state))) continue;
+    const fact = `a command of "enxame run" still writes to volume ${volume}`;
+    yield isExclusive(spec)
+      ? new EnxameError(
+          'failed-precondition',
+          `${fact}, which is exclusive. Wait for it, or run: docker service rm ${run.Name}`,
+        )
+      : `${fact}, and ${spec.Name} starts beside it`;
   }
 }

@@ -113,6 +113,8 @@ export interface Step {
   keepsSites?: true;
   /** New sites that overlap another service's route. Gateways leave them out until the step is done, which empties this. */
   withheldSites?: string[];
+  /** In an undo: the step starts only once all others are done and the site works. */
+  goesLast?: true;
   /** The service had 0 replicas when the step wrote it. */
   wasStopped?: true;
   /** The `programOf` the version that the step found, if that had run once and exited. */
@@ -207,7 +209,7 @@ export interface Deployment extends ObjectMeta {
   state: DeploymentState;
   /** By the leader's clock, unlike `createdAtMs`, which is by that of the manager that took the request. */
   begunAtMs?: number;
-  /** Why the deployment did not succeed. */
+  /** Why the deployment did not succeed, or what is wrong while it waits for a promotion. */
   reason?: string;
   author: string;
   /** Every step is authorized with the rights that the author had when the deployment was accepted. */

@@ -57,6 +57,7 @@ import { planSubmission, type Submission } from './plan-submission.js';
 import { planUndo } from './plan-undo.js';
 import { earlierTry, type SentRequest } from './repeated-request.js';
 import { snapshotFor } from './snapshot-rules.js';
+import { stateIdOf } from './stack-content.js';
 
 const servicesMax = 500;
 const leaderWaitMs = 3_000;
@@ -190,6 +191,7 @@ export class DeploymentsController {
     return {
       target: presentSummary(target),
       basedOn: record.number - 1,
+      stateId: stateIdOf(view, stack),
       hasChanges,
       snapshot: presentSnapshot(
         view,

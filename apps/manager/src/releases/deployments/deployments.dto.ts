@@ -103,6 +103,11 @@ const undoTo =
   'The deployment to return to. Default: the last different one that succeeded or, after an undo, the same one again';
 
 export class StackUndoRequestDto extends OriginDto {
+  @Field('string', {
+    optional,
+    description: "The plan's `stateId`. Fail with 409 if a service has changed since",
+  })
+  stateId?: string;
   @Field('integer', { optional, min: 1, description: undoTo }) to?: number;
   @Field('boolean', { optional, description: undoWithData }) withData?: boolean;
 }
@@ -179,7 +184,11 @@ export class DeploymentSummaryDto {
     description: 'waiting: only a promotion is missing. The states after that one are final',
   })
   state!: Deployment['state'];
-  @Field('string', { optional, description: 'Why it did not succeed' }) reason?: string;
+  @Field('string', {
+    optional,
+    description: 'Why it did not succeed. While it is `waiting`: what is failing now',
+  })
+  reason?: string;
   @Field('string') author!: string;
   @Field('string', { optional }) message?: string;
   @Field('string', { optional }) commit?: string;
@@ -254,6 +263,7 @@ export class StackUndoPlanDto {
   target!: DeploymentSummaryDto;
   @Field('integer', { description: 'Pass it to the undo, so that it fails if the plan is out of date' })
   basedOn!: number;
+  @Field('string', { optional, description: 'The same, for changes outside deployments' }) stateId?: string;
   @Field('boolean', { description: 'False if the stack is already there' }) hasChanges!: boolean;
   @Field(StackSnapshotDto, {
     optional,

@@ -60,3 +60,11 @@ export function isUnreleased(view: ClusterView, stack: string, service: Readonly
     history.slice(at + 1).some(({ steps }) => steps.some((step) => step.objectId === id && step.hasWritten))
   );
 }
+
+/** True if the deployment repeats an unsuccessful one, whose changes are still live. */
+export function hasLeftChanges(view: ClusterView, { stack, steps }: Readonly<Deployment>): boolean {
+  return steps.some(({ action, isJob, name }) => {
+    const service = action === 'keep' && !isJob ? view.serviceByName(name) : undefined;
+    return service !== undefined && isUnreleased(view, stack, service);
+  });
+}

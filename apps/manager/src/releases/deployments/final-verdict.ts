@@ -74,6 +74,20 @@ export function failedIfStopped(view: ClusterView, { content }: Readonly<Deploym
     : { ...step, state: 'failed', text: 'scaled to 0 before it was proven', isOverridden: true };
 }
 
+/** An automatic undo would start such a service again, perhaps beside a repair of its data. */
+export function isStoppedByHand(
+  view: ClusterView,
+  { content }: Readonly<Deployment>,
+  { stage, state, name, isJob }: Step,
+): boolean {
+  const live = stage === 'services' && state === 'done' && !isJob ? view.serviceByName(name) : undefined;
+  return (
+    live !== undefined &&
+    replicasMaxOf(live.spec) === 0 &&
+    content.services.some(({ spec }) => spec.Name === name && replicasMaxOf(spec) > 0)
+  );
+}
+
 /** Displaced replicas fail no deployment, but its result must name them. */
 export function withDisplacedWarning(view: ClusterView, step: Step): Step {
   const service =

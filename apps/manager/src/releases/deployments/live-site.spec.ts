@@ -1,4 +1,6 @@
 import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
+import { stateIdOf } from './stack-content.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 
@@ -37,6 +39,79 @@ describe('a release whose back end goes live before its site', () => {
     play(`${release(3, 'manual')} on-failure=rollback`, 'run 90', 'scale api 0');
     stage.visitors = new Visitors(4, () => 'error');
     expect(play('run 120', 'show')).to.contain('api: no task').and.not.contain('undo');
+    expect(play('promote web', 'run 200', 'show'))
+      .to.contain('api: no task')
+      .and.contain('Nothing was undone');
+  });
+
+  it('reports errors and crashes during the wait for as long as they last', () => {
+    const reasonAfter = (...lines: string[]) => (
+      play(...lines), historyOf(stage.world.view, 'shop').at(-1)!.reason
+    );
+    start('manual');
+    expect(reasonAfter(release(3, 'manual'), 'run 90')).to.equal(undefined);
+    let answer: Answer = 'error';
+    stage.visitors = new Visitors(4, () => answer);
+    expect(reasonAfter('run 10')).to.contain('requests to service shop_web have failed');
+    answer = 'ok';
+    expect(reasonAfter('crash api', 'run 30')).to.equal(undefined);
+    expect(reasonAfter('crash api', 'run 30')).to.contain('shop_api keeps crashing');
+    expect(reasonAfter('run 60')).to.equal(undefined);
+    expect(reasonAfter('remove api', 'run 2')).to.contain('shop_api has been removed');
+  });
+
+  it('keeps a replica count that was set by hand when it is undone by itself', () => {
+    start('manual');
+    play(
+      `${release(3, 'manual')} on-failure=rollback`,
+      'run 90',
+      'scale api 2',
+      'run 20',
+      'rollback web',
+      'run 90',
+    );
+    expect(play('show')).to.contain('api: demo:1 running, demo:1 running\n');
+  });
+
+  it('is undone by a retry that changes nothing', () => {
+    start('manual');
+    play(release(2, 'manual'), 'run 90', `${release(2, 'manual')} on-failure=rollback`, 'run 90');
+    expect(play('show')).to.contain('api: demo:1 running\nweb: demo:1 running');
+  });
+
+  it('is undone beside a migration, if a back end that is not declared has changed', () => {
+    start('manual');
+    play('deploy api:2 m:done,job web:2,site,after=m,manual on-failure=rollback', 'run 120');
+    expect(play('show')).to.contain('api: demo:1 running\nweb: demo:1 running');
+    expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'succeeded' });
+  });
+
+  it('keeps the untested version if the return of the back end does not cure the site', () => {
+    start('manual');
+    play('deploy api:3 m:done,job web:2,site,after=m,after=api,manual on-failure=rollback', 'run 2');
+    stage.visitors = new Visitors(4, (web) => (web === '1' ? 'error' : 'avoided'));
+    expect(play('run 200', 'show'))
+      .to.contain('The new version of web still waits')
+      .and.match(/api: demo:1[^]*web: .*demo:2 running/);
+  });
+
+  it('keeps a promoted version in service when the next release follows at once', () => {
+    start('manual');
+    play(release(2, 'manual'), 'run 90', 'promote web', 'run 1');
+    stage.visitors = undefined;
+    play('deploy api:2 web:3,site,after=api,manual', 'run 200');
+    expect(play('show'))
+      .to.match(/web: .*demo:2 running/)
+      .and.not.match(/web: .*demo:1/);
+  });
+
+  it('records the proven version beside a canary that was started by hand', () => {
+    start('manual');
+    const { view } = stage.world;
+    play('update api:3', 'run 20', 'update web:2', 'run 90');
+    expect(stateIdOf(stage.world.view, 'shop')).to.not.equal(stateIdOf(view, 'shop'));
+    play(release(2, 'manual'), 'run 90', 'undo', 'run 60');
+    expect(play('show')).to.contain('api: demo:3 running\nweb: demo:1 running');
   });
 
   it('fails an undo that only the last requests of the newer version speak for', () => {
@@ -63,6 +138,18 @@ describe('a release whose back end goes live before its site', () => {
       .to.contain('Nothing was undone, because the data')
       .and.contain('demo:2 running');
     expect(play('undo', 'run 90')).to.contain('an undo to deployment 1, failed');
+  });
+
+  it('does not go back behind a version that was promoted after its migration', () => {
+    const deploy = (web: string) =>
+      `deploy api:1 m:done,job web:${web},site,after=m,manual on-failure=rollback`;
+    start('manual');
+    play(deploy('2'), 'run 2');
+    stage.visitors = new Visitors(4, (web) => (web === '1' ? 'error' : 'ok'));
+    play('run 90', 'promote web', 'run 30');
+    expect(play(deploy('crash'), 'run 90', 'show'))
+      .to.contain('a later version was promoted')
+      .and.contain('web: demo:2 running');
   });
 
   it('fails before the promotion if the old version keeps crashing', () => {

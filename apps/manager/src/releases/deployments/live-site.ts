@@ -2,9 +2,18 @@
  * A canary or blue-green rollout only compares its two versions. These rules notice that the rest of the deployment,
  * such as a migration or a back end, has broken what the visitors get meanwhile. Pure.
  */
-import type { ClusterView } from '#libs/model';
-import { endedByItself, hasLostLease, latestRollout, rolloutWaitOf } from '#libs/orchestrator';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { serviceLabels, wantedReplicas, type ClusterView, type ServiceSpec, type Task } from '#libs/model';
+import {
+  endedByItself,
+  findRollout,
+  hasLostLease,
+  isScheduled,
+  latestRollout,
+  rolloutWaitOf,
+} from '#libs/orchestrator';
+import { isDeepStrictEqual } from 'node:util';
+import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
+import { doubtAbout, replicasOf } from './final-verdict.js';
 import type { Verdict } from './judge-service.js';
 import { completionOf } from './one-off-services.js';
 import { requestFailure, uncountedRequests, type RequestInput } from './request-outcome.js';
@@ -13,6 +22,7 @@ import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js'
 
 /** As long as an unchanged service gets to recover. */
 const recoveryMs = 45_000;
+const crashLoopMsMax = 600_000;
 
 /**
  * For a deployment that is about to wait for a promotion, which its command reports as a success. Later errors do not
@@ -45,12 +55,10 @@ export function failureBeforePromotion(
   if (failure === undefined) return undefined;
   const waiting = steps.filter(({ state }) => state === 'waiting');
   const migrations = live.filter(({ isJob, name }) => isJob || completionOf(view, name).completedProgram);
-  const isBackEnd = (step: Step): boolean =>
-    !migrations.includes(step) && waiting.some(({ after }) => after?.some(({ name }) => name === step.name));
   const mayWork = servicesOf(view, waiting).some((service) => {
     const { current = [] } = input.requests?.of(view, service, input.nowMs) ?? {};
-    // Without requests to tell, a back end that has changed is as likely a cause, and an undo would cure that.
-    return current.length > 0 ? hasRecovered(current) : !live.some(isBackEnd);
+    // Without requests to tell, any service that has changed is as likely a cause, and an undo would cure that.
+    return current.length > 0 ? hasRecovered(current) : migrations.length === live.length;
   });
   const isOnlyWayOut = migrations.length > 0 && mayWork;
   return {
@@ -59,6 +67,38 @@ export function failureBeforePromotion(
     ...(isOnlyWayOut && { whyNoUndo: 'the data stays migrated, and may fit only the new version' }),
   };
 }
+
+/** What is wrong now, while a deployment waits for its promotion. It is only reported, and has no figures that would change. */
+export function troubleWhileWaiting(
+  { view, nowMs, requests }: RequestInput,
+  steps: readonly Step[],
+): string | undefined {
+  for (const step of steps) {
+    if (step.stage !== 'services' || step.isJob) continue;
+    const service = view.serviceByName(step.name);
+    if (service === undefined && step.objectId !== undefined) return `service ${step.name} has been removed`;
+    if (service === undefined || wantedReplicas(service) === 0 || isScheduled(view, service)) continue;
+    const crashes = view
+      .tasksOfService(service.id)
+      .filter((task) => task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task))
+      .filter(({ version }) => version > (step.doneAtIndex ?? 0));
+    const advice = `See "enxame why ${step.name}"`;
+    if (crashes.length > 1 && crashes.some((task) => mayRecur(task, nowMs)))
+      return `service ${step.name} keeps crashing. ${advice}`;
+    if (replicasOf(view, service).running === 0 && doubtAbout(view, service, Infinity) !== undefined)
+      return `service ${step.name} has no running task. ${advice}`;
+    const counted = requests?.of(view, service, nowMs);
+    if (counted === undefined) continue;
+    const isBroken = whyBroken(service, counted, shares.failure) && !hasRecovered(counted.recent);
+    if (isBroken || whyHanging(service, counted, counted.recent))
+      return `the latest requests to service ${step.name} have failed. ${advice}`;
+  }
+  return undefined;
+}
+
+/** As in a rollout, the next task must run twice as long as one that has crashed. */
+const mayRecur = ({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: number): boolean =>
+  cause === 'restart' && nowMs - updatedAtMs < Math.min(2 * (updatedAtMs - createdAtMs), crashLoopMsMax);
 
 /** Finds an old version that has crashed after all of the `live` changes had proven themselves. */
 function crashSince(
@@ -119,8 +159,53 @@ export function judgeBothVersions({ view, nowMs, requests }: RequestInput, step:
 
 /** For a deployment that has failed. After a migration, the version that waits may be the only one that works. */
 export const unpromotedNotes = (steps: readonly Step[]): string[] =>
-  steps.flatMap(({ name, state }) =>
-    state === 'waiting'
+  steps.flatMap(({ name, state, goesLast }) =>
+    state === 'waiting' || (goesLast && state === 'queued')
       ? `The new version of ${name} still waits. If it works, run "enxame rollout promote ${name}" and deploy again.`
       : [],
   );
+
+/**
+ * For an automatic undo after a migration. A version that waits without traffic may be the only one that fits the data,
+ * so it stays until the return of the others has cured the site. Handovers keep their own order.
+ */
+export function withUntestedLast(
+  view: ClusterView,
+  steps: Step[],
+  services: readonly DeployedService[],
+): Step[] {
+  const claimsOf = (spec: ServiceSpec) => [
+    spec.EndpointSpec?.Ports,
+    spec.TaskTemplate.ContainerSpec?.Mounts,
+    serviceLabels.http.sites.textIn(spec),
+  ];
+  const last = services.flatMap(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    const isUntested = live?.traffic?.percent === 0 && rolloutWaitOf(view, live)?.awaits === 'promotion';
+    return isUntested && isDeepStrictEqual(claimsOf(live.spec), claimsOf(spec)) ? spec.Name : [];
+  });
+  if (last.length === 0) return steps;
+  return steps.map((step) =>
+    step.stage === 'services' && last.includes(step.name)
+      ? { ...step, goesLast: true }
+      : { ...step, after: step.after?.filter(({ name }) => !last.includes(name)) },
+  );
+}
+
+export const isBeforeLast = ({ stage, goesLast, state }: Step): boolean =>
+  stage === 'services' && !goesLast && state !== 'done';
+
+/** True if the user has gone on from a failed deployment and its migration by promoting it. The last success may be dead then. */
+export function hasPromotedPastMigration(view: ClusterView, stack: string): boolean {
+  const history = historyOf(view, stack);
+  const steps = history
+    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .flatMap((row) => (row.state === 'failed' ? row.steps : []));
+  return (
+    steps.some(({ isJob, hasWritten }) => isJob && hasWritten) &&
+    steps.some(
+      ({ state, rolloutId = '' }) =>
+        state === 'waiting' && findRollout(view, rolloutId)?.state === 'succeeded',
+    )
+  );
+}

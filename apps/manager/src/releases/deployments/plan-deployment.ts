@@ -18,14 +18,26 @@ import {
   type Deployment,
   type Step,
 } from './deployment-table.js';
-import { refuteVersions, type TrafficFault } from './failed-versions.js';
-import { crashesJudgedUntil, failedIfStopped, withDisplacedWarning } from './final-verdict.js';
+import { hasLeftChanges, refuteVersions, type TrafficFault } from './failed-versions.js';
+import {
+  crashesJudgedUntil,
+  failedIfStopped,
+  isStoppedByHand,
+  withDisplacedWarning,
+} from './final-verdict.js';
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, skippedOutage, skippedServices } from './left-out-services.js';
-import { failureBeforePromotion, judgeBothVersions, unpromotedNotes } from './live-site.js';
+import {
+  failureBeforePromotion,
+  hasPromotedPastMigration,
+  isBeforeLast,
+  judgeBothVersions,
+  troubleWhileWaiting,
+  unpromotedNotes,
+} from './live-site.js';
 import { hasReturned, judgeReturn, returnToOldMode, stuckReturn } from './mode-change.js';
 import { withLostWork } from './lost-jobs.js';
 import { withCompletions } from './one-off-services.js';
@@ -147,7 +159,10 @@ export function planDeployment(
       isUndo ? current : [...current, ...skippedServices(input, deployment)],
       earlier.get(routesKey),
     );
-  const unanswered = isAboutToPrune(deployment, judged) ? requestDoubt(judged) : undefined;
+  const unanswered =
+    isAboutToPrune(deployment, judged) || isAboutToDropLast(deployment, judged)
+      ? requestDoubt(judged)
+      : undefined;
   const advanced = deployment.cancel
     ? cancel(transaction, deployment, judged, trafficFault)
     : unanswered
@@ -196,7 +211,9 @@ export function planDeployment(
     outcome.steps = steps.map((step) =>
       withFailedRuns(input.view, withErrorWarning(input, withDisplacedWarning(input.view, step))),
     );
-  const fields: Fields = { steps, state: 'running', ...outcome };
+  const goesOnWaiting = outcome.state === 'waiting' && deployment.state === 'waiting';
+  const reason = goesOnWaiting ? troubleWhileWaiting(input, steps) : undefined;
+  const fields: Fields = { steps, state: 'running', reason, ...outcome };
   if (fields.state === 'succeeded' && !isUndo)
     fields.notes = [...deployment.notes, ...leftOutNotes(input, deployment)];
   // Once another step has failed, failing requests may be only its consequence.
@@ -209,7 +226,11 @@ export function planDeployment(
     isDeepStrictEqual(deployment.steps.map(shown), steps.map(shown));
   const isRecent = Math.abs(input.nowMs - deployment.updatedAtMs) < progressMs;
   const holds = planHolds(transaction.view, { ...deployment, ...fields });
-  if (fields.state === deployment.state && transaction.changes.length + holds.length === 0)
+  if (
+    fields.state === deployment.state &&
+    reason === deployment.reason &&
+    transaction.changes.length + holds.length === 0
+  )
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
   const whyNoUndo = unreached?.isDoubt ? 'the stack may work by now' : unreached?.whyNoUndo;
@@ -268,6 +289,11 @@ function isAboutToPrune({ kind, cancel }: Readonly<Deployment>, steps: readonly 
     steps.every(({ stage, state }) => state === (stage === 'prune' ? 'queued' : 'done'))
   );
 }
+
+const isAboutToDropLast = ({ cancel }: Readonly<Deployment>, steps: readonly Step[]): boolean =>
+  cancel === undefined &&
+  steps.some(({ goesLast }) => goesLast) &&
+  steps.every((step) => (step.goesLast ? step.state === 'queued' : !isBeforeLast(step)));
 
 const isUnsuccessful = ({ state }: Fields): boolean => state === 'failed' || state === 'cancelled';
 const isWatched = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);
@@ -424,10 +450,14 @@ function withUndo(
   const { stack, number } = deployment;
   const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;
   if (to === undefined) return without('Nothing was undone, because no earlier deployment has succeeded.');
-  if (!fields.steps?.some(({ hasWritten }) => hasWritten))
+  if (!steps.some(({ hasWritten }) => hasWritten) && !hasLeftChanges(context.view, deployment))
     return without('Nothing was undone, because no service was changed.');
-  if (fields.steps.some(({ isOverridden }) => isOverridden))
+  if (steps.some((step) => step.isOverridden || isStoppedByHand(context.view, deployment, step)))
     return without('Nothing was undone, because somebody else has changed the stack meanwhile.');
+  if (steps.some(hasFailed) && hasPromotedPastMigration(context.view, stack))
+    return without(
+      `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted.`,
+    );
   const transaction = new Transaction(context);
   transaction.add([ended({ undoneBy: number + 1 })]);
   try {

@@ -15,7 +15,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { isHalted, latestRollout, stableVersion, withImage } from '#libs/orchestrator';
+import { isHalted, isOnTrial, latestRollout, stableVersion, withImage } from '#libs/orchestrator';
 import { documentOf } from '../../api/edge/body.js';
 import { requireInScope, type Named } from '../../api/routing/index.js';
 import { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
@@ -231,8 +231,19 @@ function recordExisting(
     ignored,
   );
   if (!isFirst && changed.length === 0) return [];
-  if (!restored.every((service) => isUp(view, service)))
+  // Beside a canary, the proven version still serves.
+  const isSettled = isFirst || history.at(-1)!.state === 'succeeded';
+  const tested = restored.filter(
+    (service) => isSettled && isOnTrial(service) && stableVersion(view, service),
+  );
+  if (!restored.every((service) => tested.includes(service) || isUp(view, service)))
     return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];
+  const content = withRunningImages(view, withLateCompletions(view, contentOf(view, stack)));
+  const proven = content.services.map((each) =>
+    tested.some(({ spec }) => spec.Name === each.spec.Name)
+      ? lastProven(view, stack, { spec: each.spec, after: [] })
+      : each,
+  );
   addRecord(transaction, view, {
     stack,
     kind: 'existing',
@@ -242,7 +253,7 @@ function recordExisting(
     notes: [],
     steps: [],
     changes: [],
-    content: withRunningImages(view, withLateCompletions(view, contentOf(view, stack))),
+    content: { ...content, services: proven },
   });
   return [];
 }

@@ -44,6 +44,8 @@ import { writtenBy } from './data-history.js';
 import { lingeringWriters, requireWritersInTurn, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp, mayRunAgain } from './judge-service.js';
+import { withUntestedLast } from './live-site.js';
+import { withManualChanges } from './manual-changes.js';
 import { mountNotes } from './mount-notes.js';
 import {
   completionOf,
@@ -58,13 +60,22 @@ import type { Submission } from './plan-submission.js';
 import type { Requests } from './request-outcome.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
-import { contentOf, differencesOf, isPartOf, isSameSpec, loginOf, runsOnce } from './stack-content.js';
+import {
+  contentOf,
+  differencesOf,
+  isPartOf,
+  isSameSpec,
+  loginOf,
+  runsOnce,
+  stateIdOf,
+} from './stack-content.js';
 import { Transaction } from './transaction.js';
 import { leadsForward, withUndoOrder } from './undo-order.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
 
 export interface UndoRequest extends Origin {
   to?: number;
+  stateId?: string;
   message?: string;
   withData?: boolean;
   leaderNowMs?: number | undefined;
@@ -84,6 +95,11 @@ export function planUndo(
 ): Undo {
   const { view: before } = context;
   requireTurn(before, stack, request);
+  if (request.stateId !== undefined && request.stateId !== stateIdOf(before, stack))
+    throw new EnxameError(
+      'conflict',
+      `a service of ${stack} was changed after the plan was made. Nothing was undone. Try again`,
+    );
   if (!request.withData) requireWholeData(before, stack);
   const target = undoTarget(before, stack, request.to);
   const since = historyOf(before, stack).filter(({ number }) => number > target.number);
@@ -134,6 +150,11 @@ export function planUndo(
       ...service,
       spec: specToRestore(withoutJobs.view, withoutStopped(view, service.spec, content), networkIds, jobs),
     }))
+    .map((service) =>
+      request.cause
+        ? { ...service, spec: withManualChanges(view, service.spec, [target, ...since]) }
+        : service,
+    )
     .map((service) => withRecordedImage(view, service, restoredVolumes));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = [
@@ -186,7 +207,8 @@ export function planUndo(
       services,
     );
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
-  const steps = stepsFor(services);
+  const hasMigrated = request.cause !== undefined && notes.some((note) => note.startsWith('Job '));
+  const steps = hasMigrated ? withUntestedLast(view, stepsFor(services), services) : stepsFor(services);
   requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps);
   const ofMounts = mountNotes(view, steps, services, restoredVolumes);

@@ -2,8 +2,9 @@
  * Holds back what depends on a version that awaits its promotion. The old version still takes the requests then, and the
  * new one may never go live. Pure.
  */
-import { rolloutSettings } from '#libs/orchestrator';
-import type { Deployment, Step } from './deployment-table.js';
+import type { ClusterView } from '#libs/model';
+import { latestRollout, rolloutSettings } from '#libs/orchestrator';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
 
 /**
  * The steps that must be promoted and finish before `step` starts. An update that awaits a promotion itself starts at
@@ -28,4 +29,26 @@ export function awaitedPromotions(
       if (isRequired) needed.add(steps.find((each) => each.stage === 'services' && each.name === name)!);
   needed.delete(step);
   return [...needed].filter((other) => other.state !== 'done' && other.state !== 'ready' && isManual(other));
+}
+
+/**
+ * True while the version that a failed deployment left waiting has been promoted, but is not proven yet. An update would
+ * send the visitors back to the old version, which a migration may have broken.
+ */
+export function awaitsPromotedVersion(
+  view: ClusterView,
+  { kind, stack }: Readonly<Deployment>,
+  { name, action }: Step,
+): boolean {
+  const service = kind === 'deploy' && action === 'update' ? view.serviceByName(name) : undefined;
+  if (service?.rollout === undefined) return false;
+  const { promotedBy, phase } = service.rollout;
+  const { id, state } = latestRollout(view, service);
+  return (
+    state === 'running' &&
+    (promotedBy !== undefined || phase !== 'waiting') &&
+    historyOf(view, stack).some(({ steps }) =>
+      steps.some((step) => step.rolloutId === id && step.state === 'waiting'),
+    )
+  );
 }

@@ -99,3 +99,11 @@ export function isSameContent(view: ClusterView, a: StackContent, b: StackConten
     })
   );
 }
+
+/** Changes with any spec of the stack, except for autoscaled replicas. It does not depend on values, which may be secret. */
+export function stateIdOf(view: ClusterView, stack: string): string {
+  const parts = servicesOf(view, stack).map(({ id, revisionId, release, spec }) =>
+    JSON.stringify([id, revisionId, release?.number, serviceLabels.scale.range.isSetOn(spec) || spec.Mode]),
+  );
+  return createHash('sha256').update(parts.sort().join()).digest('base64url').slice(0, 22);
+}

@@ -6,12 +6,14 @@ import { dependenciesOf, findDependency, isWorker } from '#libs/orchestrator';
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
 import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
-import { awaitedPromotions } from './promotion-order.js';
+import { isBeforeLast } from './live-site.js';
+import { awaitedPromotions, awaitsPromotedVersion } from './promotion-order.js';
 import { failureBeforePruning } from './route-outcome.js';
 import { handsOverSite } from './site-handover.js';
 import { awaitsProof } from './undo-order.js';
 
 const standbyWait = 'a standby to take over';
+const promotedWait = 'a promoted version to be proven (promote it again to skip its step time)';
 const drainWait = 'the old tasks of its dependents to exit';
 export const jobWait = 'its running task to end';
 const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
@@ -61,6 +63,10 @@ export function awaitedBy(
     return ['the gateway'];
   if (awaitsEarlierRun(view, step)) return [jobWait];
   if (awaitsStandby(view, deployment, step)) return [standbyWait];
+  if (step.goesLast && steps.some(isBeforeLast)) return ['the other services'];
+  // A migration waits too, because it may break the version that serves meanwhile.
+  const concerned = step.isJob && step.action !== 'keep' ? steps : [step];
+  if (concerned.some((each) => awaitsPromotedVersion(view, deployment, each))) return [promotedWait];
   const giver = portGiver(deployment, step, before, view);
   if (giver !== undefined) return [`${giver.name} to release its port`];
   const unpromoted = awaitedPromotions(deployment, step, steps);
@@ -168,6 +174,8 @@ export function isUnderWay(
   if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
   return steps.some((step) => {
     const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
-    return awaited?.length === 0 || [jobWait, standbyWait, drainWait].includes(awaited?.[0] ?? '');
+    return (
+      awaited?.length === 0 || [jobWait, standbyWait, promotedWait, drainWait].includes(awaited?.[0] ?? '')
+    );
   });
 }

@@ -8,11 +8,12 @@ import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#l
 import { placementLabelRule } from '#libs/scheduler';
 import { scaleRouteRule } from '../../../scheduling/autoscaling/label-rules.js';
 import { certificateRule } from '../../../traffic/certificates/own-certificate.js';
-import { lingeringWriterRule } from '../exclusive-volumes.js';
+import { lingeringWriterRule, repairRule } from '../exclusive-volumes.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import {
   addedVolumeRule,
+  boundVolumeRule,
   failoverRule,
   sharedFailoverRule,
   sharedStandbyRule,
@@ -45,6 +46,7 @@ export const specRules: readonly ServiceRule[] = [
   failoverRule,
   sharedFailoverRule,
   addedVolumeRule,
+  boundVolumeRule,
   placementLabelRule,
   ambiguousNameRule,
   watchedVersionRule,
@@ -61,4 +63,5 @@ export const claimRules: readonly ServiceRule[] = [
   dependencyRule,
   volumeRule,
   lingeringWriterRule,
+  repairRule,
 ];
