@@ -236,6 +236,7 @@ class ShimRuntime implements ContainerRuntime {
   #world(): ContainerWorld {
     const { clock, cgroupParent, launcherPath, resolverSocket, routeTable } = this.#options;
     return {
+      stateDir: this.#options.stateDir,
       disk: this.#disk,
       launcher: this.#launcher,
       volumeMounts: this.#volumeMounts,

@@ -10,7 +10,14 @@ export { joinBackupCgroup } from './cgroup/backup-cgroup.js';
 export { BuildCgroup } from './cgroup/build-cgroup.js';
 export { hasMemoryController, memoryControllerAdvice } from './cgroup/memory-controller.js';
 export type { BlockCount } from './cgroup/usage.js';
-export { mountedPaths, mountsBelow, requireAnswers } from './volumes/mounted-paths.js';
+export {
+  containsPath,
+  mountedPaths,
+  mountsBelow,
+  originOf,
+  readMounts,
+  requireAnswers,
+} from './volumes/mounted-paths.js';
 export { folderSize } from './files/folder-size.js';
 export { signalNumber } from './plan/signals.js';
 export { externalRuntimes, nameRuntimes } from './external-runtimes.js';

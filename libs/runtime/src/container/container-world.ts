@@ -12,6 +12,7 @@ import type { Node } from './node-facts.js';
 import type { WriteGate } from './write-gate.js';
 
 export interface ContainerWorld {
+  stateDir: string;
   disk: ContainerDisk;
   launcher: LauncherClient;
   volumeMounts: VolumeMounts;

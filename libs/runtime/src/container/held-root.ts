@@ -13,6 +13,7 @@ import { createShimClient, type ShimClient } from '../launcher/shim-client.js';
 import { planHeldRoot, planRunningRoot, runningRoot } from '../plan/held-root-plan.js';
 import type { ContainerConfig } from '../contract.js';
 import type { UserNamespace } from '../sandbox/user-namespace.js';
+import { requireVolumesHere } from '../volumes/bound-volumes.js';
 import type { ContainerWorld } from './container-world.js';
 import { prepareMounts } from './launch-inputs.js';
 import { prepareNames } from './names.js';
@@ -64,6 +65,10 @@ export async function withHeldRoot<T>(
     if (view === 'whole') {
       if (isNew) prepareNames(config, paths, undefined);
       // Files can be copied into a container before its first start, so prepare the mounts that it will have then.
+      await requireVolumesHere(
+        { mounts: config.mounts.filter(({ type }) => type === 'bind') },
+        world.stateDir,
+      );
       await prepareMounts(config);
       await world.volumeMounts.take(user, config.mounts);
     }

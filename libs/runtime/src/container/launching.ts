@@ -8,6 +8,7 @@ import { planLaunch, type ContainerPaths } from '../plan/container-plan.js';
 import type { SharedPlaces } from '../plan/mounts.js';
 import type { ContainerConfig, ContainerExit, RunOptions } from '../contract.js';
 import { prepareAppArmor } from '../sandbox/app-armor.js';
+import { requireVolumesHere } from '../volumes/bound-volumes.js';
 import type { AttachQueue } from './attach-queue.js';
 import { cgroupParentOf } from './container-cgroup.js';
 import type { ContainerWorld } from './container-world.js';
@@ -64,6 +65,7 @@ export async function launchContainer(options: {
     });
     plan = await withRuntime(world, config, paths, plan);
     if (world.node().facts.appArmor) await prepareAppArmor(config);
+    await requireVolumesHere(config, world.stateDir);
     await prepareMounts(config);
     await world.volumeMounts.take(config.id, config.mounts);
   } catch (error) {

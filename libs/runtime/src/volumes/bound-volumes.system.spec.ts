@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerMount } from '../contract.js';
-import { volumesReachedBy, withBoundVolumes } from './bound-volumes.js';
+import { requireVolumesHere, volumesReachedBy, withBoundVolumes } from './bound-volumes.js';
+import { createVolumeStore } from './volume-store.js';
 
 describe('the volume that a host path leads into', () => {
   let cwd = '';
@@ -15,10 +16,26 @@ describe('the volume that a host path leads into', () => {
       cwd,
     });
     execSync('mount --bind disk/db/_data export && mount --bind b disk/mounted/_data', { cwd });
+    execSync('mkdir c a/media && mount --bind c a/media', { cwd });
   });
   after(() => {
-    execSync('umount export disk/mounted/_data', { cwd });
+    execSync('umount a/media export disk/mounted/_data', { cwd });
     rmSync(cwd, { recursive: true });
+  });
+
+  it('must still be here for a start', async () => {
+    const volumes = createVolumeStore({ stateDir: cwd, nowMs: Date.now, usedBy: () => [] });
+    const { source } = await volumes.create({ name: 'files' });
+    const config = await withBoundVolumes(
+      { mounts: [{ type: 'bind', source: `${source}/new` }] as ContainerMount[] },
+      cwd,
+    );
+    const refusal = () => requireVolumesHere(config, cwd).catch(String);
+    expect(await refusal()).to.equal(undefined);
+    await volumes.note('files', { movedTo: 'node-2', isClosed: true });
+    expect(await refusal()).to.contain('volume files is not on this node');
+    await volumes.remove('files');
+    expect(await refusal()).to.contain('volume files is not on this node');
   });
 
   const cases = {
@@ -30,6 +47,7 @@ describe('the volume that a host path leads into', () => {
     'export/wal': ['db'],
     a: ['linked'],
     b: ['mounted'],
+    c: ['linked'],
     volumes: [],
     'backup/volumes/db/_data': [],
   };

@@ -1,9 +1,12 @@
 /** A container can reach a volume by a host path too. It must then stop, pause and be fenced like the volume's other users. */
 import { kindOf } from '#libs/files';
-import { readdir, readlink, realpath } from 'node:fs/promises';
+import { EnxameError } from '#libs/model';
+import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import type { ContainerConfig, ContainerMount } from '../contract.js';
-import { readMounts } from './mounted-paths.js';
+import { containsPath, originOf, readMounts } from './mounted-paths.js';
+import type { LocalVolume } from './volume-options.js';
+import { recordFile } from './volume-store.js';
 
 const answerMs = 1_000;
 
@@ -33,16 +36,34 @@ export async function withBoundVolumes<T extends Pick<ContainerConfig, 'mounts'>
   return { ...config, mounts: await Promise.all(mounts) };
 }
 
+/** Once a volume has moved, no start may use its old copy or create its directory anew, not even by a restart policy. */
+export async function requireVolumesHere(
+  { mounts }: Pick<ContainerConfig, 'mounts'>,
+  stateDir: string,
+): Promise<void> {
+  for (const mount of mounts)
+    for (const name of volumesReachedBy(mount)) {
+      const folder = join(stateDir, 'volumes', name);
+      const record: Partial<LocalVolume> = await readFile(join(folder, recordFile), 'utf8')
+        .then(JSON.parse)
+        .catch(() => ({}));
+      const isOld = record.name === name && record.notes?.isClosed && record.notes.movedTo !== undefined;
+      const isGone =
+        mount.type === 'bind' &&
+        (await kindOf(folder)) === 'missing' &&
+        (await kindOf(mount.source)) === 'missing';
+      if (isOld || isGone)
+        throw new EnxameError(
+          'conflict',
+          `cannot mount ${mount.target}: the data of volume ${name} is not on this node. See "enxame volume ls"`,
+        );
+    }
+}
+
 /** Links and mounts give a directory several paths, so this compares places on the disks. */
 async function findElsewhere(root: string, source: string): Promise<string | undefined> {
   const [mounts, directory] = [await readMounts(), await resolved(root)];
-  const placeOf = (path: string): string => {
-    const { target, origin } = mounts
-      .filter((each) => contains(each.target, path))
-      .sort((a, b) => a.target.length - b.target.length)
-      .at(-1) ?? { target: '/', origin: '/' };
-    return join(origin, relative(target, path));
-  };
+  const placeOf = (path: string): string => originOf(mounts, path);
   const path = await resolved(source);
   const place = placeOf(path);
   const found = nameIn(directory, path) ?? nameIn(placeOf(directory), place);
@@ -55,15 +76,14 @@ async function findElsewhere(root: string, source: string): Promise<string | und
     const data = join(directory, name, '_data');
     const isMounted = mounts.some(({ target }) => target === data);
     const link = isMounted ? undefined : await readlink(data).catch(() => undefined);
-    return (isMounted || link) && contains(placeOf(link ? await resolved(data) : data), place)
-      ? name
-      : undefined;
+    const top = link ? await resolved(data) : data;
+    const parts = mounts.flatMap(({ target, origin, isWritable }) =>
+      isWritable && containsPath(top, target) ? origin : [],
+    );
+    return [placeOf(top), ...parts].some((each) => containsPath(each, place)) ? name : undefined;
   });
   return (await Promise.all(owners)).find(Boolean);
 }
-
-const contains = (outer: string, inner: string): boolean =>
-  `${inner}/`.startsWith(outer.replace(/\/*$/, '/'));
 
 const nameIn = (root: string, path: string): string | undefined =>
   /^[^./][^/]*/.exec(relative(root, path))?.[0];

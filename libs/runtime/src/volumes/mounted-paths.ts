@@ -1,20 +1,31 @@
 /** The node's mount points. */
 import { requireAnswer } from '#libs/files';
 import { readFile, realpath } from 'node:fs/promises';
+import { join, relative } from 'node:path';
 
 /** In the order they were mounted. */
 export const mountedPaths = async (): Promise<Set<string>> =>
   new Set((await readMounts()).map(({ target }) => target));
 
-/** `origin` is the device's number, followed by the mounted directory's path on it. */
-export async function readMounts(): Promise<{ target: string; origin: string }[]> {
-  const lines = (await readFile('/proc/self/mountinfo', 'utf8')).split('\n');
+interface Mount {
+  target: string;
+  /** The device's number, followed by the mounted directory's path on it. */
+  origin: string;
+  isWritable: boolean;
+}
+
+export async function readMounts(pid = 'self'): Promise<Mount[]> {
+  const lines = (await readFile(`/proc/${pid}/mountinfo`, 'utf8')).split('\n');
   // mountinfo writes spaces and similar characters as octal escapes.
   const plain = (path: string): string =>
     path.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
   return lines.filter(Boolean).map((line) => {
-    const [, , device, root = '', target = ''] = line.split(' ');
-    return { target: plain(target), origin: `/${device}${plain(root)}` };
+    const [, , device, root = '', target = '', options = ''] = line.split(' ');
+    return {
+      target: plain(target),
+      origin: `/${device}${plain(root)}`,
+      isWritable: options.startsWith('rw'),
+    };
   });
 }
 
@@ -26,4 +37,17 @@ export async function requireAnswers(directory: string, waitMs?: number): Promis
   if ((await requireAnswer(directory, waitMs)) !== 'directory') return;
   const mounts = await mountsBelow(await realpath(directory).catch(() => directory));
   await Promise.all(mounts.map((path) => requireAnswer(path, waitMs)));
+}
+
+export const containsPath = (outer: string, inner: string): boolean =>
+  `${inner}/`.startsWith(outer.replace(/\/*$/, '/'));
+
+/** Where a path without links is on its disk, in the form of a mount's `origin`. */
+export function originOf(mounts: readonly Mount[], path: string): string {
+  const { target = '/', origin = '/' } =
+    mounts
+      .filter((each) => containsPath(each.target, path))
+      .sort((a, b) => a.target.length - b.target.length)
+      .at(-1) ?? {};
+  return join(origin, relative(target, path));
 }

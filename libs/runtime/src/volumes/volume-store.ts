@@ -69,7 +69,7 @@ const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 const nameLengthMax = 200;
 const scratchUses = ['snapshots', 'drills', 'standbys'] as const;
 const sizeWaitMs = 3_000;
-const recordFile = 'volume.json';
+export const recordFile = 'volume.json';
 
 export function createVolumeStore(options: {
   stateDir: string;

@@ -251,7 +251,8 @@ export class StandbyJobs {
       copiedVolumes: originals,
       maxPauseMs: group.maxPauseMs,
       keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
-      isLast: kind === 'last',
+      // A container that keeps being restarted must not hold the volumes on a failed disk.
+      isLast: kind === 'last' && !promotions.rows(store.view()).get(standbyId)?.diskFault,
     }).catch(async (error: unknown) => {
       if (errorCodeOf(error) === 'not-found' || isDiskFailure(describeError(error))) await refuseLoss();
       throw error;
@@ -334,7 +335,7 @@ export class StandbyJobs {
       const isShuttingDown = (): boolean => store.view().nodes.get(from.id)?.status.stopping !== undefined;
       // Even if the handover is refused, this copy may be all that is left of a machine that shuts down.
       const sendsFirst = isShuttingDown();
-      const { cause, isReturn } = promotions.rows(store.view()).get(job.standbyId) ?? {};
+      const { cause, isReturn, diskFault } = promotions.rows(store.view()).get(job.standbyId) ?? {};
       if (sendsFirst) await catchUp();
       else if (
         cause === 'drain' ||
@@ -342,7 +343,9 @@ export class StandbyJobs {
         (group.maxLossMs !== undefined && this.#rowOf(job).copy?.readOnlyVolume)
       )
         this.#stops.requireTurn(job.standbyId);
-      for (const node of [from, to])
+      // On a failed disk the services are down already, so other containers are killed rather than waited for.
+      const killOthers = async () => diskFault && this.#killUsers(job, group.volumes, signal);
+      for (const node of diskFault ? [to] : [from, to])
         for (const name of group.volumes)
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume, group.services);
       const imageError = await this.#pullImages(group, to, signal);
@@ -357,8 +360,10 @@ export class StandbyJobs {
         if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
       });
       await this.#stops.attempt(job.standbyId, async () => {
+        await killOthers();
         const lastRound = await this.#sendRound(job, 'last', signal);
         await sendAnonymousVolumes(nodes, store.view(), job, signal);
+        await killOthers();
         await this.#promote(job, lock, group.volumes, { lastRound });
       });
     });
@@ -381,15 +386,22 @@ export class StandbyJobs {
     return this.#hold(volumes, cancelled, async (lock) => {
       // The copy would age during the tasks' grace period. An older node cannot kill them, and stops them as usual.
       await lock.stopTasks([job.from, job.to], async () => {
-        const signal = AbortSignal.any([lock.signal, AbortSignal.timeout(leaseCheckMs)]);
-        const call = { node: job.from, method: 'POST', path: `/${job.standbyId}/standby/kill`, signal };
-        if (promotion.isDataMissing)
-          await this.#deps.nodes.ask({ ...call, body: { volumes } }).catch(() => undefined);
+        if (promotion.isDataMissing) await this.#killUsers(job, volumes, lock.signal);
       });
       while (hasEndpoint()) await sleep(pollMs, lock.signal);
       await disownAnonymousVolumes(this.#deps.nodes, store.view(), { volumes, to: job.to }, lock.signal);
       await this.#promote(job, lock, volumes, { endedLeaseId: lease?.id });
     });
+  }
+
+  async #killUsers(
+    { standbyId, from }: Round | JobOf<'failover'>,
+    volumes: readonly string[],
+    cancelled: AbortSignal,
+  ): Promise<void> {
+    const signal = AbortSignal.any([cancelled, AbortSignal.timeout(leaseCheckMs)]);
+    const call = { node: from, method: 'POST', path: `/${standbyId}/standby/kill`, signal };
+    await this.#deps.nodes.ask({ ...call, body: { volumes } }).catch(() => undefined);
   }
 
   async #checkAge({ standbyId, to }: Pick<NodeJob, 'standbyId' | 'to'>, signal: AbortSignal): Promise<void> {

@@ -7,7 +7,7 @@ import { placeOf } from './docker-paths.js';
 describe("mapping of Docker's paths to this node's", () => {
   const stateDir = mkdtempSync(join(tmpdir(), 'enxame-places-'));
   const api = { socket: '/run/x.sock', socketOfContainers: '/run/x/api/docker.sock' };
-  before(() => mkdirSync(join(stateDir, 'volumes')));
+  before(() => mkdirSync(join(stateDir, 'volumes/v/_data'), { recursive: true }));
   after(() => rmSync(stateDir, { recursive: true }));
 
   const socket = { source: api.socketOfContainers, isRemade: true };
@@ -19,6 +19,10 @@ describe("mapping of Docker's paths to this node's", () => {
     ['/var/lib/docker/volumes', { source: join(stateDir, 'volumes'), shown: '/var/lib/docker/volumes' }],
     ['/var/lib/docker/swarm', { source: '/var/lib/docker/swarm' }],
     ['/var/lib/docker-compose', { source: '/var/lib/docker-compose' }],
+    [
+      '/var/lib/docker/volumes/v/_data/new',
+      { source: join(stateDir, 'volumes/v/_data/new'), shown: '/var/lib/docker/volumes/v/_data/new' },
+    ],
     ['/srv', { source: '/srv' }],
   ];
   for (const [path, expected] of table) {

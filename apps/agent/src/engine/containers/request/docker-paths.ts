@@ -33,5 +33,8 @@ export function placeOf(
     return { source: api.socketOfContainers, shown: path, isRemade: true };
   if (path !== dockerRoot && !path.startsWith(`${dockerRoot}/`)) return { source: path };
   const own = join(stateDir, path.slice(dockerRoot.length));
-  return existsSync(own) ? { source: own, shown: path } : { source: path };
+  // A new directory in one of this node's volumes belongs there too.
+  const volume = /^\/volumes\/[^/]+\/_data\//.exec(path.slice(dockerRoot.length))?.[0];
+  const isNew = volume !== undefined && !existsSync(path) && existsSync(join(stateDir, volume));
+  return existsSync(own) || isNew ? { source: own, shown: path } : { source: path };
 }

@@ -44,6 +44,8 @@ interface Machine {
   copies: Map<string, { complete?: Volumes; received?: Volumes; isPromoted?: true }>;
   freeBytes: number;
   witness: Witness;
+  /** Running containers that are no tasks, and mount all volumes. */
+  containers?: string[];
 }
 
 export const names = ['rows', 'uploads'];
@@ -95,9 +97,10 @@ export class StandbyWorld {
         this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
       facts: (node, name, signal) =>
         this.#call(node, 'facts', signal, () => {
-          const { volumes, freeBytes } = this.machines.get(node.id)!;
+          const { volumes, freeBytes, containers = [] } = this.machines.get(node.id)!;
+          const users = containers.map((each) => ({ name: each, isRunning: true }));
           const { createdAtMs, promotedFrom: moveId } = volumes.get(name) ?? {};
-          const facts = { name, driver: 'local', isLocal: true, users: [], labels: {}, isEmpty: false };
+          const facts = { name, driver: 'local', isLocal: true, users, labels: {}, isEmpty: false };
           return {
             freeBytes,
             ...(createdAtMs && { volume: { ...facts, diskBytes: volumeBytes, createdAtMs, moveId } }),
@@ -411,7 +414,7 @@ export class StandbyWorld {
         ticket: '',
         volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
       };
-    if (step === 'kill') return null;
+    if (step === 'kill') return (this.machines.get(node.id)!.containers = []);
     if (step === 'age')
       return {
         ageMs: this.world.nowMs - (this.#committedAtMs.get(id) ?? this.world.nowMs),
