@@ -62,9 +62,12 @@ export function isUnreleased(view: ClusterView, stack: string, service: Readonly
 }
 
 /** True if the deployment repeats an unsuccessful one, whose changes are still live. */
-export function hasLeftChanges(view: ClusterView, { stack, steps }: Readonly<Deployment>): boolean {
-  return steps.some(({ action, isJob, name }) => {
-    const service = action === 'keep' && !isJob ? view.serviceByName(name) : undefined;
-    return service !== undefined && isUnreleased(view, stack, service);
-  });
+export function hasLeftChanges(view: ClusterView, { stack }: Readonly<Deployment>): boolean {
+  const history = historyOf(view, stack);
+  return history
+    .slice(history.findLastIndex(({ state, kind }) => state === 'succeeded' || kind === 'undo') + 1)
+    .flatMap(({ steps }) => steps)
+    .some(
+      ({ hasWritten, isJob, state }) => hasWritten && !isJob && ['done', 'waiting', 'failed'].includes(state),
+    );
 }

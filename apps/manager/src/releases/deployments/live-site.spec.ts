@@ -53,6 +53,9 @@ describe('a release whose back end goes live before its site', () => {
     let answer: Answer = 'error';
     stage.visitors = new Visitors(4, () => answer);
     expect(reasonAfter('run 10')).to.contain('requests to service shop_web have failed');
+    answer = 'avoided';
+    stage.visitors = new Visitors(4, () => answer);
+    expect(reasonAfter('new-leader', 'run 10')).to.contain('have failed');
     answer = 'ok';
     expect(reasonAfter('crash api', 'run 30')).to.equal(undefined);
     expect(reasonAfter('crash api', 'run 30')).to.contain('shop_api keeps crashing');
@@ -150,6 +153,22 @@ describe('a release whose back end goes live before its site', () => {
     expect(play(deploy('crash'), 'run 90', 'show'))
       .to.contain('a later version was promoted')
       .and.contain('web: demo:2 running');
+  });
+
+  it('leaves the back end on its migrated data if only the waiting site is rolled back by hand', () => {
+    start('manual');
+    play('deploy m:done,job api:3,after=m web:2,site,after=api,manual on-failure=rollback', 'run 90');
+    expect(play('rollback web', 'run 90', 'show'))
+      .to.contain('Nothing else was undone')
+      .and.contain('api: demo:3 running');
+  });
+
+  it('is undone by a retry if it has stopped the back end', () => {
+    start('manual');
+    const line = 'deploy api:1,replicas=0 web:1,site,manual';
+    stage.visitors = new Visitors(4, (_web, api) => (api === '' ? 'error' : 'ok'));
+    expect(play('run 10', line, 'run 90')).to.contain('Deployment 2 of shop failed');
+    expect(play(`${line} on-failure=rollback`, 'run 120', 'show')).to.contain('api: demo:1 running');
   });
 
   it('fails before the promotion if the old version keeps crashing', () => {

@@ -17,7 +17,7 @@ import { doubtAbout, replicasOf } from './final-verdict.js';
 import type { Verdict } from './judge-service.js';
 import { completionOf } from './one-off-services.js';
 import { requestFailure, uncountedRequests, type RequestInput } from './request-outcome.js';
-import { hasRecovered, shares, whyBroken, whyHanging } from './request-shares.js';
+import { hasRecovered, hasSuccess, shares, whyBroken, whyHanging } from './request-shares.js';
 import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js';
 
 /** As long as an unchanged service gets to recover. */
@@ -72,6 +72,7 @@ export function failureBeforePromotion(
 export function troubleWhileWaiting(
   { view, nowMs, requests }: RequestInput,
   steps: readonly Step[],
+  earlier: string | undefined,
 ): string | undefined {
   for (const step of steps) {
     if (step.stage !== 'services' || step.isJob) continue;
@@ -90,8 +91,10 @@ export function troubleWhileWaiting(
     const counted = requests?.of(view, service, nowMs);
     if (counted === undefined) continue;
     const isBroken = whyBroken(service, counted, shares.failure) && !hasRecovered(counted.recent);
-    if (isBroken || whyHanging(service, counted, counted.recent))
-      return `the latest requests to service ${step.name} have failed. ${advice}`;
+    const failing = `the latest requests to service ${step.name} have failed. ${advice}`;
+    // A new leader has no counts, which does not show that the errors are over.
+    const isUnrefuted = earlier === failing && !hasSuccess(counted.recent);
+    if (isBroken || isUnrefuted || whyHanging(service, counted, counted.recent)) return failing;
   }
   return undefined;
 }
@@ -207,5 +210,17 @@ export function hasPromotedPastMigration(view: ClusterView, stack: string): bool
       ({ state, rolloutId = '' }) =>
         state === 'waiting' && findRollout(view, rolloutId)?.state === 'succeeded',
     )
+  );
+}
+
+/** True if a user has aborted one rollout after a migration. That does not ask for old code on the new schema elsewhere. */
+export function isAbortedPastMigration(view: ClusterView, steps: readonly Step[]): boolean {
+  const returned = servicesOf(
+    view,
+    steps.filter(({ state }) => state === 'rolled-back'),
+  );
+  return (
+    steps.some(({ isJob, hasWritten }) => isJob && hasWritten) &&
+    returned.some((service) => /^(aborted|rolled back) by /.test(latestRollout(view, service).cause ?? ''))
   );
 }

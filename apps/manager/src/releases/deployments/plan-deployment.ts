@@ -33,6 +33,7 @@ import { leftOutNotes, skippedOutage, skippedServices } from './left-out-service
 import {
   failureBeforePromotion,
   hasPromotedPastMigration,
+  isAbortedPastMigration,
   isBeforeLast,
   judgeBothVersions,
   troubleWhileWaiting,
@@ -212,7 +213,7 @@ export function planDeployment(
       withFailedRuns(input.view, withErrorWarning(input, withDisplacedWarning(input.view, step))),
     );
   const goesOnWaiting = outcome.state === 'waiting' && deployment.state === 'waiting';
-  const reason = goesOnWaiting ? troubleWhileWaiting(input, steps) : undefined;
+  const reason = goesOnWaiting ? troubleWhileWaiting(input, steps, deployment.reason) : undefined;
   const fields: Fields = { steps, state: 'running', reason, ...outcome };
   if (fields.state === 'succeeded' && !isUndo)
     fields.notes = [...deployment.notes, ...leftOutNotes(input, deployment)];
@@ -454,6 +455,10 @@ function withUndo(
     return without('Nothing was undone, because no service was changed.');
   if (steps.some((step) => step.isOverridden || isStoppedByHand(context.view, deployment, step)))
     return without('Nothing was undone, because somebody else has changed the stack meanwhile.');
+  if (isAbortedPastMigration(context.view, steps))
+    return without(
+      'Nothing else was undone, because the rollout was aborted by hand, and the data stays migrated.',
+    );
   if (steps.some(hasFailed) && hasPromotedPastMigration(context.view, stack))
     return without(
       `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted.`,
