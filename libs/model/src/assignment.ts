@@ -319,3 +319,6 @@ export interface TaskStatusReport {
   taskId: TaskId;
   status: TaskStatus;
 }
+
+/** In `otherPorts`, if no node could say where the old tasks listen. Any open port satisfies it. */
+export const anyPort = 0;

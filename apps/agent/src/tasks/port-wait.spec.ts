@@ -25,6 +25,14 @@ describe("the wait for a new task's ports", () => {
       ],
     ],
     [
+      'ends with any port, if the old ones are unknown',
+      { otherPorts: [0] },
+      [
+        [1, [], 'waiting'],
+        [2, [5432], 'ready'],
+      ],
+    ],
+    [
       'is short for a port that a new version has dropped',
       { entryPorts: [80], otherPorts: [9090] },
       [

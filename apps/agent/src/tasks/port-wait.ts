@@ -1,5 +1,6 @@
 /** Decides when a task may join the tasks that already serve. Pure. */
 import {
+  anyPort,
   formatDuration,
   reachablePorts,
   strayPorts,
@@ -96,7 +97,8 @@ export class PortWait {
   }
 
   judge(open: readonly number[], waitedMs: number): PortVerdict {
-    const closed = (ports: readonly number[]): number[] => ports.filter((port) => !open.includes(port));
+    const closed = (ports: readonly number[]): number[] =>
+      ports.filter((port) => (port === anyPort ? open.length === 0 : !open.includes(port)));
     const { entryPorts, otherPorts, failsAfterMs } = this.#ports;
     const [entries, others] = [closed(entryPorts), closed(otherPorts)];
     const required = failsAfterMs > 0 ? this.#missing(open) : [];
@@ -114,5 +116,6 @@ export class PortWait {
 }
 
 function named(ports: readonly number[]): string {
+  if (ports.includes(anyPort)) return 'a port';
   return `${ports.length === 1 ? 'port' : 'ports'} ${ports.join(', ')}`;
 }

@@ -4,6 +4,7 @@
  */
 import {
   answeredKey,
+  anyPort,
   isWanted,
   reachablePorts,
   type AwaitedPorts,
@@ -86,6 +87,9 @@ export class PortAdviser {
     });
     // A version that has failed may have opened ports that the one before it never had.
     const followsFailure = isUpdate && kind === 'rollback' && service.previousSpec === undefined;
+    // A back end has no entry port, and would take connections at once while its peer's agent restarts.
+    const isUnknown = task.cause === 'update' && model.open === undefined && task.networks.length > 0;
+    if (isUnknown && entryPorts.length === 0) others.push(anyPort);
     return {
       entryPorts,
       otherPorts: followsFailure && entryPorts.length > 0 ? [] : others,
