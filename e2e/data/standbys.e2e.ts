@@ -142,6 +142,10 @@ describe('a database with a standby', function () {
     await docker(`node update --availability active node-${old}`);
     await untilStandby('ready', Date.now());
     expect([home, standby]).to.deep.equal([5 - old, old]);
+    for (const source of ['data', '/var/lib/docker/volumes/data/_data'])
+      expect(await docker(`create -v ${source}:/d enxame/postgres:1`, old).catch(String)).to.contain(
+        'has left this node',
+      );
     expect(await docker('volume ls -q', old)).to.match(/^[0-9a-f]{64}\s*$/);
     expect(readFileSync(await inAnonymousVolume(), 'utf8')).to.equal('kept');
   });

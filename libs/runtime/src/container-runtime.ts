@@ -53,7 +53,7 @@ import type {
   StopOptions,
 } from './contract.js';
 import { NodePlugins } from './plugins/node-plugins.js';
-import { withBoundVolumes } from './volumes/bound-volumes.js';
+import { layoutOf, withBoundVolumes } from './volumes/bound-volumes.js';
 import { VolumeMounts } from './volumes/volume-mounts.js';
 
 const adoptionsAtOnce = 64;
@@ -65,6 +65,8 @@ export function createContainerRuntime(options: ContainerRuntimeOptions): Contai
 }
 
 class ShimRuntime implements ContainerRuntime {
+  /** By directory, for the volumes that are not plain. */
+  readonly #layouts = new Map<string, string>();
   readonly fences: Fences;
   readonly #options: ContainerRuntimeOptions;
   readonly #disk: ContainerDisk;
@@ -295,11 +297,23 @@ class ShimRuntime implements ContainerRuntime {
     return this.#find(id).unpause();
   }
 
-  freezeWriters<T>(
+  /** A directory that containers already use may be mounted into a volume later. */
+  async #followLayout(directory: string): Promise<void> {
+    const layout = await layoutOf(directory);
+    if (layout === (this.#layouts.get(directory) ?? '')) return;
+    for (const { kept } of this.#containers.values()) {
+      const { mounts } = await withBoundVolumes(kept.now.config, this.#options.stateDir);
+      kept.change({ ...kept.now, config: { ...kept.now.config, mounts } });
+    }
+    this.#layouts.set(directory, layout);
+  }
+
+  async freezeWriters<T>(
     request: FreezeRequest,
     work: (thawed: AbortSignal) => Promise<T>,
   ): Promise<{ result: T; pauseMs: number }> {
     const containers = (): Container[] => [...this.#containers.values()].filter((one) => !isPlugin(one));
+    for (const directory of request.directories) await this.#followLayout(directory);
     return freezeWriters(
       { gate: this.#gate, launcherPath: this.#options.launcherPath, containers },
       request,

@@ -114,8 +114,8 @@ export type ContainerMount =
   | {
       type: 'bind';
       source: string;
-      /** The volume whose directory contains `source`. The runtime sets it. */
-      inVolume?: string;
+      /** The volumes whose directories contain `source`. The runtime sets it. */
+      inVolumes?: string[];
       target: string;
       readOnly: boolean;
       propagation?: string;
@@ -139,7 +139,7 @@ export type ContainerMount =
       /** Folder of the volume. */
       source: string;
       /** As for a bind mount, if the volume's options bind a path in another volume. */
-      inVolume?: string;
+      inVolumes?: string[];
       /** Below `source`, resolved without leaving it. */
       subpath?: string;
       target: string;

@@ -90,7 +90,9 @@ export class Fences implements VolumeFences {
       writers.map(async ({ config, isLaunching }) => {
         try {
           // A launch that began before the deadline was set gets its guard once it has a cgroup.
-          if (!isLaunching) return await (this.#guards.get(config.id)?.ready ?? this.#guard(config));
+          const guard = this.#guards.get(config.id);
+          const isCurrent = guard?.volumes.join() === writtenVolumesOf(config).join();
+          if (!isLaunching) return await (isCurrent ? guard.ready : this.#guard(config));
         } catch (error) {
           this.#options.log(error, `cannot guard container ${config.id}`);
         }

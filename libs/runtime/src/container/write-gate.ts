@@ -23,7 +23,7 @@ export function canWrite({ mounts }: Mounter, directories: readonly string[]): b
         (directory) =>
           contains(directory, mount.source) ||
           contains(mount.source, directory) ||
-          (mount.inVolume !== undefined && directory.endsWith(`/${mount.inVolume}/_data`)),
+          mount.inVolumes?.some((name) => directory.endsWith(`/${name}/_data`)),
       ),
   );
 }

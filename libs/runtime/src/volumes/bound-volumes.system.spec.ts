@@ -16,10 +16,12 @@ describe('the volume that a host path leads into', () => {
       cwd,
     });
     execSync('mount --bind disk/db/_data export && mount --bind b disk/mounted/_data', { cwd });
-    execSync('mkdir c a/media && mount --bind c a/media', { cwd });
+    execSync('mkdir c a/media disk/db/_data/c && mount --bind c a/media && mount --bind c disk/db/_data/c', {
+      cwd,
+    });
   });
   after(() => {
-    execSync('umount a/media export disk/mounted/_data', { cwd });
+    execSync('umount disk/db/_data/c a/media export disk/mounted/_data', { cwd });
     rmSync(cwd, { recursive: true });
   });
 
@@ -32,6 +34,8 @@ describe('the volume that a host path leads into', () => {
     );
     const refusal = () => requireVolumesHere(config, cwd).catch(String);
     expect(await refusal()).to.equal(undefined);
+    await volumes.note('files', { sealedAtMs: Date.now() });
+    expect(await refusal()).to.contain('is moving');
     await volumes.note('files', { movedTo: 'node-2', isClosed: true });
     expect(await refusal()).to.contain('volume files is not on this node');
     await volumes.remove('files');
@@ -47,7 +51,7 @@ describe('the volume that a host path leads into', () => {
     'export/wal': ['db'],
     a: ['linked'],
     b: ['mounted'],
-    c: ['linked'],
+    c: ['db', 'linked'],
     volumes: [],
     'backup/volumes/db/_data': [],
   };

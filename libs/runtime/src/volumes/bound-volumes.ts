@@ -9,10 +9,12 @@ import type { LocalVolume } from './volume-options.js';
 import { recordFile } from './volume-store.js';
 
 const answerMs = 1_000;
+/** The next round lifts a seal, but none may follow. */
+const sealMsMax = 600_000;
 
 export const volumesReachedBy = (mount: ContainerMount): string[] => [
   ...(mount.type === 'volume' ? [mount.name] : []),
-  ...('inVolume' in mount && mount.inVolume !== undefined ? [mount.inVolume] : []),
+  ...('inVolumes' in mount ? (mount.inVolumes ?? []) : []),
 ];
 
 export const reachesAny = (
@@ -20,7 +22,7 @@ export const reachesAny = (
   volumes: readonly string[],
 ): boolean => mounts.flatMap(volumesReachedBy).some((name) => volumes.includes(name));
 
-/** Sets `inVolume`. A mount of all volumes, as monitoring tools have, belongs to none. */
+/** Sets `inVolumes`. A mount of all volumes, as monitoring tools have, belongs to none. */
 export async function withBoundVolumes<T extends Pick<ContainerConfig, 'mounts'>>(
   config: T,
   stateDir: string,
@@ -28,17 +30,24 @@ export async function withBoundVolumes<T extends Pick<ContainerConfig, 'mounts'>
   const root = join(stateDir, 'volumes');
   const mounts = config.mounts.map(async (mount): Promise<ContainerMount> => {
     if (mount.type !== 'bind' && mount.type !== 'volume') return mount;
-    const inVolume = nameIn(root, mount.source) ?? (await findElsewhere(root, mount.source));
-    return inVolume === undefined || volumesReachedBy(mount).includes(inVolume)
-      ? mount
-      : { ...mount, inVolume };
+    const named = nameIn(root, mount.source);
+    const found = named === undefined ? await findElsewhere(root, mount.source) : [named];
+    const inVolumes = found.filter((name) => mount.type === 'bind' || name !== mount.name);
+    return inVolumes.length > 0 || mount.inVolumes ? { ...mount, inVolumes } : mount;
   });
   return { ...config, mounts: await Promise.all(mounts) };
 }
 
+/** Changes when something is linked or mounted into a volume, which may give it more users. Empty for a plain one. */
+export async function layoutOf(directory: string): Promise<string> {
+  const path = await resolved(directory);
+  const parts = (await readMounts()).filter(({ target }) => containsPath(path, target));
+  return [path === directory ? '' : path, ...parts.map(({ origin }) => origin)].join();
+}
+
 /** Once a volume has moved, no start may use its old copy or create its directory anew, not even by a restart policy. */
 export async function requireVolumesHere(
-  { mounts }: Pick<ContainerConfig, 'mounts'>,
+  { mounts, labels }: Pick<ContainerConfig, 'mounts'> & Partial<Pick<ContainerConfig, 'labels'>>,
   stateDir: string,
 ): Promise<void> {
   for (const mount of mounts)
@@ -52,6 +61,15 @@ export async function requireVolumesHere(
         mount.type === 'bind' &&
         (await kindOf(folder)) === 'missing' &&
         (await kindOf(mount.source)) === 'missing';
+      // The leader holds back the volume's own tasks, and starts them again if the handover fails.
+      const isOwnTask =
+        labels?.['com.docker.swarm.task.id'] !== undefined && mounts.some(({ type }) => type === 'volume');
+      const sealedMs = Math.abs(Date.now() - (record.notes?.sealedAtMs ?? -Infinity));
+      if (record.name === name && !isOld && !isOwnTask && sealedMs < sealMsMax)
+        throw new EnxameError(
+          'conflict',
+          `cannot mount ${mount.target}: volume ${name} is moving to its standby's node`,
+        );
       if (isOld || isGone)
         throw new EnxameError(
           'conflict',
@@ -61,13 +79,13 @@ export async function requireVolumesHere(
 }
 
 /** Links and mounts give a directory several paths, so this compares places on the disks. */
-async function findElsewhere(root: string, source: string): Promise<string | undefined> {
+async function findElsewhere(root: string, source: string): Promise<string[]> {
   const [mounts, directory] = [await readMounts(), await resolved(root)];
   const placeOf = (path: string): string => originOf(mounts, path);
   const path = await resolved(source);
   const place = placeOf(path);
   const found = nameIn(directory, path) ?? nameIn(placeOf(directory), place);
-  if (found !== undefined) return found;
+  if (found !== undefined) return [found];
   // Anonymous volumes can be very many, and nobody gives one a disk of its own.
   const names = (await readdir(directory).catch(() => [])).filter(
     (name) => !/^(\.|[0-9a-f]{64}$)/.test(name),
@@ -80,9 +98,9 @@ async function findElsewhere(root: string, source: string): Promise<string | und
     const parts = mounts.flatMap(({ target, origin, isWritable }) =>
       isWritable && containsPath(top, target) ? origin : [],
     );
-    return [placeOf(top), ...parts].some((each) => containsPath(each, place)) ? name : undefined;
+    return [placeOf(top), ...parts].some((each) => containsPath(each, place)) ? [name] : [];
   });
-  return (await Promise.all(owners)).find(Boolean);
+  return (await Promise.all(owners)).flat();
 }
 
 const nameIn = (root: string, path: string): string | undefined =>

@@ -5,7 +5,7 @@
 import { makeFolderSync, replaceDurably, replaceWhole, requireAnswer, syncFolder } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, readdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isMissing } from '../files/errno.js';
 import { folderSize } from '../files/folder-size.js';
@@ -60,6 +60,8 @@ export interface VolumeStore {
   setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean>;
   /** Removes the volume, but moves its files to `directory`. Call it while no container runs on the volume. */
   takeOut(name: string, directory: string): Promise<void>;
+  /** True after `takeOut` or `setAside`, until the node has a volume of this name again. */
+  hasLeft(name: string): boolean;
   /** Throws `not-found`, or `conflict` if a container uses the volume. */
   remove(name: string): Promise<void>;
 }
@@ -177,6 +179,7 @@ class FolderVolumeStore implements VolumeStore {
     };
     await mkdir(volume.source, { recursive: true, mode: 0o755 });
     await this.#keep(volume);
+    await rm(this.#leftMarkerOf(name), { force: true });
     this.#volumes.set(name, volume);
     return volume;
   }
@@ -281,6 +284,7 @@ class FolderVolumeStore implements VolumeStore {
   setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean> {
     return this.#alone(name, async () => {
       if ((this.#volumes.get(name)?.createdAtMs ?? Infinity) > createdByMs) return false;
+      await this.#markLeft(name);
       await this.#rename(name, keptAs);
       await syncFolder(this.#folder);
       return true;
@@ -289,9 +293,23 @@ class FolderVolumeStore implements VolumeStore {
 
   takeOut(name: string, directory: string): Promise<void> {
     return this.#alone(name, async () => {
+      await this.#markLeft(name);
       await rename(this.sourceOf(name), directory).catch(unlessMissing);
       await this.#remove(name);
     });
+  }
+
+  hasLeft(name: string): boolean {
+    return namePattern.test(name) && !this.#volumes.has(name) && existsSync(this.#leftMarkerOf(name));
+  }
+
+  #leftMarkerOf(name: string): string {
+    return join(this.#folder, `.left-${name}`);
+  }
+
+  /** A full disk must not keep a volume from leaving. */
+  #markLeft(name: string): Promise<void> {
+    return writeFile(this.#leftMarkerOf(name), '').catch(() => undefined);
   }
 
   /** Runs `work` while nothing else creates, changes or removes the volume. */
@@ -328,6 +346,7 @@ class FolderVolumeStore implements VolumeStore {
     await this.#refuseMounted(name);
     await (keptAs === undefined ? this.#remove(name) : this.#rename(name, keptAs));
     await rename(staged, join(this.#folder, name));
+    await rm(this.#leftMarkerOf(name), { force: true });
     await this.#load(name);
     await syncFolder(this.#folder);
     return keptAs;

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { availableParallelism, hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { existingContainer } from '../events/container-lookup.js';
+import { refuseDeparted } from '../volumes/old-copy.js';
 import { exposedPorts } from './exposed-ports.js';
 import { randomContainerName } from './container-name.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
@@ -130,6 +131,12 @@ export async function createContainer(
   const exposedBy = (config: ContainerConfig): string[] => exposedPorts(deps, config);
   const links = isOfBridge(host.NetworkMode ?? '') ? linksOf(host.Links ?? [], find, exposedBy) : [];
   const id = options.id ?? (randomBytes(idBytes).toString('hex') as ContainerId);
+  // For a task, the leader knows where the data is.
+  if (body.Labels?.['com.docker.swarm.task.id'] === undefined) {
+    for (const text of host.Binds ?? []) refuseDeparted(volumes, text.split(':')[0]!);
+    for (const { Type, Source } of host.Mounts ?? [])
+      if (Type !== 'image') refuseDeparted(volumes, Source ?? '');
+  }
   const before = new Set(volumes.list().map(({ name }) => name));
   const mounts = await mountsOf({
     containerId: id,

@@ -1,6 +1,8 @@
 /** Finds users of a volume that the runtime does not know. They would follow its directory into a standby, and write there. */
 import { containsPath, originOf, readMounts } from '#libs/runtime';
+import { execFile } from 'node:child_process';
 import { constants, lstat, readdir, readlink } from 'node:fs/promises';
+import { promisify } from 'node:util';
 
 /** True if any process has a mount of the directory, or in it its working directory, its root or a file open for writing. */
 export async function isHeldOpen(directory: string): Promise<boolean> {
@@ -26,4 +28,10 @@ export async function isHeldOpen(directory: string): Promise<boolean> {
   for (const name of await readdir('/proc'))
     if (/^\d+$/.test(name) && (await holds(name).catch(() => false))) return true;
   return false;
+}
+
+/** Unlike the other times of a file, no program can set the time of its last change. */
+export async function hasChangedSince(directory: string, atMs: number): Promise<boolean> {
+  const args = [directory, '-newerct', `@${(atMs + 1) / 1_000}`, '-print', '-quit'];
+  return (await promisify(execFile)('find', args)).stdout !== '';
 }

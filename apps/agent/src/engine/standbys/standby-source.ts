@@ -112,6 +112,12 @@ export class StandbySource {
         throw new EnxameError('not-found', `volume ${name} was removed and is empty now`);
     }
     for (const volume of volumes) await this.#followMounts(volume, Object.hasOwn(copiedVolumes, volume.name));
+    // A full disk must not prevent a handover.
+    for (const { name, notes } of volumes)
+      if (isLast || notes?.sealedAtMs !== undefined)
+        await this.#deps.volumes
+          .note(name, { sealedAtMs: isLast ? Date.now() : undefined })
+          .catch(() => undefined);
     const sender = this.#senders.get(standbyId);
     const goesOn = sender?.names.join() === names.join() && !sender.follower.isClosed;
     const follows = goesOn ? sender.lastRoundId : undefined;

@@ -19,7 +19,7 @@ import {
   type CopiedVolume,
   type CopyAge,
 } from '#libs/model';
-import { mountedPaths, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
+import { mountedPaths, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
 import { spawn } from 'node:child_process';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
@@ -31,7 +31,7 @@ import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
 import { finished, syncTree } from '../volumes/tree-archive.js';
 import { removeVolumeTree } from '../volumes/volume-tree.js';
-import { isHeldOpen } from './held-volumes.js';
+import { hasChangedSince, isHeldOpen } from './held-volumes.js';
 
 interface State {
   /** Absent until the first round is complete. */
@@ -296,8 +296,7 @@ export class StandbyStore {
           labels: isOriginal ? requireIdle(this.#deps, name).labels : {},
         };
       });
-      for (const { name, isOriginal } of copies)
-        if (isOriginal) await makeReusable(volumes.get(name)!.source);
+      for (const { name, isOriginal } of copies) if (isOriginal) await makeReusable(volumes.get(name)!);
       makeFolderSync(join(folder, '_data'));
       for (const { name, isOriginal } of copies) if (isOriginal) await volumes.takeOut(name, copyOf(name));
       // The last writes of the tasks may still be in memory only.
@@ -338,7 +337,7 @@ export class StandbyStore {
 }
 
 /** Rounds overwrite a standby and may delete it, which must never reach a user's other file system. */
-async function makeReusable(source: string): Promise<void> {
+async function makeReusable({ source, notes }: LocalVolume): Promise<void> {
   // An earlier attempt has moved it.
   if (!existsSync(source)) return;
   const path = await realpath(source);
@@ -347,6 +346,8 @@ async function makeReusable(source: string): Promise<void> {
     throw new EnxameError('conflict', `${source} is a link, or has a file system mounted in it`);
   if (await isHeldOpen(path))
     throw new EnxameError('conflict', `a program or a mount on this node still uses ${source}`);
+  if (notes?.sealedAtMs !== undefined && (await hasChangedSince(path, notes.sealedAtMs)))
+    throw new EnxameError('conflict', `${source} has changed since the last round`);
   const program = spawn(defaultUnpackProgram(), ['unlock', source], { env: {} });
   program.stdout.resume();
   await finished(program, new AbortController().signal);

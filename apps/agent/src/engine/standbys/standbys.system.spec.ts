@@ -336,14 +336,25 @@ describe('a standby', function () {
     expect(seen).to.deep.equal([false, true, false]);
   });
 
-  it('is not made of a volume that a program or a mount still uses', async () => {
+  it('is not made of a volume that a program or a mount still uses, or that has changed', async () => {
     const takeOver = () =>
       failureOf(new StandbyStore({ volumes: home, runtime }).takeOver('two', home.list()));
     const fd = openSync(join(home.sourceOf('data'), 'log'), 'w');
     expect(await takeOver().finally(() => closeSync(fd))).to.contain('still uses');
     sh(`mkdir ${root}/export; mount --bind . ${root}/export`);
     expect(await takeOver().finally(() => sh('umount -l export', root))).to.contain('still uses');
+    const limits = { maxPauseMs: 1, keepMs: 1, isLast: true, copiedVolumes: {} };
+    const seal = () =>
+      source.offer({ standbyId: 'one', roundId: 'last', targetId: 'b', volumes: names, ...limits });
+    await seal();
+    sh('sleep 0.05; touch -d 2001-01-01 late');
+    expect(await takeOver()).to.contain('changed since the last round');
+    await seal();
     expect(await takeOver()).to.equal('no failure');
+    expect(home.hasLeft('data')).to.equal(true);
+    await home.create({ name: 'data' });
+    await home.remove('data');
+    expect(home.hasLeft('data')).to.equal(false);
   });
 
   it('is repaired if it loses a file in a crash, before its journal is applied', async () => {

@@ -1,5 +1,5 @@
 import { EnxameError } from '#libs/model';
-import type { LocalVolume } from '#libs/runtime';
+import type { LocalVolume, VolumeStore } from '#libs/runtime';
 
 /**
  * Throws if the volume is the old copy of a moved volume, unless the move predates version 0.6.0 (see `isClosed`).
@@ -12,4 +12,14 @@ export function refuseOldCopy(volume: LocalVolume | undefined): void {
     'conflict',
     `volume ${name} was moved to ${notes.movedTo}, and this node has only the old copy. Remove that with "docker volume rm ${name}", or choose a copy with "enxame volume use ${name} --on NODE"`,
   );
+}
+
+/** A script on a volume's former home would get a new, empty one. `source` is a volume's name or a host path. */
+export function refuseDeparted(volumes: Pick<VolumeStore, 'hasLeft'>, source: string): void {
+  const name = /^\/var\/lib\/docker\/volumes\/([^/]+)/.exec(source)?.[1] ?? source;
+  if (volumes.hasLeft(name))
+    throw new EnxameError(
+      'conflict',
+      `volume ${name} has left this node. "enxame volume ls" shows its home. For a new, empty one, run "docker volume create ${name}"`,
+    );
 }

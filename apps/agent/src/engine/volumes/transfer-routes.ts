@@ -66,7 +66,9 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     slowRoute('PUT', '/:name/copy', receive),
     slowRoute('DELETE', '/:name/copy', (name) => staging.discard(name).then(() => null)),
     slowRoute('POST', '/:name/reinstate', (name) =>
-      volumes.note(name, { movedTo: undefined, mounts: undefined, isChosen: true }).then(() => null),
+      volumes
+        .note(name, { movedTo: undefined, mounts: undefined, sealedAtMs: undefined, isChosen: true })
+        .then(() => null),
     ),
     slowRoute('POST', '/:name/commit', async (name, request) => {
       const body = validateBody(CommitDto, await request.json());
