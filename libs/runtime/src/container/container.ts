@@ -43,6 +43,8 @@ import { ReadoptTimer } from './readopt-timer.js';
 import { Restarts } from './restarts.js';
 import { Turns, Users } from '#libs/concurrency';
 
+const leaseCheckMs = 500;
+
 export class Container {
   readonly world: ContainerWorld;
   readonly paths: ContainerPaths;
@@ -265,6 +267,8 @@ export class Container {
       this.#turns
         .take(async () => {
           if (!this.restarts.isWaiting || this.#removed || this.world.disk.isClosed) return;
+          // A refused start would end the restarts, although the lease may return.
+          if (this.world.fences.endedFor(this.config) !== undefined) return this.#runAgainAfter(leaseCheckMs);
           const count = this.restarts.count + 1;
           try {
             await this.#start({ restart: { count, stoppedByUser: false } });

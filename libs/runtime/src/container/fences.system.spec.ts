@@ -1,9 +1,10 @@
 import { eventually } from '#libs/concurrency/testing';
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ContainerConfig } from '../contract.js';
 import { runtimeOfSuite } from '../testing/runtime-fixture.js';
 import { Fences } from './fences.js';
@@ -92,6 +93,43 @@ describe("a volume's deadline", function () {
       },
     );
     expect([(await runtime.wait(id)).exitCode, written() - result <= 1]).to.deep.equal([137, true]);
+  });
+
+  it('kills a writer whose host path has become the volume since it started', async () => {
+    const { runtime } = fixture;
+    const id = await fixture.start(
+      fixture.shell('sleep 100', {
+        mounts: [{ type: 'bind', source, target: '/data', readOnly: false, recursive: true }],
+      }),
+    );
+    const folder = join(fixture.folder, 'state/volumes/data');
+    mkdirSync(folder, { recursive: true });
+    symlinkSync(source, join(folder, '_data'));
+    await runtime.freezeWriters(
+      { directories: [join(folder, '_data')], maxPauseMs: 100_000 },
+      async () => undefined,
+    );
+    endIn(600_000);
+    await runtime.fences.guardWriters();
+    endIn(0);
+    expect((await runtime.wait(id)).exitCode).to.equal(137);
+    rmSync(folder, { recursive: true });
+  });
+
+  it('holds back a restart until it is renewed, without using up an attempt', async () => {
+    const { runtime } = fixture;
+    endIn(600_000);
+    await runtime.resume();
+    const id = await fixture.start({ ...writer(), restart: { name: 'on-failure', retriesMax: 1 } });
+    const { pid } = runtime.get(id)!;
+    endIn(0);
+    await eventually('the kill', () => isKilled(pid!));
+    // Longer than a start waits for a renewal.
+    await sleep(17_000);
+    const before = written();
+    endIn(600_000);
+    await eventually('new writes', () => written() > before);
+    await runtime.stop(id, { graceMs: 0 });
   });
 
   it('never lets a program start once it has passed', async () => {

@@ -1,12 +1,13 @@
 /** A container can reach a volume by a host path too. It must then stop, pause and be fenced like the volume's other users. */
 import { kindOf } from '#libs/files';
 import { EnxameError } from '#libs/model';
+import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import type { ContainerConfig, ContainerMount } from '../contract.js';
 import { containsPath, originOf, readMounts } from './mounted-paths.js';
 import type { LocalVolume } from './volume-options.js';
-import { recordFile } from './volume-store.js';
+import { leftMarkerOf, recordFile } from './volume-store.js';
 
 const answerMs = 1_000;
 /** The next round lifts a seal, but none may follow. */
@@ -50,32 +51,40 @@ export async function requireVolumesHere(
   { mounts, labels }: Pick<ContainerConfig, 'mounts'> & Partial<Pick<ContainerConfig, 'labels'>>,
   stateDir: string,
 ): Promise<void> {
-  for (const mount of mounts)
-    for (const name of volumesReachedBy(mount)) {
-      const folder = join(stateDir, 'volumes', name);
-      const record: Partial<LocalVolume> = await readFile(join(folder, recordFile), 'utf8')
-        .then(JSON.parse)
-        .catch(() => ({}));
-      const isOld = record.name === name && record.notes?.isClosed && record.notes.movedTo !== undefined;
-      const isGone =
-        mount.type === 'bind' &&
-        (await kindOf(folder)) === 'missing' &&
-        (await kindOf(mount.source)) === 'missing';
-      // The leader holds back the volume's own tasks, and starts them again if the handover fails.
-      const isOwnTask =
-        labels?.['com.docker.swarm.task.id'] !== undefined && mounts.some(({ type }) => type === 'volume');
-      const sealedMs = Math.abs(Date.now() - (record.notes?.sealedAtMs ?? -Infinity));
-      if (record.name === name && !isOld && !isOwnTask && sealedMs < sealMsMax)
-        throw new EnxameError(
-          'conflict',
-          `cannot mount ${mount.target}: volume ${name} is moving to its standby's node`,
-        );
-      if (isOld || isGone)
-        throw new EnxameError(
-          'conflict',
-          `cannot mount ${mount.target}: the data of volume ${name} is not on this node. See "enxame volume ls"`,
-        );
-    }
+  const root = join(stateDir, 'volumes');
+  const uses = await Promise.all(
+    mounts.flatMap((mount) =>
+      volumesReachedBy(mount).map(async (name) => ({ mount, name, notes: await notesOf(root, name) })),
+    ),
+  );
+  for (const { mount, name, notes } of uses) {
+    const isGone =
+      mount.type === 'bind' &&
+      (await kindOf(join(root, name))) === 'missing' &&
+      (existsSync(join(root, leftMarkerOf(name))) || (await kindOf(mount.source)) === 'missing');
+    if (isGone || (notes?.isClosed && notes.movedTo !== undefined))
+      throw new EnxameError(
+        'conflict',
+        `cannot mount ${mount.target}: the data of volume ${name} is not on this node. See "enxame volume ls"`,
+      );
+  }
+  const sealed = uses.filter(
+    ({ notes }) => Math.abs(Date.now() - (notes?.sealedAtMs ?? -Infinity)) < sealMsMax,
+  );
+  // The leader holds back the volumes' own tasks, and starts them again if the handover fails.
+  const isOwnTask =
+    labels?.['com.docker.swarm.task.id'] !== undefined &&
+    sealed.some(({ mount, name }) => mount.type === 'volume' && mount.name === name);
+  if (sealed[0] !== undefined && !isOwnTask)
+    throw new EnxameError('conflict', `volume ${sealed[0].name} is moving to its standby's node`);
+}
+
+/** The record of a volume that was renamed still has its old name, and notes that no longer apply. */
+async function notesOf(root: string, name: string): Promise<LocalVolume['notes']> {
+  const record: Partial<LocalVolume> = await readFile(join(root, name, recordFile), 'utf8')
+    .then(JSON.parse)
+    .catch(() => ({}));
+  return record.name === name ? record.notes : undefined;
 }
 
 /** Links and mounts give a directory several paths, so this compares places on the disks. */

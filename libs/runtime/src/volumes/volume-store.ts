@@ -71,6 +71,7 @@ const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 const nameLengthMax = 200;
 const scratchUses = ['snapshots', 'drills', 'standbys'] as const;
 const sizeWaitMs = 3_000;
+export const leftMarkerOf = (name: string): string => `.left-${name}`;
 export const recordFile = 'volume.json';
 
 export function createVolumeStore(options: {
@@ -304,7 +305,7 @@ class FolderVolumeStore implements VolumeStore {
   }
 
   #leftMarkerOf(name: string): string {
-    return join(this.#folder, `.left-${name}`);
+    return join(this.#folder, leftMarkerOf(name));
   }
 
   /** A full disk must not keep a volume from leaving. */

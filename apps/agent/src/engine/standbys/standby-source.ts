@@ -87,9 +87,12 @@ export class StandbySource {
     this.#offers.delete(standbyId);
   }
 
-  /** For a takeover from a node that has lost some of the data. Whatever these containers still write is lost. */
+  /** For a takeover from a failed disk, or from a node that has lost some of the data. */
   async killUsers(volumes: readonly string[]): Promise<void> {
     const { runtime } = this.#deps;
+    // A supervisor would start them again.
+    for (const name of volumes)
+      if (this.#deps.volumes.get(name)?.notes?.sealedAtMs === undefined) await this.#seal(name, Date.now());
     const users = runtime
       .list()
       .filter(({ phase, config }) => phase !== 'exited' && reachesAny(config, volumes));
@@ -112,12 +115,8 @@ export class StandbySource {
         throw new EnxameError('not-found', `volume ${name} was removed and is empty now`);
     }
     for (const volume of volumes) await this.#followMounts(volume, Object.hasOwn(copiedVolumes, volume.name));
-    // A full disk must not prevent a handover.
     for (const { name, notes } of volumes)
-      if (isLast || notes?.sealedAtMs !== undefined)
-        await this.#deps.volumes
-          .note(name, { sealedAtMs: isLast ? Date.now() : undefined })
-          .catch(() => undefined);
+      if (isLast || notes?.sealedAtMs !== undefined) await this.#seal(name, isLast ? Date.now() : undefined);
     const sender = this.#senders.get(standbyId);
     const goesOn = sender?.names.join() === names.join() && !sender.follower.isClosed;
     const follows = goesOn ? sender.lastRoundId : undefined;
@@ -144,6 +143,11 @@ export class StandbySource {
     this.#offers.delete(offer.standbyId);
     return (description: Readable | undefined, output: Writable, signal: AbortSignal): Promise<RoundResult> =>
       this.#send(offer, description, output, signal);
+  }
+
+  /** A full disk must not prevent a handover. */
+  #seal(name: string, sealedAtMs: number | undefined): Promise<void> {
+    return this.#deps.volumes.note(name, { sealedAtMs }).catch(() => undefined);
   }
 
   /** A round must not overwrite the copy with a bare mount point, nor with an empty disk that hides the files. */

@@ -251,8 +251,7 @@ export class StandbyJobs {
       copiedVolumes: originals,
       maxPauseMs: group.maxPauseMs,
       keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
-      // A container that keeps being restarted must not hold the volumes on a failed disk.
-      isLast: kind === 'last' && !promotions.rows(store.view()).get(standbyId)?.diskFault,
+      isLast: kind === 'last',
     }).catch(async (error: unknown) => {
       if (errorCodeOf(error) === 'not-found' || isDiskFailure(describeError(error))) await refuseLoss();
       throw error;
@@ -344,7 +343,6 @@ export class StandbyJobs {
       )
         this.#stops.requireTurn(job.standbyId);
       // On a failed disk the services are down already, so other containers are killed rather than waited for.
-      const killOthers = async () => diskFault && this.#killUsers(job, group.volumes, signal);
       for (const node of diskFault ? [to] : [from, to])
         for (const name of group.volumes)
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume, group.services);
@@ -360,10 +358,9 @@ export class StandbyJobs {
         if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
       });
       await this.#stops.attempt(job.standbyId, async () => {
-        await killOthers();
+        if (diskFault) await this.#killUsers(job, group.volumes, signal);
         const lastRound = await this.#sendRound(job, 'last', signal);
         await sendAnonymousVolumes(nodes, store.view(), job, signal);
-        await killOthers();
         await this.#promote(job, lock, group.volumes, { lastRound });
       });
     });

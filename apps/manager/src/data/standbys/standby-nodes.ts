@@ -144,7 +144,8 @@ export function whyUnfit(
   const node = reference && resolveNode(view, reference);
   if (node === undefined) return 'it has left the cluster';
   if (node.id === home.id) return 'it is now the home of the volume';
-  const atMs = (copy ?? handedOver)?.atMs ?? -Infinity;
+  // A former home has no copy that could be promoted yet, so it is awaited only if it reboots.
+  const atMs = (copy ?? (node.status.stopping === 'reboot' ? handedOver : undefined))?.atMs ?? -Infinity;
   if (node.status.state === 'down' && nowMs > atMs + group.intervalMs + absenceMsMax) return 'it is down';
   // A node that only reconnects, as after a change of the leader, keeps the copy that the drain waits for.
   const isAway = node.status.state === 'down' || node.status.stopping !== undefined || isInactive(node);
