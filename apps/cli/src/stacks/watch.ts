@@ -71,7 +71,7 @@ export async function watchToEnd(
     const cause = await api.call('getDeployment', { params }).catch(() => undefined);
     const isBack = ended.state === 'succeeded';
     if (started.causedBy !== undefined && cause?.reason)
-      terminal.print(`Deployment ${cause.number} was undone: ${cause.reason}`);
+      terminal.print(`Deployment ${cause.number}: ${cause.reason}`);
     if (isBack) terminal.print(...ended.notes);
     throw new UserError(
       `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} ${cause?.state === 'cancelled' ? 'was cancelled' : 'failed'}, and ${isBack ? `the stack ${undoResult(ended)}` : `the return to deployment ${ended.restores} did not succeed`}`,

@@ -5,6 +5,7 @@
 import { untilAborted } from '#libs/concurrency';
 import { EnxameError } from '#libs/model';
 import type { ContainerConfig } from '../contract.js';
+import { containsPath } from '../volumes/mounted-paths.js';
 
 type Mounter = Pick<ContainerConfig, 'name' | 'mounts'>;
 
@@ -13,16 +14,14 @@ type Mounter = Pick<ContainerConfig, 'name' | 'mounts'>;
  * subdirectory.
  */
 export function canWrite({ mounts }: Mounter, directories: readonly string[]): boolean {
-  const contains = (outer: string, inner: string): boolean =>
-    `${inner}/`.startsWith(outer.replace(/\/*$/, '/'));
   return mounts.some(
     (mount) =>
       (mount.type === 'volume' || mount.type === 'bind') &&
       !mount.readOnly &&
       directories.some(
         (directory) =>
-          contains(directory, mount.source) ||
-          contains(mount.source, directory) ||
+          containsPath(directory, mount.source) ||
+          containsPath(mount.source, directory) ||
           mount.inVolumes?.some((name) => directory.endsWith(`/${name}/_data`)),
       ),
   );

@@ -46,7 +46,7 @@ export async function layoutOf(directory: string): Promise<string> {
   return [path === directory ? '' : path, ...parts.map(({ origin }) => origin)].join();
 }
 
-/** Once a volume has moved, no start may use its old copy or create its directory anew, not even by a restart policy. */
+/** Throws if one of the container's volumes has moved or is moving. The runtime checks this, so that restarts are covered too. */
 export async function requireVolumesHere(
   { mounts, labels }: Pick<ContainerConfig, 'mounts'> & Partial<Pick<ContainerConfig, 'labels'>>,
   stateDir: string,

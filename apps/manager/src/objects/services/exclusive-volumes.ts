@@ -102,7 +102,8 @@ export function* repairRule({ view, spec, before }: RuleInput): Objections {
     return;
   for (const { id, spec: run } of view.services.all()) {
     const volume = isCommandRun(run) && writtenOnlyBy(spec, undefined).find((each) => writesData(run, each));
-    if (!volume || view.tasksOfService(id).every(({ status }) => isTerminal(status.state))) continue;
+    const tasks = view.tasksOfService(id);
+    if (!volume || (tasks.length > 0 && tasks.every(({ status }) => isTerminal(status.state)))) continue;
     const fact = `a command of "enxame run" still writes to volume ${volume}`;
     yield isExclusive(spec)
       ? new EnxameError(
