@@ -9,7 +9,7 @@ import { createImageStore, Outbound } from '#libs/images';
 import type { ProcessFaults } from '#libs/faults';
 import { outsideHostIn, sharedBy, type NodeConfig } from '#libs/model';
 import { createNodeNetwork } from '#libs/network';
-import { createVolumeStore, type ContainerRuntime, type NodePlugins } from '#libs/runtime';
+import { createVolumeStore, needsVolume, type ContainerRuntime, type NodePlugins } from '#libs/runtime';
 import { createMemoryTelemetry } from '#libs/telemetry';
 import { join } from 'node:path';
 import type { Log } from '#libs/log';
@@ -111,9 +111,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
       usedBy: (name) =>
         runtime
           .list()
-          .filter(({ config: { mounts } }) =>
-            mounts.some((mount) => mount.type === 'volume' && mount.name === name),
-          )
+          .filter((container) => needsVolume(container, name))
           .map(({ config: { id } }) => id),
     }),
     datagrams: new DatagramRelay(parts.launcherPath),

@@ -69,3 +69,6 @@ export interface CopyAge {
 
 /** In the error of a standby that cannot be promoted until it has applied its last round. */
 export const unappliedRound = 'cannot apply the last changes to the copy';
+
+/** Begins the error of a node whose old volumes may have writes that a handover did not take along. */
+export const lateWriter = 'a program or mount of the host';

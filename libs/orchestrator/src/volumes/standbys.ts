@@ -87,6 +87,8 @@ export interface Promotion extends ObjectMeta {
   loss?: { sinceMs: number; untilMs: number } | undefined;
   /** The volumes that `from` keeps under another name once it is back, and that the user has not removed. */
   diverged?: { createdByMs: number; volumes: { name: string; keptAs: string }[] } | undefined;
+  /** After a handover: what `from` has found of a writer that is no container. */
+  lateWriter?: string | undefined;
   /** `from` is back, and has renamed the volumes. */
   isSetAside?: true | undefined;
   /** It takes back the previous promotion, after which a service could not start. */

@@ -18,6 +18,7 @@ import type {
   RunOptions,
 } from '../contract.js';
 import { StartFailure } from '../start-failure.js';
+import { sealedVolumesOf } from '../volumes/bound-volumes.js';
 import { AttachQueue } from './attach-queue.js';
 import { cgroupParentOf, ContainerCgroups, containerCgroup } from './container-cgroup.js';
 import { startHealthCheck } from './container-health.js';
@@ -266,9 +267,11 @@ export class Container {
     this.restarts.wait(delayMs, () => {
       this.#turns
         .take(async () => {
+          const [sealed] = await sealedVolumesOf(this.config, this.world.stateDir);
           if (!this.restarts.isWaiting || this.#removed || this.world.disk.isClosed) return;
-          // A refused start would end the restarts, although the lease may return.
-          if (this.world.fences.endedFor(this.config) !== undefined) return this.#runAgainAfter(leaseCheckMs);
+          // A refused start would end the restarts, although the lease may return, and a handover may fail.
+          if ((sealed ?? this.world.fences.endedFor(this.config)) !== undefined)
+            return this.#runAgainAfter(leaseCheckMs);
           const count = this.restarts.count + 1;
           try {
             await this.#start({ restart: { count, stoppedByUser: false } });

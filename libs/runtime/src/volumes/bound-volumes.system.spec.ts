@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerMount } from '../contract.js';
 import { requireVolumesHere, volumesReachedBy, withBoundVolumes } from './bound-volumes.js';
+import { setSealed } from './seals.js';
 import { createVolumeStore } from './volume-store.js';
 
 describe('the volume that a host path leads into', () => {
@@ -34,12 +35,29 @@ describe('the volume that a host path leads into', () => {
     );
     const refusal = () => requireVolumesHere(config, cwd).catch(String);
     expect(await refusal()).to.equal(undefined);
-    await volumes.note('files', { sealedAtMs: Date.now() });
+    await setSealed({ name: 'files', source }, true);
     expect(await refusal()).to.contain('is moving');
     await volumes.note('files', { movedTo: 'node-2', isClosed: true });
     expect(await refusal()).to.contain('volume files is not on this node');
     await volumes.remove('files');
     expect(await refusal()).to.contain('volume files is not on this node');
+  });
+
+  it('can be sealed on a full disk', async () => {
+    const stateDir = join(cwd, 'full');
+    execSync('mkdir full && mount -t tmpfs -o size=64k tmpfs full', { cwd });
+    try {
+      const volumes = createVolumeStore({ stateDir, nowMs: Date.now, usedBy: () => [] });
+      const volume = await volumes.create({ name: 'files' });
+      execSync('! cat /dev/zero >full/filler 2>/dev/null', { cwd });
+      const mounts = [{ type: 'volume', name: 'files' }] as ContainerMount[];
+      await setSealed(volume, true);
+      expect(await requireVolumesHere({ mounts }, stateDir).catch(String)).to.contain('is moving');
+      await setSealed(volume, false);
+      await requireVolumesHere({ mounts }, stateDir);
+    } finally {
+      execSync('umount full', { cwd });
+    }
   });
 
   const cases = {

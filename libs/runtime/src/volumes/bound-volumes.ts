@@ -6,6 +6,7 @@ import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import type { ContainerConfig, ContainerMount } from '../contract.js';
 import { containsPath, originOf, readMounts } from './mounted-paths.js';
+import { sealedAtMs } from './seals.js';
 import type { LocalVolume } from './volume-options.js';
 import { leftMarkerOf, recordFile } from './volume-store.js';
 
@@ -22,6 +23,14 @@ export const reachesAny = (
   { mounts }: Pick<ContainerConfig, 'mounts'>,
   volumes: readonly string[],
 ): boolean => mounts.flatMap(volumesReachedBy).some((name) => volumes.includes(name));
+
+/** True if the volume must not be removed. A container that has stopped needs only the volumes that it names. */
+export const needsVolume = (
+  { phase, config }: { phase: string; config: Pick<ContainerConfig, 'mounts'> },
+  name: string,
+): boolean =>
+  config.mounts.some((mount) => mount.type === 'volume' && mount.name === name) ||
+  (phase !== 'exited' && reachesAny(config, [name]));
 
 /** Sets `inVolumes`. A mount of all volumes, as monitoring tools have, belongs to none. */
 export async function withBoundVolumes<T extends Pick<ContainerConfig, 'mounts'>>(
@@ -54,7 +63,11 @@ export async function requireVolumesHere(
   const root = join(stateDir, 'volumes');
   const uses = await Promise.all(
     mounts.flatMap((mount) =>
-      volumesReachedBy(mount).map(async (name) => ({ mount, name, notes: await notesOf(root, name) })),
+      volumesReachedBy(mount).map(async (name) => ({
+        mount,
+        name,
+        notes: await notesOf(root, name),
+      })),
     ),
   );
   for (const { mount, name, notes } of uses) {
@@ -68,15 +81,24 @@ export async function requireVolumesHere(
         `cannot mount ${mount.target}: the data of volume ${name} is not on this node. See "enxame volume ls"`,
       );
   }
-  const sealed = uses.filter(
-    ({ notes }) => Math.abs(Date.now() - (notes?.sealedAtMs ?? -Infinity)) < sealMsMax,
-  );
+  const sealed = await sealedVolumesOf({ mounts }, stateDir);
   // The leader holds back the volumes' own tasks, and starts them again if the handover fails.
   const isOwnTask =
     labels?.['com.docker.swarm.task.id'] !== undefined &&
-    sealed.some(({ mount, name }) => mount.type === 'volume' && mount.name === name);
+    mounts.some((mount) => mount.type === 'volume' && sealed.includes(mount.name));
   if (sealed[0] !== undefined && !isOwnTask)
-    throw new EnxameError('conflict', `volume ${sealed[0].name} is moving to its standby's node`);
+    throw new EnxameError('conflict', `volume ${sealed[0]} is moving to its standby's node`);
+}
+
+export async function sealedVolumesOf(
+  { mounts }: Pick<ContainerConfig, 'mounts'>,
+  stateDir: string,
+): Promise<string[]> {
+  const names = mounts.flatMap(volumesReachedBy);
+  const times = await Promise.all(
+    names.map((name) => sealedAtMs({ name, source: join(stateDir, 'volumes', name, '_data') })),
+  );
+  return names.filter((_, at) => Math.abs(Date.now() - (times[at] ?? -Infinity)) < sealMsMax);
 }
 
 /** The record of a volume that was renamed still has its old name, and notes that no longer apply. */

@@ -103,8 +103,6 @@ export interface VolumeNotes {
   mounts?: Record<string, number> | undefined;
   /** The user has chosen this copy, so a task that waits for its data starts even if it is empty. */
   isChosen?: true | undefined;
-  /** When the last round of a handover began. Later writes would not reach the new home. */
-  sealedAtMs?: number | undefined;
   /** The move that left this copy behind. */
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */

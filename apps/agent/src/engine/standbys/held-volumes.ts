@@ -4,6 +4,9 @@ import { execFile } from 'node:child_process';
 import { constants, lstat, readdir, readlink } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
+/** A share that is mounted in the volume may hang. */
+const searchMsMax = 30_000;
+
 /** True if any process has a mount of the directory, or in it its working directory, its root or a file open for writing. */
 export async function isHeldOpen(directory: string): Promise<boolean> {
   const place = originOf(await readMounts(), directory);
@@ -33,5 +36,7 @@ export async function isHeldOpen(directory: string): Promise<boolean> {
 /** Unlike the other times of a file, no program can set the time of its last change. */
 export async function hasChangedSince(directory: string, atMs: number): Promise<boolean> {
   const args = [directory, '-newerct', `@${(atMs + 1) / 1_000}`, '-print', '-quit'];
-  return (await promisify(execFile)('find', args)).stdout !== '';
+  return (
+    (await promisify(execFile)('find', args, { signal: AbortSignal.timeout(searchMsMax) })).stdout !== ''
+  );
 }

@@ -14,6 +14,8 @@ import {
 import {
   reachesAny,
   requireAnswers,
+  sealedAtMs,
+  setSealed,
   type ContainerRuntime,
   type LocalVolume,
   type VolumeStore,
@@ -91,8 +93,8 @@ export class StandbySource {
   async killUsers(volumes: readonly string[]): Promise<void> {
     const { runtime } = this.#deps;
     // A supervisor would start them again.
-    for (const name of volumes)
-      if (this.#deps.volumes.get(name)?.notes?.sealedAtMs === undefined) await this.#seal(name, Date.now());
+    for (const volume of volumes.flatMap((name) => this.#deps.volumes.get(name) ?? []))
+      if ((await sealedAtMs(volume)) === undefined) await setSealed(volume, true);
     const users = runtime
       .list()
       .filter(({ phase, config }) => phase !== 'exited' && reachesAny(config, volumes));
@@ -115,8 +117,7 @@ export class StandbySource {
         throw new EnxameError('not-found', `volume ${name} was removed and is empty now`);
     }
     for (const volume of volumes) await this.#followMounts(volume, Object.hasOwn(copiedVolumes, volume.name));
-    for (const { name, notes } of volumes)
-      if (isLast || notes?.sealedAtMs !== undefined) await this.#seal(name, isLast ? Date.now() : undefined);
+    for (const volume of volumes) await setSealed(volume, isLast);
     const sender = this.#senders.get(standbyId);
     const goesOn = sender?.names.join() === names.join() && !sender.follower.isClosed;
     const follows = goesOn ? sender.lastRoundId : undefined;
@@ -143,11 +144,6 @@ export class StandbySource {
     this.#offers.delete(offer.standbyId);
     return (description: Readable | undefined, output: Writable, signal: AbortSignal): Promise<RoundResult> =>
       this.#send(offer, description, output, signal);
-  }
-
-  /** A full disk must not prevent a handover. */
-  #seal(name: string, sealedAtMs: number | undefined): Promise<void> {
-    return this.#deps.volumes.note(name, { sealedAtMs }).catch(() => undefined);
   }
 
   /** A round must not overwrite the copy with a bare mount point, nor with an empty disk that hides the files. */

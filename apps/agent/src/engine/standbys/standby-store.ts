@@ -14,12 +14,19 @@ import {
   EnxameError,
   errorCodeOf,
   formatBytes,
+  lateWriter,
   promotedAlready,
   unappliedRound,
   type CopiedVolume,
   type CopyAge,
 } from '#libs/model';
-import { mountedPaths, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
+import {
+  mountedPaths,
+  sealedAtMs,
+  type ContainerRuntime,
+  type LocalVolume,
+  type VolumeStore,
+} from '#libs/runtime';
 import { spawn } from 'node:child_process';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
@@ -337,17 +344,19 @@ export class StandbyStore {
 }
 
 /** Rounds overwrite a standby and may delete it, which must never reach a user's other file system. */
-async function makeReusable({ source, notes }: LocalVolume): Promise<void> {
+async function makeReusable({ name, source }: LocalVolume): Promise<void> {
   // An earlier attempt has moved it.
   if (!existsSync(source)) return;
   const path = await realpath(source);
   const hasMount = [...(await mountedPaths())].some((each) => `${each}/`.startsWith(`${path}/`));
-  if (hasMount || (await lstat(source)).isSymbolicLink())
+  const isElsewhere = hasMount || (await lstat(source)).isSymbolicLink();
+  if (!isElsewhere && (await isHeldOpen(path)))
+    throw new EnxameError('conflict', `${lateWriter} still uses volume ${name}`);
+  const sinceMs = await sealedAtMs({ name, source });
+  if (sinceMs !== undefined && (await hasChangedSince(path, sinceMs)))
+    throw new EnxameError('conflict', `${lateWriter} may have changed volume ${name} after the last round`);
+  if (isElsewhere)
     throw new EnxameError('conflict', `${source} is a link, or has a file system mounted in it`);
-  if (await isHeldOpen(path))
-    throw new EnxameError('conflict', `a program or a mount on this node still uses ${source}`);
-  if (notes?.sealedAtMs !== undefined && (await hasChangedSince(path, notes.sealedAtMs)))
-    throw new EnxameError('conflict', `${source} has changed since the last round`);
   const program = spawn(defaultUnpackProgram(), ['unlock', source], { env: {} });
   program.stdout.resume();
   await finished(program, new AbortController().signal);

@@ -348,7 +348,7 @@ describe('a standby', function () {
       source.offer({ standbyId: 'one', roundId: 'last', targetId: 'b', volumes: names, ...limits });
     await seal();
     sh('sleep 0.05; touch -d 2001-01-01 late');
-    expect(await takeOver()).to.contain('changed since the last round');
+    expect(await takeOver()).to.contain('changed volume data after the last round');
     await seal();
     expect(await takeOver()).to.equal('no failure');
     expect(home.hasLeft('data')).to.equal(true);

@@ -10,7 +10,7 @@ export function refuseOldCopy(volume: LocalVolume | undefined): void {
   const { name, notes } = volume;
   throw new EnxameError(
     'conflict',
-    `volume ${name} was moved to ${notes.movedTo}, and this node has only the old copy. Remove that with "docker volume rm ${name}", or choose a copy with "enxame volume use ${name} --on NODE"`,
+    `volume ${name} was moved to ${notes.movedTo}, and this node has only the old copy. Use the volume on that node. Once you need nothing from ${volume.source}, remove the copy with "docker volume rm ${name}". To choose a copy, run "enxame volume use ${name} --on NODE"`,
   );
 }
 

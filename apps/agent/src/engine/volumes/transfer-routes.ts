@@ -15,6 +15,7 @@ import {
 import {
   reachesAny,
   requireAnswers,
+  setSealed,
   volumeSource,
   type ContainerRuntime,
   type LocalVolume,
@@ -65,11 +66,12 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     ),
     slowRoute('PUT', '/:name/copy', receive),
     slowRoute('DELETE', '/:name/copy', (name) => staging.discard(name).then(() => null)),
-    slowRoute('POST', '/:name/reinstate', (name) =>
-      volumes
-        .note(name, { movedTo: undefined, mounts: undefined, sealedAtMs: undefined, isChosen: true })
-        .then(() => null),
-    ),
+    slowRoute('POST', '/:name/reinstate', async (name) => {
+      const volume = volumes.get(name);
+      if (volume !== undefined) await setSealed(volume, false);
+      await volumes.note(name, { movedTo: undefined, mounts: undefined, isChosen: true });
+      return null;
+    }),
     slowRoute('POST', '/:name/commit', async (name, request) => {
       const body = validateBody(CommitDto, await request.json());
       return commit(name, body);

@@ -11,7 +11,7 @@ import {
   type Route,
 } from '#libs/docker-api';
 import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
-import type { ContainerRuntime, LocalVolume, VolumeStore } from '#libs/runtime';
+import { needsVolume, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
 import { IsObject, IsOptional, IsString } from 'class-validator';
 import { randomBytes } from 'node:crypto';
 import type { ClusterAccess } from '../../node/cluster-access.js';
@@ -142,10 +142,7 @@ function notice(
 
 /** Counts the containers that mount the volume, running or not. */
 export function usersOf(runtime: Pick<ContainerRuntime, 'list'>, name: string): number {
-  return runtime
-    .list()
-    .filter(({ config }) => config.mounts.some((mount) => mount.type === 'volume' && mount.name === name))
-    .length;
+  return runtime.list().filter((container) => needsVolume(container, name)).length;
 }
 
 function matches(

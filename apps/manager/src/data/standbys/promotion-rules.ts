@@ -4,6 +4,7 @@ import {
   EnxameError,
   formatSpan,
   isTerminal,
+  lateWriter,
   serviceLabels,
   stackLabel,
   type Change,
@@ -421,4 +422,14 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       ...planReplaced(view, name, nowMs, { createdAtMs: row.copy.volumes[name], moveId: standbyId }),
     );
   return [...changes, promotions.patch(promotion, { state: 'done', loss, diverged })];
+}
+
+/** A handover cannot stop programs on the host, so the user must hear if one has kept the old volumes from becoming `row`. */
+export function planLateWriter(view: ClusterView, row: Readonly<Standby>, error: string): Change[] {
+  const [promotion] = [...promotions.rows(view).all()]
+    .filter((each) => each.state === 'done' && each.from.id === row.node?.id && overlap(each, row))
+    .sort((a, b) => (b.startIndex ?? 0) - (a.startIndex ?? 0));
+  if (promotion === undefined || !error.includes(lateWriter)) return [];
+  const { version, doneVersion = version } = promotion;
+  return [promotions.patch(promotion, { lateWriter: error.slice(error.indexOf(lateWriter)), doneVersion })];
 }

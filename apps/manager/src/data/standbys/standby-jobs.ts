@@ -43,7 +43,7 @@ import { keepDropped, keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
-import { planPromoted, type Promoted } from './promotion-rules.js';
+import { planLateWriter, planPromoted, type Promoted } from './promotion-rules.js';
 import { obstacleOf } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
 import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
@@ -165,7 +165,7 @@ export class StandbyJobs {
       return [...changes, discard(row)];
     // The old node's volumes are gone or in use, and cannot become the copy. The first round then copies everything.
     if (kind === 'take-over' && code !== 'unavailable')
-      return [standbys.patch(row, { handedOver: undefined })];
+      return [standbys.patch(row, { handedOver: undefined }), ...planLateWriter(store.view(), row, error)];
     // A silent home must not hide what its standby lacks, just when that matters.
     if (code === 'unavailable' && obstacleOf(row) !== undefined)
       return [...changes, standbys.patch(row, { failure: { ...row.failure!, atMs: clock.nowMs() } })];

@@ -54,6 +54,18 @@ function ofMove({ before, after }: RowChange<VolumeMove>): VolumeWork[] {
 }
 
 function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>): VolumeWork[] {
+  if (after?.lateWriter !== undefined && before?.lateWriter === undefined) {
+    const {
+      volumes: [volume = ''],
+      from,
+      to,
+      lateWriter,
+    } = after;
+    const message = `On ${from.hostname}, ${lateWriter}. Its writes do not reach the new home ${to.hostname}. They stay in the old copy, so look at that before you remove it.`;
+    return [
+      { volume, message, alert: { key: `late-writer/volume/${volume}`, commands: ['enxame volume ls'] } },
+    ];
+  }
   if (after === undefined || after.state === before?.state || after.state === 'running') return [];
   const { volumes, from, to, state, error = '', loss, isAutomatic, diskFault } = after;
   const cause = isAutomatic ? 'that node is down' : diskFault;
