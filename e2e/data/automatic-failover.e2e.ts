@@ -1,6 +1,7 @@
 /** A standby takes over by itself from a node whose agent hangs, and a healthy database is never stopped. */
 import { leaseMs } from '#libs/leases';
 import { expect } from 'chai';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { HttpReceiver } from '../harness/alert-receivers.js';
 import { enxameMain, eventually, run } from '../harness/cluster.js';
 import { FailoverCluster, waitMs } from '../harness/failover-cluster.js';
@@ -48,7 +49,15 @@ describe('a database with an automatic failover', function () {
     const { lostRows, reportedSeconds } = await database.failOver('freeze');
     expect(() => process.kill(pid, 0), 'a container that mounts the volume by its path').to.throw('ESRCH');
     expect(lostRows).to.be.above(0);
+    // These requests wait in the socket, and then meet the news of the takeover.
+    const runs = Promise.allSettled(
+      ['data', '/var/lib/docker/volumes/data/_data'].map((source) =>
+        onOld(`run --rm --network none -v ${source}:/files enxame/postgres:1 sleep 0`),
+      ),
+    );
+    await sleep(1_000);
     database.repair();
+    expect((await runs).map(({ status }) => status)).to.deep.equal(['rejected', 'rejected']);
     await database.untilProtected();
     expect(database.home).to.equal(5 - old);
     await eventually('the diverged volume', waitMs, async () =>

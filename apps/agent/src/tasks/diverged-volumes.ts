@@ -1,7 +1,7 @@
 /** A node that returns after its volumes were promoted elsewhere must stop writing to them, and keep them under another name. */
 import type { Log } from '#libs/log';
 import { replacedVolumesNotice, type DivergedItem, type NodeId } from '#libs/model';
-import { reachesAny, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
+import { reachesAny, setSealed, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
 
 export interface DivergedDependencies {
   nodeId: NodeId;
@@ -27,15 +27,16 @@ export async function setDivergedAside(
       .map((volume) => ({ ...volume, createdByMs: item.createdByMs })),
   );
   if (diverged.length === 0) return;
-  const users = runtime.list().filter(
-    ({ phase, config }) =>
-      phase === 'running' &&
-      reachesAny(
-        config,
-        diverged.map(({ name }) => name),
-      ),
-  );
-  await Promise.all(users.map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })));
+  const names = diverged.map(({ name }) => name);
+  const killUsers = () =>
+    Promise.all(
+      runtime
+        .list()
+        .filter(({ phase, config }) => phase === 'running' && reachesAny(config, names))
+        .map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })),
+    );
+  // Without the seal, a supervisor would start them again.
+  await Promise.all([killUsers(), ...names.map((name) => setSealed(volumes.get(name)!, true))]);
   // One volume that cannot be renamed must not keep the others' names.
   const errors: unknown[] = [];
   for (const { name, keptAs, createdByMs } of diverged)
@@ -44,6 +45,8 @@ export async function setDivergedAside(
         volume: name,
         keptAs,
       });
+  // A start may have been past its last check.
+  await killUsers();
   if (errors.length > 0) throw errors[0];
 }
 

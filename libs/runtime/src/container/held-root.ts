@@ -69,7 +69,7 @@ export async function withHeldRoot<T>(
         { mounts: config.mounts.filter(({ type }) => type === 'bind') },
         world.stateDir,
       );
-      await prepareMounts(config);
+      await prepareMounts(config, world.stateDir);
       await world.volumeMounts.take(user, config.mounts);
     }
     const launched = await launch(

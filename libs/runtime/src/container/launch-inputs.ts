@@ -10,6 +10,7 @@ import { LayeredRoot } from '../plan/layered-root.js';
 import { linkedSocket } from '../plan/recreated-sockets.js';
 import { resolveUser, type ResolvedUser } from '../plan/users.js';
 import type { ContainerConfig } from '../contract.js';
+import { requireVolumesHere } from '../volumes/bound-volumes.js';
 import { copyUp, withFolderInside } from '../volumes/copy-up.js';
 
 const accountFileBytesMax = 4 * 1024 * 1024;
@@ -60,7 +61,7 @@ function accountFilesIn(layers: readonly string[]): AccountFiles {
 }
 
 /** Checks binds, and fills volumes that are mounted for the first time. */
-export async function prepareMounts(config: ContainerConfig): Promise<void> {
+export async function prepareMounts(config: ContainerConfig, stateDir: string): Promise<void> {
   for (const mount of config.mounts) {
     if (mount.type === 'tmpfs' || mount.type === 'image') continue;
     const socket = linkedSocket(mount, config);
@@ -69,8 +70,12 @@ export async function prepareMounts(config: ContainerConfig): Promise<void> {
       await mkdir(dirname(socket.source), { recursive: true });
       continue;
     }
-    await requireAnswer(mount.source);
-    if (mount.type === 'bind' && mount.createSource === true) await makeSource(mount.source);
+    const kind = await requireAnswer(mount.source);
+    if (kind !== 'directory' && mount.type === 'bind' && mount.createSource === true) {
+      // It may be missing because its volume has just left.
+      await requireVolumesHere(config, stateDir);
+      await makeSource(mount.source);
+    }
     if (!(await exists(mount.source))) {
       throw new EnxameError(
         'invalid-argument',

@@ -8,7 +8,7 @@ import { planLaunch, type ContainerPaths } from '../plan/container-plan.js';
 import type { SharedPlaces } from '../plan/mounts.js';
 import type { ContainerConfig, ContainerExit, RunOptions } from '../contract.js';
 import { prepareAppArmor } from '../sandbox/app-armor.js';
-import { requireVolumesHere } from '../volumes/bound-volumes.js';
+import { requireVolumesHere, volumesReachedBy } from '../volumes/bound-volumes.js';
 import type { AttachQueue } from './attach-queue.js';
 import { cgroupParentOf } from './container-cgroup.js';
 import type { ContainerWorld } from './container-world.js';
@@ -66,7 +66,7 @@ export async function launchContainer(options: {
     plan = await withRuntime(world, config, paths, plan);
     if (world.node().facts.appArmor) await prepareAppArmor(config);
     await requireVolumesHere(config, world.stateDir);
-    await prepareMounts(config);
+    await prepareMounts(config, world.stateDir);
     await world.volumeMounts.take(config.id, config.mounts);
   } catch (error) {
     // If the launch could not be marked on disk, throw that error instead. The same disk problem then caused this
@@ -77,7 +77,8 @@ export async function launchContainer(options: {
   }
   await recorded;
   if (world.fences.appliesTo(config)) await world.fences.awaitRenewal(config);
-  const held = attaches.isWanted || run.until !== undefined || world.fences.appliesTo(config);
+  const hasVolumes = config.mounts.flatMap(volumesReachedBy).length > 0;
+  const held = attaches.isWanted || run.until !== undefined || hasVolumes;
   try {
     const outcome = await world.launcher.launch({ ...plan, shim: { ...plan.shim, held } });
     if (!outcome.ok || !held) return outcome;
@@ -100,7 +101,10 @@ async function startHeld(
   config: ContainerConfig,
   shim: ShimClient,
 ): Promise<Launched> {
-  const refusal = await world.fences.admit(config);
+  // A volume may have begun to leave during the launch.
+  const refusal =
+    (await requireVolumesHere(config, world.stateDir).catch((error: EnxameError) => error)) ??
+    (await world.fences.admit(config));
   if (refusal === undefined) return shim.start();
   await killAll(world.node().cgroups, cgroupParentOf(world, config), config.id);
   await shim.wait();

@@ -43,6 +43,18 @@ describe('the volume that a host path leads into', () => {
     expect(await refusal()).to.contain('volume files is not on this node');
   });
 
+  it('is not created again by a request that meets its departure', async () => {
+    const volumes = createVolumeStore({ stateDir: cwd, nowMs: Date.now, usedBy: () => [] });
+    const { name, source } = await volumes.create({ name: 'leaving' });
+    const beforeCreating = () => void expect(volumes.hasLeft(name), 'has left').to.equal(false);
+    const creating = volumes.create({ name, beforeCreating }).catch(String);
+    await volumes.setAside(name, 'kept', Date.now());
+    expect(await creating).to.contain('has left');
+    execSync(`mkdir -p ${source}`);
+    const mounts = [{ type: 'volume', name, source }] as ContainerMount[];
+    expect(await requireVolumesHere({ mounts }, cwd).catch(String)).to.contain('is not on this node');
+  });
+
   it('can be sealed on a full disk', async () => {
     const stateDir = join(cwd, 'full');
     execSync('mkdir full && mount -t tmpfs -o size=64k tmpfs full', { cwd });

@@ -11,7 +11,7 @@ import type { LocalVolume } from './volume-options.js';
 import { leftMarkerOf, recordFile } from './volume-store.js';
 
 const answerMs = 1_000;
-/** The next round lifts a seal, but none may follow. */
+/** The leader lifts the seal of a failed handover, but the node may have lost its cluster. */
 const sealMsMax = 600_000;
 
 export const volumesReachedBy = (mount: ContainerMount): string[] => [
@@ -71,10 +71,11 @@ export async function requireVolumesHere(
     ),
   );
   for (const { mount, name, notes } of uses) {
-    const isGone =
-      mount.type === 'bind' &&
-      (await kindOf(join(root, name))) === 'missing' &&
-      (existsSync(join(root, leftMarkerOf(name))) || (await kindOf(mount.source)) === 'missing');
+    const isGone = existsSync(join(root, leftMarkerOf(name)))
+      ? !existsSync(join(root, name, recordFile))
+      : mount.type === 'bind' &&
+        (await kindOf(join(root, name))) === 'missing' &&
+        (await kindOf(mount.source)) === 'missing';
     if (isGone || (notes?.isClosed && notes.movedTo !== undefined))
       throw new EnxameError(
         'conflict',

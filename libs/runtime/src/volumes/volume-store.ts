@@ -21,6 +21,8 @@ export interface VolumeRequest {
   /** `local`, or a plugin. */
   driver?: string;
   options?: Record<string, string>;
+  /** Called once no other work on this name is under way, if the volume does not exist. It may throw. */
+  beforeCreating?(): void;
 }
 
 export interface VolumeStore {
@@ -118,6 +120,7 @@ class FolderVolumeStore implements VolumeStore {
 
   async #load(name: string): Promise<void> {
     const folder = join(this.#folder, name);
+    await rm(this.#leftMarkerOf(name)).catch(() => undefined);
     let record: Partial<LocalVolume> = {};
     try {
       record = JSON.parse(await readFile(join(folder, recordFile), 'utf8')) as Partial<LocalVolume>;
@@ -154,6 +157,7 @@ class FolderVolumeStore implements VolumeStore {
       this.#volumes.delete(name);
     const there = this.#volumes.get(name) ?? this.#making.get(name);
     if (there !== undefined) return sameOrConflict(await there, options, driver);
+    request.beforeCreating?.();
     if (plugin === undefined) checkVolumeOptions(options);
     const made = this.#make(request, plugin).finally(() => this.#making.delete(name));
     this.#making.set(name, made);
@@ -301,7 +305,11 @@ class FolderVolumeStore implements VolumeStore {
   }
 
   hasLeft(name: string): boolean {
-    return namePattern.test(name) && !this.#volumes.has(name) && existsSync(this.#leftMarkerOf(name));
+    return (
+      namePattern.test(name) &&
+      (!this.#volumes.has(name) || this.#removing.has(name)) &&
+      existsSync(this.#leftMarkerOf(name))
+    );
   }
 
   #leftMarkerOf(name: string): string {
@@ -347,7 +355,6 @@ class FolderVolumeStore implements VolumeStore {
     await this.#refuseMounted(name);
     await (keptAs === undefined ? this.#remove(name) : this.#rename(name, keptAs));
     await rename(staged, join(this.#folder, name));
-    await rm(this.#leftMarkerOf(name), { force: true });
     await this.#load(name);
     await syncFolder(this.#folder);
     return keptAs;

@@ -132,11 +132,14 @@ export async function createContainer(
   const links = isOfBridge(host.NetworkMode ?? '') ? linksOf(host.Links ?? [], find, exposedBy) : [];
   const id = options.id ?? (randomBytes(idBytes).toString('hex') as ContainerId);
   // For a task, the leader knows where the data is.
-  if (body.Labels?.['com.docker.swarm.task.id'] === undefined) {
-    for (const text of host.Binds ?? []) refuseDeparted(volumes, text.split(':')[0]!);
-    for (const { Type, Source } of host.Mounts ?? [])
-      if (Type !== 'image') refuseDeparted(volumes, Source ?? '');
-  }
+  const requireHere = (source: string): void => {
+    if (body.Labels?.['com.docker.swarm.task.id'] === undefined) refuseDeparted(volumes, source);
+  };
+  const requireAllHere = (): void => {
+    for (const text of host.Binds ?? []) requireHere(text.split(':')[0]!);
+    for (const { Type, Source } of host.Mounts ?? []) if (Type !== 'image') requireHere(Source ?? '');
+  };
+  requireAllHere();
   const before = new Set(volumes.list().map(({ name }) => name));
   const mounts = await mountsOf({
     containerId: id,
@@ -146,7 +149,10 @@ export async function createContainer(
       ...Object.keys(body.Volumes ?? {}),
       ...Object.keys((options.withoutVolumes !== true && image.config.Volumes) || {}),
     ],
-    volumes,
+    volumes: {
+      get: (name) => volumes.get(name),
+      create: (request) => volumes.create({ ...request, beforeCreating: () => requireHere(request.name) }),
+    },
     images,
     places: deps,
     find,
@@ -154,6 +160,8 @@ export async function createContainer(
     throw withFailureKind('volume', error);
   });
   try {
+    // If a volume has left meanwhile, Docker's path to it was not mapped.
+    requireAllHere();
     const base = {
       body,
       shownHost: hostAsSaid(host, raw, node),

@@ -150,6 +150,10 @@ export function standbyRoutes({
       await source.killUsers(validateBody(PromoteDto, await request.json()).volumes);
       return null;
     }),
+    slowRoute('POST', '/:name/standby/unseal', async (_id, request) => {
+      await source.unseal(validateBody(PromoteDto, await request.json()).volumes);
+      return null;
+    }),
     slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),
     slowRoute('POST', '/:name/standby/revoke', async (id, { query }) =>
       store.revokeLease(id, { isAutomatic: query.has('automatic') }),

@@ -101,6 +101,11 @@ export class StandbySource {
     await Promise.allSettled(users.map(({ config }) => runtime.kill(config.id, 'SIGKILL')));
   }
 
+  async unseal(volumes: readonly string[]): Promise<void> {
+    for (const volume of volumes.flatMap((name) => this.#deps.volumes.get(name) ?? []))
+      await setSealed(volume, false);
+  }
+
   async offer(request: RoundRequest): Promise<RoundOffer> {
     const { standbyId, volumes: names, copiedVolumes, isLast } = request;
     const volumes = names.map((name) => this.#volumeOf(name, isLast));

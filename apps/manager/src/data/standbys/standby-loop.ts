@@ -21,6 +21,7 @@ import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { CopyAges } from './copy-ages.js';
 import { mayGoOn, planStandbys, type Job } from './plan-standbys.js';
+import { SealLifter } from './seal-lifter.js';
 import { StandbyJobs } from './standby-jobs.js';
 import { labelledServices } from './volume-groups.js';
 
@@ -36,6 +37,7 @@ const retryMs = 1_000;
 
 @Injectable()
 export class StandbyLoop extends LeaderLoop {
+  readonly #seals: SealLifter;
   readonly #jobs: StandbyJobs;
   /** By standby. An aborted job stays until it has ended. */
   readonly #running = new Map<string, { job: Job; controller: AbortController }>();
@@ -61,6 +63,7 @@ export class StandbyLoop extends LeaderLoop {
       retryMs: { first: 100, max: 10_000 },
       runsAfter: ({ table }) => tables.includes(table),
     });
+    this.#seals = new SealLifter(nodes);
     this.#jobs = new StandbyJobs({
       store,
       nodes,
@@ -82,7 +85,10 @@ export class StandbyLoop extends LeaderLoop {
 
   protected override isIdle(): boolean {
     const view = this.store.view();
-    return standbys.rows(view).size + leases.rows(view).size + labelledServices(view.services).length === 0;
+    return (
+      [standbys, leases, promotions].every((table) => table.rows(view).size === 0) &&
+      labelledServices(view.services).length === 0
+    );
   }
 
   protected async run(): Promise<number | void> {
@@ -95,6 +101,7 @@ export class StandbyLoop extends LeaderLoop {
     const wanted = new Map(jobs.map((job) => [job.standbyId, job]));
     for (const [id, { job, controller }] of this.#running)
       if (!mayGoOn(job, wanted.get(id))) controller.abort();
+    void this.#seals.lift(store.view());
     const waiting = jobs.filter(({ standbyId }) => !this.#running.has(standbyId));
     for (const job of waiting) if (this.#jobs.isDue(job)) void this.#start(job);
     const later = waiting.flatMap(({ dueAtMs }) => (dueAtMs > nowMs ? dueAtMs : []));

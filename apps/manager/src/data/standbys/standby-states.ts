@@ -21,6 +21,7 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
+import { ageOf } from './copy-ages.js';
 import { isDiskLoss } from './failed-disks.js';
 import {
   chooseSuccessor,
@@ -223,7 +224,7 @@ function judge(
   if (standby.failure) return { condition: 'failing', reason: standby.failure.error };
   if (standby.copy === undefined) return { condition: 'copying' };
   const intervalMs = stretchedIntervalMs(standby, group);
-  if (nowMs - standby.copy.atMs > intervalMs + Math.max(intervalMs, graceMsMin))
+  if (ageOf(standby.copy, nowMs) > intervalMs + Math.max(intervalMs, graceMsMin))
     return { condition: 'late', reason: source.state === 'busy' ? source.reason : undefined };
   const [missing] = missingImagesOf(standby, group.services);
   if (missing) return { condition: 'failing', reason: `${missing.what} is missing: ${missing.error}` };
@@ -258,7 +259,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   const { volumes, group, source, standby, condition, reason, failover } = state;
   const subject = `${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`;
   const [hostname, node] = [standby?.node?.hostname, standby?.node && resolveNode(view, standby.node)];
-  const age = node && standby?.copy && formatSpan(Math.max(0, nowMs - standby.copy.atMs));
+  const age = node && standby?.copy && formatSpan(Math.max(0, ageOf(standby.copy, nowMs)));
   const details = [age ? `The copy on ${hostname} is ${age} old.` : 'There is no complete copy.'];
   const list = 'enxame volume ls';
   const downNode =
