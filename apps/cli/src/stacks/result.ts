@@ -130,6 +130,7 @@ export async function printFailure(
   const isBack = (
     await Promise.all(steps.filter(({ state }) => state === 'rolled-back').map(hasReturned))
   ).every(Boolean);
+  const isDeclined = notes.some((note) => /^Nothing (else )?was undone.* migrated/.test(note));
   const canUndo =
     deployment.kind === 'deploy' &&
     deployment.state !== 'running' &&
@@ -152,7 +153,13 @@ export async function printFailure(
     ...group('Deployed', ['done'], ['create', 'update', 'recreate']),
     ...wayOutOfUndo(deployment, items),
     ...notes,
-    ...(canUndo ? [`To return to the last version that succeeded, run: enxame stack undo ${stack}`] : []),
+    ...(canUndo
+      ? [
+          isDeclined
+            ? 'Deploy a version that fits the migrated data.'
+            : `To return to the last version that succeeded, run: enxame stack undo ${stack}`,
+        ]
+      : []),
     ...(canUndo ? dataAdvice(deployment, items) : []),
     ...(snapshot !== undefined && snapshot.dataOf === undefined && deployment.state !== 'running'
       ? [

@@ -60,7 +60,7 @@ export async function watchToEnd(
     }
   };
   let ended = await follow(started);
-  if (ended.undoneBy !== undefined) {
+  while (ended.undoneBy !== undefined) {
     const params = { stack, number: String(ended.undoneBy) };
     const undo = await retryDuringOutage(() => api.call('getDeployment', { params }));
     terminal.print('', `Returning to deployment ${undo.restores}`);

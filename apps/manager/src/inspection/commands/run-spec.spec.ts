@@ -10,7 +10,7 @@ import { expect } from 'chai';
 import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
 import { World } from '../../cluster/leader/testing/world.js';
 import { checkRestore } from '../../data/volume-backups/restore-rules.js';
-import { repairRule } from '../../objects/services/exclusive-volumes.js';
+import { applyRules } from '../../objects/services/admission/admit.js';
 import { runSpecOf } from './run-spec.js';
 import { isAbandoned } from './task-choice.js';
 
@@ -96,10 +96,15 @@ describe('the job of a run', () => {
       const { world, db } = runningDatabase();
       world.createService(runSpecOf(world.view, db, { command: ['sh'], write }, 'abcdef'));
       world.runFor(150);
-      const before = { ...db, spec: { ...db.spec, Mode: { Replicated: { Replicas: 0 } } } };
-      const started = { ...db.spec, Labels: { 'enxame.volumes.exclusive': 'true' } };
-      const objections = [...repairRule({ view: world.view, spec: started, before })];
-      expect(objections.map((each) => each instanceof Error)).to.deep.equal(write ? [true] : []);
+      const spec = {
+        ...db.spec,
+        Labels: { 'enxame.volumes.exclusive': 'true' },
+        Mode: { Replicated: { Replicas: 1 } },
+      };
+      for (const before of [{ ...db, spec: { ...spec, Mode: { Replicated: { Replicas: 0 } } } }, undefined])
+        expect(
+          applyRules({ view: world.view, spec, before }).refusals.join().includes('still writes'),
+        ).to.equal(write);
     });
 
   it('does not prevent a restore to another node', () => {

@@ -93,15 +93,11 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
 
 /** A service that was stopped for a repair with `enxame run --write` must not start beside it. */
 export function* repairRule({ view, spec, before }: RuleInput): Objections {
-  if (
-    before === undefined ||
-    replicasMaxOf(before.spec) > 0 ||
-    replicasMaxOf(spec) === 0 ||
-    isScheduled(view, before)
-  )
-    return;
+  if (replicasMaxOf(spec) === 0 || isScheduled(view, before ?? { spec })) return;
+  const added = writtenOnlyBy(spec, before && replicasMaxOf(before.spec) > 0 ? before.spec : undefined);
+  if (added.length === 0) return;
   for (const { id, spec: run } of view.services.all()) {
-    const volume = isCommandRun(run) && writtenOnlyBy(spec, undefined).find((each) => writesData(run, each));
+    const volume = isCommandRun(run) && added.find((each) => writesData(run, each));
     const tasks = view.tasksOfService(id);
     if (!volume || (tasks.length > 0 && tasks.every(({ status }) => isTerminal(status.state)))) continue;
     const fact = `a command of "enxame run" still writes to volume ${volume}`;

@@ -221,6 +221,8 @@ export interface Deployment extends ObjectMeta {
   /** In an undo: the deployment that it returns to, and the failed one that started it automatically. */
   restores?: number;
   causedBy?: number;
+  /** In an undo: what an unsuccessful deployment had left, if that served its visitors. A failure returns to it. */
+  wayBack?: StackContent;
   /** The undo that this deployment's failure started. */
   undoneBy?: number;
   cancel?: { by: string; stopsJobs: boolean };
@@ -470,7 +472,9 @@ export function isUndoneJob(view: ClusterView, { spec, revisionId }: Readonly<Se
 
 /** The secrets and configs that an undo may need. */
 export function payloadsOfDeployments(view: ClusterView): string[] {
-  return [...deployments.rows(view).all()].flatMap(({ content }) => content.payloads.map(({ id }) => id));
+  return [...deployments.rows(view).all()].flatMap(({ content, wayBack }) =>
+    [...content.payloads, ...(wayBack?.payloads ?? [])].map(({ id }) => id),
+  );
 }
 
 export type NewDeployment = Draft<Deployment>;

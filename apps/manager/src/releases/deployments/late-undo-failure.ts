@@ -3,16 +3,24 @@
  * itself, while all that it needs is still in place. Later, its dependencies may be undone or pruned. Pure.
  */
 import type { ClusterView } from '#libs/model';
-import { hasMadeWay, historyOf, type Deployment, type Step } from './deployment-table.js';
+import { stableVersion } from '#libs/orchestrator';
+import { hasMadeWay, historyOf, type Deployment, type StackContent, type Step } from './deployment-table.js';
+import { withLateCompletions } from './one-off-services.js';
+import type { RequestInput } from './request-outcome.js';
+import { hasSuccess, shares, whyBroken, whyHanging } from './request-shares.js';
 import { isDataRestored } from './service-steps.js';
+import { contentOf, runsOnce, servicesOf } from './stack-content.js';
 import { originOf } from './undo-order.js';
 
 export function takesUndoBack(
   view: ClusterView,
-  { stack, restores, causedBy }: Readonly<Deployment>,
+  { stack, restores, causedBy, wayBack }: Readonly<Deployment>,
   steps: readonly Step[],
 ): boolean {
   const history = historyOf(view, stack);
+  // Whatever has failed, the visitors were better off before.
+  if (wayBack !== undefined)
+    return steps.some(({ hasWritten, state }) => hasWritten && state !== 'rolled-back');
   const served = history.findLast(({ state }) => state === 'succeeded');
   if (restores === undefined || causedBy !== undefined || served === undefined) return false;
   // An undo that returns to what worked last has nothing better behind it.
@@ -30,4 +38,35 @@ export function takesUndoBack(
   if (hasMadeWay(steps)) return true;
   // If all services are done, their routes or requests have failed the undo.
   return services.every(({ state }) => state === 'done') || services.some(followedTooEarly);
+}
+
+/** The proven versions that unsuccessful deployments have left, if requests show that they work. No record has that mix. */
+export function servingContent(
+  { view, nowMs, requests }: RequestInput,
+  stack: string,
+): StackContent | undefined {
+  const latest = historyOf(view, stack).at(-1)!;
+  if (requests === undefined || latest.kind !== 'deploy' || latest.state === 'succeeded') return undefined;
+  const sites = servicesOf(view, stack).map((service) => ({
+    service,
+    counted: requests.of(view, service, nowMs),
+  }));
+  if (
+    !sites.some(({ counted }) => hasSuccess(counted.recent)) ||
+    sites.some(
+      ({ service, counted }) =>
+        whyBroken(service, counted, shares.failure) ?? whyHanging(service, counted, counted.recent),
+    )
+  )
+    return undefined;
+  const content = contentOf(view, stack);
+  const services = content.services.flatMap((each) => {
+    const { after = [] } = latest.content.services.find(({ spec }) => spec.Name === each.spec.Name) ?? {};
+    if (runsOnce(view, each.spec)) return each;
+    const stable = stableVersion(view, view.serviceByName(each.spec.Name)!);
+    return stable
+      ? { spec: stable.spec, after, auth: view.revisions.get(stable.revisionId)?.registryAuth }
+      : { ...each, isUnproven: true as const };
+  });
+  return withLateCompletions(view, { ...content, services });
 }

@@ -163,6 +163,42 @@ describe('a release whose back end goes live before its site', () => {
       .and.contain('api: demo:3 running');
   });
 
+  describe('after a migration that only the new back end fits', () => {
+    const deploy = (web: string) =>
+      `deploy m:done,job api:3,after=m web:${web},site,after=api,manual on-failure=rollback`;
+    beforeEach(() => {
+      start('manual');
+      play(deploy('2'), 'run 90');
+      stage.visitors = new Visitors(4, (_web, api) => (api === '1' ? 'error' : 'ok'));
+      play('run 10');
+    });
+
+    it('keeps that back end if the next release fails', () => {
+      expect(play(deploy('crash'), 'run 90', 'show'))
+        .to.contain('Nothing was undone')
+        .and.contain('api: demo:3 running');
+    });
+
+    for (const lines of [['undo'], ['rollback web', 'run 30', 'undo']])
+      it(`returns to it if "${lines.join(', ')}" breaks the site`, () => {
+        play(...lines, 'run 120');
+        expect(play('show')).to.contain('api: demo:3 running').and.contain('web: demo:1 running');
+        expect(
+          historyOf(stage.world.view, 'shop')
+            .slice(2)
+            .map(({ state }) => state),
+        ).to.deep.equal(['failed', 'succeeded']);
+      });
+  });
+
+  it('does not overwrite a hot fix of the back end by itself', () => {
+    start('manual');
+    play(`${release(3, 'manual')} on-failure=rollback`, 'run 90', 'update api:4', 'run 20');
+    expect(play('rollback web', 'run 90', 'show'))
+      .to.contain('somebody else')
+      .and.contain('api: demo:4 running');
+  });
+
   it('is undone by a retry if it has stopped the back end', () => {
     start('manual');
     const line = 'deploy api:1,replicas=0 web:1,site,manual';

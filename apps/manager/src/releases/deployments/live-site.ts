@@ -3,14 +3,7 @@
  * such as a migration or a back end, has broken what the visitors get meanwhile. Pure.
  */
 import { serviceLabels, wantedReplicas, type ClusterView, type ServiceSpec, type Task } from '#libs/model';
-import {
-  endedByItself,
-  findRollout,
-  hasLostLease,
-  isScheduled,
-  latestRollout,
-  rolloutWaitOf,
-} from '#libs/orchestrator';
+import { endedByItself, hasLostLease, isScheduled, latestRollout, rolloutWaitOf } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { doubtAbout, replicasOf } from './final-verdict.js';
@@ -197,30 +190,3 @@ export function withUntestedLast(
 
 export const isBeforeLast = ({ stage, goesLast, state }: Step): boolean =>
   stage === 'services' && !goesLast && state !== 'done';
-
-/** True if the user has gone on from a failed deployment and its migration by promoting it. The last success may be dead then. */
-export function hasPromotedPastMigration(view: ClusterView, stack: string): boolean {
-  const history = historyOf(view, stack);
-  const steps = history
-    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
-    .flatMap((row) => (row.state === 'failed' ? row.steps : []));
-  return (
-    steps.some(({ isJob, hasWritten }) => isJob && hasWritten) &&
-    steps.some(
-      ({ state, rolloutId = '' }) =>
-        state === 'waiting' && findRollout(view, rolloutId)?.state === 'succeeded',
-    )
-  );
-}
-
-/** True if a user has aborted one rollout after a migration. That does not ask for old code on the new schema elsewhere. */
-export function isAbortedPastMigration(view: ClusterView, steps: readonly Step[]): boolean {
-  const returned = servicesOf(
-    view,
-    steps.filter(({ state }) => state === 'rolled-back'),
-  );
-  return (
-    steps.some(({ isJob, hasWritten }) => isJob && hasWritten) &&
-    returned.some((service) => /^(aborted|rolled back) by /.test(latestRollout(view, service).cause ?? ''))
-  );
-}

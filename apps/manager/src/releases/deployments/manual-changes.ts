@@ -1,9 +1,10 @@
 /** Nobody reviews an automatic undo, so like a rollback it keeps the guards and replica counts that were set by hand. Pure. */
 import { replicasMaxOf } from '#libs/compose/changes';
-import { serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
-import { withNewFields, withNewGuards } from '#libs/orchestrator';
+import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import { withImage, withNewFields, withNewGuards } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
-import type { Deployment } from './deployment-table.js';
+import { pinnedSpecOf, type Deployment } from './deployment-table.js';
+import { differencesOf } from './stack-content.js';
 
 /** A value was set by hand if none of the deployments has it. */
 export function withManualChanges(
@@ -24,4 +25,39 @@ export function withManualChanges(
     const results = deployed.map((each) => keep(each.spec, live, spec));
     return results.find((each) => isDeepStrictEqual(each, spec)) ?? results.at(-1) ?? spec;
   }, restored);
+}
+
+/** Names the services whose spec no deployment has written since the last success. */
+export function changedByOthers(
+  view: ClusterView,
+  history: readonly Readonly<Deployment>[],
+  services: readonly Readonly<Service>[],
+  ignoredFields: readonly string[],
+): string[] {
+  const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
+  if (lastSuccess < 0) return [];
+  const lastSuccessWith = (name: string): number =>
+    history.findLastIndex(
+      ({ state, kind, steps }) =>
+        state === 'succeeded' && (kind !== 'deploy' || steps.some((step) => step.name === name)),
+    );
+  const deployedAs = ({ Name }: ServiceSpec): ServiceSpec[] =>
+    history.slice(Math.max(0, lastSuccessWith(Name))).flatMap(({ content }) => {
+      const service = content.services.find(({ spec }) => spec.Name === Name);
+      if (service === undefined) return [];
+      return [
+        service.spec,
+        pinnedSpecOf(service),
+        ...(service.image ? [withImage(service.spec, service.image)] : []),
+      ];
+    });
+  // Compare field by field, because a failed deployment may itself leave a mix, such as old routes on a new version.
+  return services.flatMap(({ spec: live }) => {
+    const [first, ...rest] = deployedAs(live).map((spec) =>
+      differencesOf(view, live, spec).map(({ field }) => field),
+    );
+    const isByOthers = (field: string): boolean =>
+      !ignoredFields.includes(field) && rest.every((fields) => fields.includes(field));
+    return first === undefined || first.some(isByOthers) ? live.Name : [];
+  });
 }

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
+import { whyNotUndone } from './automatic-undo.js';
 import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand, planHolds } from './data-undo.js';
 import {
@@ -18,13 +19,8 @@ import {
   type Deployment,
   type Step,
 } from './deployment-table.js';
-import { hasLeftChanges, refuteVersions, type TrafficFault } from './failed-versions.js';
-import {
-  crashesJudgedUntil,
-  failedIfStopped,
-  isStoppedByHand,
-  withDisplacedWarning,
-} from './final-verdict.js';
+import { refuteVersions, type TrafficFault } from './failed-versions.js';
+import { crashesJudgedUntil, failedIfStopped, withDisplacedWarning } from './final-verdict.js';
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
@@ -32,8 +28,6 @@ import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, skippedOutage, skippedServices } from './left-out-services.js';
 import {
   failureBeforePromotion,
-  hasPromotedPastMigration,
-  isAbortedPastMigration,
   isBeforeLast,
   judgeBothVersions,
   troubleWhileWaiting,
@@ -257,8 +251,9 @@ export function planDeployment(
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }
 
-/** True for an undo that restores data, or that leaves a deployment which did not succeed. */
-function hasNoWayBack(view: ClusterView, { stack, data }: Readonly<Deployment>): boolean {
+/** True for an undo that restores data, or that leaves a deployment which neither succeeded nor served. */
+function hasNoWayBack(view: ClusterView, { stack, data, wayBack }: Readonly<Deployment>): boolean {
+  if (wayBack !== undefined) return false;
   return data?.action === 'restore' || historyOf(view, stack).at(-2)?.state !== 'succeeded';
 }
 
@@ -451,18 +446,8 @@ function withUndo(
   const { stack, number } = deployment;
   const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;
   if (to === undefined) return without('Nothing was undone, because no earlier deployment has succeeded.');
-  if (!steps.some(({ hasWritten }) => hasWritten) && !hasLeftChanges(context.view, deployment))
-    return without('Nothing was undone, because no service was changed.');
-  if (steps.some((step) => step.isOverridden || isStoppedByHand(context.view, deployment, step)))
-    return without('Nothing was undone, because somebody else has changed the stack meanwhile.');
-  if (isAbortedPastMigration(context.view, steps))
-    return without(
-      'Nothing else was undone, because the rollout was aborted by hand, and the data stays migrated.',
-    );
-  if (steps.some(hasFailed) && hasPromotedPastMigration(context.view, stack))
-    return without(
-      `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted.`,
-    );
+  const objection = whyNotUndone(context.view, deployment, steps, to);
+  if (objection !== undefined) return without(objection);
   const transaction = new Transaction(context);
   transaction.add([ended({ undoneBy: number + 1 })]);
   try {

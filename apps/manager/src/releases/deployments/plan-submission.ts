@@ -12,10 +12,9 @@ import {
   type Change,
   type ClusterView,
   type NetworkId,
-  type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { isHalted, isOnTrial, latestRollout, stableVersion, withImage } from '#libs/orchestrator';
+import { isHalted, isOnTrial, latestRollout, stableVersion } from '#libs/orchestrator';
 import { documentOf } from '../../api/edge/body.js';
 import { requireInScope, type Named } from '../../api/routing/index.js';
 import { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
@@ -25,6 +24,7 @@ import { PayloadSpecDto } from '../../objects/secrets-and-configs/payload-spec.d
 import { changesContent, newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { completed } from '../../objects/services/admission/defaults.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
+import { routesOf } from '../../objects/services/admission/held-claims.js';
 import { rivalsOf } from '../../objects/services/exclusive-volumes.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
@@ -33,9 +33,8 @@ import { requireNoUnseenRun } from './awaited-jobs.js';
 import {
   historyOf,
   isOpen,
-  pinnedSpecOf,
+  withheldSitesOf,
   type DeployedService,
-  type Deployment,
   type NewDeployment,
   type ServiceChanges,
   type Step,
@@ -45,6 +44,7 @@ import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handov
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
+import { changedByOthers } from './manual-changes.js';
 import { withLateCompletions } from './one-off-services.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { planSnapshot } from './snapshot-rules.js';
@@ -115,6 +115,7 @@ export function planSubmission(
   const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
   const steps = stepsFor(services);
   requireWritersInTurn(view, steps, services);
+  requireFreeRoutes(view, stack, services);
   for (const step of steps) requireNoUnseenRun(view, step);
   const stays = (kind: Step['kind'], name: string): boolean =>
     !steps.some((step) => step.kind === kind && step.name === name);
@@ -152,6 +153,30 @@ export function planSubmission(
     request,
   );
   return { record, changes: transaction.changes };
+}
+
+/** Such a deployment would fail, but its service would stay next in line, and get the route whenever the owner lets go. */
+function requireFreeRoutes(view: ClusterView, stack: string, services: readonly DeployedService[]): void {
+  const own = new Set(servicesOf(view, stack).flatMap(({ spec }) => routesOf(view, spec)));
+  const added = new Map(
+    services.flatMap(({ spec }) => {
+      // A conflict between Traefik's routers fails no deployment.
+      const Labels = Object.fromEntries(
+        Object.entries(spec.Labels ?? {}).filter(([name]) => !/^traefik\./i.test(name)),
+      );
+      return routesOf(view, { ...spec, Labels }).flatMap((claim) =>
+        own.has(claim) ? [] : [[claim, spec.Name] as const],
+      );
+    }),
+  );
+  for (const other of added.size > 0 ? view.services.all() : []) {
+    const claim = routesOf(view, other.spec).find((each) => added.has(each));
+    if (claim !== undefined && !isPartOf(stack, other.spec) && withheldSitesOf(view, other).length === 0)
+      throw new EnxameError(
+        'failed-precondition',
+        `service ${added.get(claim)}: one of its routes is already used by service ${other.spec.Name}. See "enxame routes"`,
+      );
+  }
 }
 
 /**
@@ -221,7 +246,7 @@ function recordExisting(
   const isFirst = history.length === 0;
   // An undo runs no job, so an earlier one that has failed does not matter to it.
   const restored = services.filter(({ spec }) => isFirst || !runsOnce(view, spec));
-  if (restored.length === 0) return [];
+  if (restored.length === 0 || history.some(isOpen)) return [];
   // Scaling makes no new version. But nobody reviews an automatic undo, so that must not revert a replica count either.
   const ignored = onFailure === 'rollback' ? ['force_update'] : ['force_update', 'replicas'];
   const changed = changedByOthers(
@@ -256,41 +281,6 @@ function recordExisting(
     content: { ...content, services: proven },
   });
   return [];
-}
-
-/** Names the services whose spec no deployment has written since the last success. */
-function changedByOthers(
-  view: ClusterView,
-  history: readonly Readonly<Deployment>[],
-  services: readonly Readonly<Service>[],
-  ignoredFields: readonly string[],
-): string[] {
-  const lastSuccess = history.findLastIndex(({ state }) => state === 'succeeded');
-  if (lastSuccess < 0 || history.some(isOpen)) return [];
-  const lastSuccessWith = (name: string): number =>
-    history.findLastIndex(
-      ({ state, kind, steps }) =>
-        state === 'succeeded' && (kind !== 'deploy' || steps.some((step) => step.name === name)),
-    );
-  const deployedAs = ({ Name }: ServiceSpec): ServiceSpec[] =>
-    history.slice(Math.max(0, lastSuccessWith(Name))).flatMap(({ content }) => {
-      const service = content.services.find(({ spec }) => spec.Name === Name);
-      if (service === undefined) return [];
-      return [
-        service.spec,
-        pinnedSpecOf(service),
-        ...(service.image ? [withImage(service.spec, service.image)] : []),
-      ];
-    });
-  // Compare field by field, because a failed deployment may itself leave a mix, such as old routes on a new version.
-  return services.flatMap(({ spec: live }) => {
-    const [first, ...rest] = deployedAs(live).map((spec) =>
-      differencesOf(view, live, spec).map(({ field }) => field),
-    );
-    const isByOthers = (field: string): boolean =>
-      !ignoredFields.includes(field) && rest.every((fields) => fields.includes(field));
-    return first === undefined || first.some(isByOthers) ? live.Name : [];
-  });
 }
 
 function naming(subject: string, take: () => void): void {

@@ -44,6 +44,7 @@ import { writtenBy } from './data-history.js';
 import { lingeringWriters, requireWritersInTurn, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp, mayRunAgain } from './judge-service.js';
+import { servingContent } from './late-undo-failure.js';
 import { withUntestedLast } from './live-site.js';
 import { withManualChanges } from './manual-changes.js';
 import { mountNotes } from './mount-notes.js';
@@ -101,7 +102,10 @@ export function planUndo(
       `a service of ${stack} was changed after the plan was made. Nothing was undone. Try again`,
     );
   if (!request.withData) requireWholeData(before, stack);
-  const target = undoTarget(before, stack, request.to);
+  const { wayBack } = request.cause ?? {};
+  const target = wayBack
+    ? { ...historyOf(before, stack).at(-2)!, content: wayBack }
+    : undoTarget(before, stack, request.to);
   const since = historyOf(before, stack).filter(({ number }) => number > target.number);
   // An undo adjusts some labels. A repeated undo reuses the previous undo's content, so that it produces the same
   // specs.
@@ -117,7 +121,11 @@ export function planUndo(
     : undefined;
   const restoredVolumes = dataUndo?.volumes.map(({ name }) => name) ?? [];
   const staleJobs = dataUndo?.jobs ?? [];
-  const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
+  const notes = wayBack
+    ? [`Deployment ${target.number} did not succeed. Only the proven versions that it had left return.`]
+    : dataUndo
+      ? [...dataUndo.notes]
+      : migrationNotes(before, target, since);
   if (request.to === undefined) notes.push(...skippedReleaseNotes(before, since.at(-1)));
   notes.push(...since.flatMap(unrecordedStateNotes));
   const networkIds = restoreNetworks(transaction, stack, content, notes);
@@ -207,8 +215,9 @@ export function planUndo(
       services,
     );
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
-  const hasMigrated = request.cause !== undefined && notes.some((note) => note.startsWith('Job '));
-  const steps = hasMigrated ? withUntestedLast(view, stepsFor(services), services) : stepsFor(services);
+  const hasMigrated = dataUndo === undefined && notes.some((note) => note.startsWith('Job '));
+  const steps =
+    hasMigrated && request.cause ? withUntestedLast(view, stepsFor(services), services) : stepsFor(services);
   requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps);
   const ofMounts = mountNotes(view, steps, services, restoredVolumes);
@@ -229,6 +238,7 @@ export function planUndo(
       state: 'running',
       restores: target.number,
       ...(request.cause && { causedBy: request.cause.number, author: request.cause.author }),
+      ...(hasMigrated && { wayBack: servingContent(context, stack) }),
       message: request.message,
       commit: target.commit,
       onFailure: 'stop',

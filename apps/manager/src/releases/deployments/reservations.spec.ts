@@ -87,3 +87,16 @@ describe('an update by hand', () => {
     ).not.to.include('still watching');
   });
 });
+
+describe('a deployment with a route that is served outside its stack', () => {
+  it('changes nothing', () => {
+    const stage = new Stage();
+    stage.world.createService({
+      Name: 'other',
+      Labels: { 'enxame.http': 'shop.example.com:80' },
+      TaskTemplate: { ContainerSpec: { Image: 'demo:1' } },
+    });
+    expect(stage.run('deploy web:1,site')).to.contain('already used by service other');
+    expect(stage.world.view.serviceByName('shop_web')).to.equal(undefined);
+  });
+});

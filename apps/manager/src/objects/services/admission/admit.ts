@@ -15,6 +15,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { requireInScope, type Access } from '../../../api/routing/access.js';
+import { repairRule } from '../exclusive-volumes.js';
 import { withOrderOf } from '../reference-order.js';
 import { checkServiceSpec } from '../service-rules.js';
 import { completed, modeOf } from './defaults.js';
@@ -128,7 +129,8 @@ function isStoredFault(
   rule: ServiceRule,
   { message }: EnxameError,
 ): boolean {
-  if (before === undefined) return false;
+  // Beside a repair, the scaling itself is the fault.
+  if (before === undefined || rule === repairRule) return false;
   if (isOnlyScaled(before.spec, spec)) return true;
   return [...rule({ view, spec: before.spec, before })].some(
     (each) => isEnxameError(each) && each.message === message,

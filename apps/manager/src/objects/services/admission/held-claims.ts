@@ -92,7 +92,7 @@ export function claimChanges(
   return routeClaimChanges(view, regains ? { ...service, spec } : service, spec, nowMs);
 }
 
-function routesOf(view: ClusterView, spec: ServiceSpec): string[] {
+export function routesOf(view: ClusterView, spec: ServiceSpec): string[] {
   return claimsOf(declarationOf(spec, readingOf(view)));
 }
 

@@ -1,0 +1,82 @@
+/** Nobody reviews an automatic undo, so it does not start where it could do more harm than the failure. Pure. */
+import { serviceLabels, type ClusterView } from '#libs/model';
+import { findRollout, latestRollout } from '#libs/orchestrator';
+import { writtenBy } from './data-history.js';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { hasLeftChanges } from './failed-versions.js';
+import { isStoppedByHand } from './final-verdict.js';
+import { changedByOthers } from './manual-changes.js';
+import { servicesOf } from './route-outcome.js';
+import { isSameContent } from './stack-content.js';
+import { hasFailed } from './step-waits.js';
+
+/** The undo keeps these changes, so they are no reason against it. */
+const keptFields = [
+  'force_update',
+  'replicas',
+  ...[serviceLabels.http.auth, serviceLabels.http.allow].map(({ name }) => `label ${name}`),
+];
+
+/** Returns a note for the failed deployment, or undefined if it may return to deployment `to`. */
+export function whyNotUndone(
+  view: ClusterView,
+  deployment: Readonly<Deployment>,
+  steps: readonly Step[],
+  to: number,
+): string | undefined {
+  const history = historyOf(view, deployment.stack);
+  const since = history.filter(({ number }) => number > to);
+  if (!steps.some(({ hasWritten }) => hasWritten) && !hasLeftChanges(view, deployment))
+    return 'Nothing was undone, because no service was changed.';
+  const written = writtenBy(since);
+  const settled = steps.filter(
+    ({ name, state, isJob, keepsSites }) =>
+      state === 'done' && !isJob && !keepsSites && written.includes(name),
+  );
+  if (
+    steps.some((step) => step.isOverridden || isStoppedByHand(view, deployment, step)) ||
+    changedByOthers(view, history, servicesOf(view, settled), keptFields).length > 0
+  )
+    return 'Nothing was undone, because somebody else has changed the stack meanwhile.';
+  if (deployment.kind === 'undo') return undefined;
+  if (since.some((row) => row.steps.some(isMigration)) && isAborted(view, steps))
+    return 'Nothing else was undone, because the rollout was aborted by hand, and the data stays migrated.';
+  return steps.some(hasFailed) && hasGoneOnFromMigration(view, deployment, since.slice(0, -1))
+    ? `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted or has gone live.`
+    : undefined;
+}
+
+const isMigration = ({ isJob, hasWritten }: Step): boolean => isJob === true && hasWritten === true;
+
+/** Aborting one rollout does not ask for old code on the new schema elsewhere. */
+const isAborted = (view: ClusterView, steps: readonly Step[]): boolean =>
+  servicesOf(
+    view,
+    steps.filter(({ state }) => state === 'rolled-back'),
+  ).some((service) => /^(aborted|rolled back) by /.test(latestRollout(view, service).cause ?? ''));
+
+/** True if the user builds on what an unsuccessful release has migrated and brought live. A mere retry does not. */
+function hasGoneOnFromMigration(
+  view: ClusterView,
+  { content }: Readonly<Deployment>,
+  earlier: readonly Readonly<Deployment>[],
+): boolean {
+  const first = earlier.findIndex(({ steps }) =>
+    steps.some((step) => isMigration(step) && step.state === 'done'),
+  );
+  const isLive = (
+    row: Readonly<Deployment>,
+    { stage, state, isJob, hasWritten, rolloutId = '' }: Step,
+  ): boolean =>
+    state === 'waiting'
+      ? findRollout(view, rolloutId)?.state === 'succeeded'
+      : stage === 'services' &&
+        state === 'done' &&
+        !isJob &&
+        hasWritten === true &&
+        !isSameContent(view, row.content, content);
+  return (
+    first >= 0 &&
+    earlier.slice(first).some((row) => row.kind === 'deploy' && row.steps.some((step) => isLive(row, step)))
+  );
+}
