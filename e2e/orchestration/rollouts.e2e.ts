@@ -205,6 +205,7 @@ describe('rollouts', function () {
     expect((await watch('--id', first, 'app')).code, 'the first rollout').to.equal(0);
     expect((await enxame('rollout', 'undo', 'app')).code).to.equal(0);
     await cluster.docker(['service', 'rm', 'loop', 'app']);
+    expect((await watch('--id', first, 'app')).code, 'after the removal').to.equal(0);
   });
 
   it('wake a sleeping service to try an update, and roll it back', async () => {

@@ -37,8 +37,17 @@ export async function showRollout(service: string, options: Watched & { watch: b
     return { rollout, named: id === undefined ? undefined : await namedRecord(client, rollout, id) };
   };
   const isWatching = options.watch || untilPromotion;
-  const { rollout, named } = await (isWatching ? retryDuringRestart(read) : read());
+  const { rollout, named } = await (isWatching ? retryDuringRestart(read) : read()).catch(
+    async (error: unknown) => {
+      if (id === undefined || !(error instanceof ApiError) || error.status !== 404) throw error;
+      // A rollout's record outlives its service.
+      const record = await client.call('getRolloutRecord', { params: { id } });
+      if (record.service !== service) throw error;
+      return { rollout: undefined, named: record };
+    },
+  );
   if (!isWatching) return print(rollout, named, json);
+  if (rollout === undefined) return watch(client, { service }, options);
   const watched = id ?? (await retryDuringOutage(() => watchedId(client, rollout)));
   await watch(client, rollout, { id: watched, json, untilPromotion });
 }
@@ -104,7 +113,7 @@ async function namedRecord(client: ApiClient, latest: Rollout, id: string): Prom
 /** Prints the service's progress until the rollout `id` and its rollback, if any, have ended. Managers before 0.7.0 give no ID. */
 async function watch(
   client: ApiClient,
-  first: Rollout,
+  first: Pick<Rollout, 'service'>,
   { id, json, untilPromotion }: Watched,
 ): Promise<void> {
   const params = { service: first.service };
