@@ -63,6 +63,11 @@ describe('a database with an automatic failover', function () {
     await eventually('the diverged volume', waitMs, async () =>
       /^data-diverged-\d{14}$/.test(await cluster.docker(['volume', 'ls', '-q'], { node: old })),
     );
+    const kept = await onOld('volume ls -q');
+    const elsewhere = cluster.docker(['create', '-v', `${kept}:/files`, 'enxame/postgres:1'], {
+      node: 5 - old,
+    });
+    expect(await elsewhere.catch(String)).to.contain('is not on this node');
     const promoted = () => alerts.notices().filter(({ key }) => key.startsWith('promoted/'));
     await eventually('the alert', waitMs, () => promoted().length > 0);
     expect(promoted()).to.have.length(1);

@@ -33,7 +33,7 @@ export type { IdMapping, OwnUsers } from './sandbox/own-users.js';
 export { hasAppArmor } from './sandbox/app-armor.js';
 export { checkCapabilities } from './sandbox/capabilities.js';
 export { maskedPaths, readOnlyPaths } from './sandbox/default-sandbox.js';
-export { needsVolume, reachesAny, volumesReachedBy } from './volumes/bound-volumes.js';
+export { needsVolume, reachesAny, requireVolumesHere, volumesReachedBy } from './volumes/bound-volumes.js';
 export { probeMount } from './volumes/volume-mounts.js';
 export { sameOrConflict, volumeSource } from './volumes/volume-options.js';
 export { containerHealthOf } from './health/container-health.js';

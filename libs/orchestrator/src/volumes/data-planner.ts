@@ -42,7 +42,7 @@ import {
 import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
 import { dumpersElsewhere } from './dump-volume.js';
 import { standbyAdvice } from './standby-advice.js';
-import { describeBackup, volumeDataOf, type VolumeData } from './volume-data.js';
+import { describeBackup, nodeOfKeptCopy, volumeDataOf, type VolumeData } from './volume-data.js';
 import { servicesMounting } from './volume-users.js';
 
 /** The scheduler's view of a task's data. */
@@ -130,7 +130,11 @@ export class DataPlanner {
     if (formerWriter !== undefined) return formerWriter;
     const halfMoved = waitForOtherVolumes(view, volumes);
     if (halfMoved !== undefined) return halfMoved;
-    const ties = this.#tiesOf(task, volumes);
+    const kept = volumes.flatMap(({ key: { volume: name } }): Tie[] => {
+      const node = nodeOfKeptCopy(view, name);
+      return node ? [{ kind: 'volume', name, node }] : [];
+    });
+    const ties = [...this.#tiesOf(task, volumes), ...kept];
     if (ties.length > 0) return placementAt(view, task, ties);
     const preference = preferenceOf(view, task, volumes);
     const homeless = volumes.flatMap(({ home }) => home?.id ?? []);
@@ -300,9 +304,14 @@ function howToDoWithoutNode(view: ClusterView, { kind, name }: Pick<Tie, 'kind' 
     return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
   const promote = standbyAdvice(view, name, 'Bring the node back, or promote the standby');
   if (promote !== undefined) return promote;
-  const { backup, downStandby } = volumeDataOf(view, name);
+  const { backup, downStandby, copies } = volumeDataOf(view, name);
   const bringBack = `Bring the node back${downStandby ? ` (or ${downStandby.hostname}, which has its standby)` : ''}`;
   if (backup?.laterDumper) return `${bringBack}, or choose. ${filesOrDump(name, backup)}`;
+  const [diverged] = copies
+    .filter(({ role, isReachable }) => role === 'diverged' && isReachable)
+    .sort((a, b) => b.name.localeCompare(a.name));
+  if (diverged && backup === undefined)
+    return `${bringBack}, or mount ${diverged.name} instead, which has the data from before a failover`;
   return backup === undefined
     ? `${bringBack}, or start without the data: enxame volume forget ${name}`
     : `${bringBack}, or restore ${describeBackup(backup)}: ${backup.command}`;

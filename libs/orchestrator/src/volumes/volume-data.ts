@@ -167,6 +167,13 @@ function strandedWith(view: ClusterView, volume: string, node: NodeReference): s
   return [...volumes].sort();
 }
 
+/** The node of a volume that the cluster has set aside or copied itself, before any task has used it. */
+export function nodeOfKeptCopy(view: ClusterView, name: string): NodeReference | undefined {
+  const original = /^(.+)-(?:diverged|replaced|snapshot)-\d+$/.exec(name)?.[1];
+  if (original === undefined || dataNodesOf(view, name).length > 0) return undefined;
+  return volumeDataOf(view, original).copies.find((each) => each.name === name)?.node;
+}
+
 /** Whether the volume was removed or created again, so that a standby may have the only recent copy of its data. */
 function hasLostOriginal(view: ClusterView, volume: string): boolean {
   return (

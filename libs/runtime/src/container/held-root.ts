@@ -65,10 +65,7 @@ export async function withHeldRoot<T>(
     if (view === 'whole') {
       if (isNew) prepareNames(config, paths, undefined);
       // Files can be copied into a container before its first start, so prepare the mounts that it will have then.
-      await requireVolumesHere(
-        { mounts: config.mounts.filter(({ type }) => type === 'bind') },
-        world.stateDir,
-      );
+      await requireVolumesHere({ mounts: config.mounts }, world.stateDir);
       await prepareMounts(config, world.stateDir);
       await world.volumeMounts.take(user, config.mounts);
     }

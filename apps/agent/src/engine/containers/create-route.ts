@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { availableParallelism, hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { existingContainer } from '../events/container-lookup.js';
-import { refuseDeparted } from '../volumes/old-copy.js';
+import { refuseDeparted, refuseNewKeptCopy } from '../volumes/old-copy.js';
 import { exposedPorts } from './exposed-ports.js';
 import { randomContainerName } from './container-name.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
@@ -151,7 +151,14 @@ export async function createContainer(
     ],
     volumes: {
       get: (name) => volumes.get(name),
-      create: (request) => volumes.create({ ...request, beforeCreating: () => requireHere(request.name) }),
+      create: (request) =>
+        volumes.create({
+          ...request,
+          beforeCreating() {
+            refuseNewKeptCopy(request.name);
+            requireHere(request.name);
+          },
+        }),
     },
     images,
     places: deps,

@@ -23,3 +23,12 @@ export function refuseDeparted(volumes: Pick<VolumeStore, 'hasLeft'>, source: st
       `volume ${name} has left this node. "enxame volume ls" shows its home. For a new, empty one, run "docker volume create ${name}"`,
     );
 }
+
+/** Whoever mounts such a name wants the data that was set aside, and would take an empty volume for it. */
+export function refuseNewKeptCopy(name: string): void {
+  if (/-(diverged|replaced|standby)-(\d{14}|\d{17})$/.test(name))
+    throw new EnxameError(
+      'conflict',
+      `volume ${name} is not on this node. "enxame volume ls" shows its node. For a service, run "enxame volume use ${name} --on NODE"`,
+    );
+}

@@ -396,7 +396,7 @@ function divergedFindings(view: ClusterView): Identified[] {
     return (diverged?.volumes ?? []).map(({ name, keptAs }) => {
       const found = advice(
         `Volume ${keptAs} on ${from.hostname} has the data from before the standby of ${name} was promoted, with the writes that were lost.`,
-        `enxame volume export ${keptAs} -o ${keptAs}.tar`,
+        `enxame volume export ${keptAs} -o ${keptAs}.tar --node ${node.description.hostname}`,
         onNode(node.status, `docker volume rm ${keptAs}   # if you do not need that data`),
       );
       const service = usersOf(view, [name])[0]?.spec.Name;

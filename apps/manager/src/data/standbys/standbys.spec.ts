@@ -139,6 +139,18 @@ describe('the standby of a database on n1', () => {
     expect(kept.join()).to.match(/^rows-diverged-\d{14},uploads-diverged-\d{14}$/);
     expect(volumeDataOf(view(), 'rows').copies.at(-1)).to.include({ role: 'diverged', name: kept[0] });
     expect([cluster.places, cluster.findings.length]).to.deep.equal([['n2', 'n2'], 2]);
+
+    for (const [at, Source] of kept.entries()) {
+      const [Name, Mounts] = [`rescue${at}`, [{ Type: 'volume' as const, Source, Target: '/data' }]];
+      cluster.world.createService({
+        Name,
+        Labels: at ? { 'enxame.volumes': 'pinned' } : {},
+        TaskTemplate: { ContainerSpec: { Image: 'db:1', Mounts } },
+      });
+      cluster.world.runFor(5_000);
+      const [task] = view().tasksOfService(view().serviceByName(Name)!.id);
+      expect([task!.nodeId, task!.status.state], Source).to.deep.equal(['n1', 'running']);
+    }
   });
 
   it('loses nothing if the old node is back before the failover begins', async () => {

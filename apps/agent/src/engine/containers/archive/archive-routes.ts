@@ -2,7 +2,7 @@
 import { queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { decompress } from '#libs/images';
 import { EnxameError } from '#libs/model';
-import { userIn, type ContainerConfig, type ContainerRuntime } from '#libs/runtime';
+import { requireVolumesHere, userIn, type ContainerConfig } from '#libs/runtime';
 import type { Stats } from 'node:fs';
 import { basename, posix } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -57,7 +57,7 @@ export function archiveRoutes(deps: ContainerRouteDependencies): Route[] {
       path: '/containers/:id/archive',
       async handler(request, response) {
         const { config } = existingContainer(runtime, request.params['id']);
-        await putArchive(runtime, config, request);
+        await putArchive(deps, config, request);
         notify(config.id, 'extract-to-dir');
         response.empty(200);
       },
@@ -145,11 +145,21 @@ async function withTree<T>(root: string, use: (tree: RootedTree) => Promise<T>):
 }
 
 async function putArchive(
-  runtime: ContainerRuntime,
+  { runtime, stateDir }: ContainerRouteDependencies,
   config: ContainerConfig,
   request: ApiRequest,
 ): Promise<void> {
   const path = pathOf(request);
+  const requireLiveVolumes = async (): Promise<void> => {
+    await requireVolumesHere({ mounts: config.mounts }, stateDir);
+    const volume = runtime.fences.endedFor(config);
+    if (volume !== undefined)
+      throw new EnxameError(
+        'conflict',
+        `this node has no lease on volume ${volume}, whose standby may have taken over`,
+      );
+  };
+  await requireLiveVolumes();
   await runtime.withRoot(config.id, 'whole', async (root, users) => {
     const into = await withTree(root, async (tree) => {
       const place = tree.locate(path, { follow: true });
@@ -175,6 +185,8 @@ async function putArchive(
       }),
     ]);
   });
+  // Nothing stops a copy whose volume leaves meanwhile, so it must not count as a success.
+  await requireLiveVolumes();
 }
 
 /** Returns the container's user. Undefined if none is set, in which case the owners in the archive apply. */
