@@ -12,7 +12,7 @@ export function standbyAdvice(view: ClusterView, volume: string, opening: string
   if (standby.isTakingOver) return `The standby on ${hostname} is taking over by itself`;
   const advice = withWarning(`${opening} on ${hostname}: ${standby.command}`, standby);
   if (backup === undefined) return advice;
-  if (backup.atMs > standby.atMs)
+  if (backup.atMs > (standby.stampedAtMs ?? standby.atMs))
     return `${advice}. Or restore ${describeBackup(backup)}, which is newer: ${backup.command}`;
   const { backupId } = backupRecords.rows(view).get(volume)?.lastRestore ?? {};
   return backupId && backupId === backup.id && wasRestoredSince(view, volume, standby)

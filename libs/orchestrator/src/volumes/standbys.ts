@@ -16,6 +16,8 @@ export interface StandbyCopy {
   atMs: number;
   /** The log's index when the round began. Absent if an older leader made the copy. */
   index?: number;
+  /** The first `atMs`, if that was corrected after the clock had been set back. Other stored times were not. */
+  stampedAtMs?: number;
   /** By how much the leader's clock overstates the copy's age, according to the standby's node. */
   skippedMs?: number | undefined;
   /** By volume: when the original was created, by its node's clock. */
@@ -85,6 +87,8 @@ export interface Promotion extends ObjectMeta {
   error?: string | undefined;
   /** Set if the last changes could not be sent. The writes between the two times are lost. */
   loss?: { sinceMs: number; untilMs: number } | undefined;
+  /** With `loss`: the copy's `index`. What had ended by then is in the copy, whatever the clocks say. */
+  copyIndex?: number | undefined;
   /** The volumes that `from` keeps under another name once it is back, and that the user has not removed. */
   diverged?: { createdByMs: number; volumes: { name: string; keptAs: string }[] } | undefined;
   /** After a handover: what `from` has found of a writer that is no container. */

@@ -47,6 +47,7 @@ export interface VolumeData {
   standby?: {
     node: NodeReference;
     atMs: number;
+    stampedAtMs?: number;
     command: string;
     /** Whoever shows the command must show this too. See `withWarning`. */
     warning?: string;
@@ -109,6 +110,7 @@ export function volumeDataOf(
       standby: {
         node: distinctNodes(view, [standby.node])[0]!,
         atMs: standby.copy.atMs,
+        ...(standby.copy.stampedAtMs && { stampedAtMs: standby.copy.stampedAtMs }),
         command: `enxame volume promote ${volume}`,
         ...(warning && { warning }),
         ...(promotion?.state === 'running' && promotion.isAutomatic && { isTakingOver: true }),

@@ -95,7 +95,12 @@ export class CopyAges {
       const { skippedMs = 0, ...rest } = copy;
       if (atMs === copy.atMs && Math.abs(excessMs - skippedMs) <= toleranceMs) return [];
       return standbys.patch(row, {
-        [field]: { ...rest, atMs, ...(excessMs > toleranceMs && { skippedMs: excessMs }) },
+        [field]: {
+          ...(atMs !== copy.atMs && { stampedAtMs: copy.atMs }),
+          ...rest,
+          atMs,
+          ...(excessMs > toleranceMs && { skippedMs: excessMs }),
+        },
       });
     });
   }

@@ -5,10 +5,11 @@ import { deployments, type Deployment } from '../../releases/deployments/deploym
 
 function volumesTakenBack(
   view: ClusterView,
-  { data, steps, createdAtMs, updatedAtMs }: Readonly<Deployment>,
-  { loss, volumes, to }: Readonly<Promotion>,
+  { data, steps, createdAtMs, updatedAtMs, version }: Readonly<Deployment>,
+  { loss, volumes, to, copyIndex = -1 }: Readonly<Promotion>,
 ): string[] {
   if (loss === undefined || data?.action !== 'restore' || loss.untilMs < createdAtMs) return [];
+  if (data.state === 'done' && version <= copyIndex) return [];
   // The restore's time is not stored, but no step starts before it.
   const starts = steps.map(({ rolloutId = '' }) => findRollout(view, rolloutId)?.startedAtMs ?? Infinity);
   if (loss.sinceMs > Math.min(updatedAtMs, ...starts)) return [];

@@ -44,6 +44,14 @@ describe('a job that depends on a database with a standby', () => {
     expect(whyWorkIsLost(view(), job())).to.equal(undefined);
   });
 
+  it('keeps its work if only a clock that was set back makes the copy look older', async () => {
+    await cluster.runFor(5_000);
+    const row = [...standbys.rows(view()).all()][0]!;
+    cluster.commit([standbys.patch(row, { copy: { ...row.copy!, atMs: copiedAtMs() - 30_000 } })]);
+    await failOver();
+    expect(whyWorkIsLost(view(), job())).to.equal(undefined);
+  });
+
   it('loses its work in a failover before that round, whose record stays until it has run again', async () => {
     await failOver();
     expect(whyWorkIsLost(view(), job())).to.include('set volume rows back');

@@ -53,12 +53,13 @@ function completedOf(
 function volumesTakenBack(
   view: ClusterView,
   job: Readonly<Service>,
-  { loss, volumes, to }: Readonly<Promotion>,
+  { loss, volumes, to, copyIndex = -1 }: Readonly<Promotion>,
 ): string[] {
   if (loss === undefined) return [];
   const mountsOne = volumes.some((name) => fixedVolumesOf(job.spec.TaskTemplate).has(name));
   const isInGap = completedOf(view, job).some(
     ({ task, safeFromMs }) =>
+      task.version > copyIndex &&
       loss.sinceMs < safeFromMs &&
       task.createdAtMs < loss.untilMs &&
       // Such a task has waited for the failover.

@@ -164,7 +164,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       ...waits,
       ...volumes.flatMap((name) => {
         const { backup } = volumeDataOf(view, name);
-        return backup !== undefined && backup.atMs > row.copy.atMs
+        return backup !== undefined && backup.atMs > (row.copy.stampedAtMs ?? row.copy.atMs)
           ? `volume ${name} has a backup that is newer than this copy. To use that instead: ${backup.command}`
           : [];
       }),
@@ -421,7 +421,10 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
     changes.push(
       ...planReplaced(view, name, nowMs, { createdAtMs: row.copy.volumes[name], moveId: standbyId }),
     );
-  return [...changes, promotions.patch(promotion, { state: 'done', loss, diverged })];
+  return [
+    ...changes,
+    promotions.patch(promotion, { state: 'done', loss, copyIndex: row.copy.index, diverged }),
+  ];
 }
 
 /** A handover cannot stop programs on the host, so the user must hear if one has kept the old volumes from becoming `row`. */

@@ -263,7 +263,7 @@ function ofFault(
   const causeNode = copies.find(({ role, isReachable }) => role === 'current' && !isReachable)?.node.hostname;
   const [list, backUp] = [`enxame volume backups ${volume}`, `enxame volume backup ${volume}`];
   const good = lastGood(view, volume, nowMs);
-  const newest = backup && backup.atMs > (standby?.atMs ?? 0) ? backup : standby;
+  const newest = backup && backup.atMs > (standby?.stampedAtMs ?? standby?.atMs ?? 0) ? backup : standby;
   const restore =
     causeNode && newest && !standby?.isTakingOver
       ? [
