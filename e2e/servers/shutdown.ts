@@ -2,6 +2,7 @@
 import { expect } from 'chai';
 import { busyboxImage } from '../harness/busybox-image.js';
 import { eventually } from '../harness/cluster.js';
+import { itForRelease } from '../harness/release-only.js';
 import type { MachineCluster } from '../machines/cluster.js';
 
 /** A container entrypoint that logs the signals it receives, and takes longer than Docker's default of 10 s to exit. */
@@ -73,6 +74,24 @@ export function testShutdown(cluster: MachineCluster): void {
     await machine.sh('docker rm -f slow');
     await replicas('everywhere', '3/3');
     await replicas('single', '1/1');
+  });
+
+  itForRelease("finishes a drain's handover first, also with a manual failover", async () => {
+    const writing = 'trap "echo last >> /data/rows; exit" TERM; while :; do sleep 0.2; done';
+    await sh(`docker service create -d -q --no-resolve-image --name rows --constraint node.hostname!=machine-1 \\
+      --mount src=rows,dst=/data -l enxame.standby=1h ${busyboxImage} sh -c '${writing}'`);
+    await cluster.machine(1).until('enxame volume ls | grep "^rows .* old"', 120_000);
+    await replicas('rows', '1/1');
+    const number = Number((await sh('docker service ps rows --format {{.Node}}')).at(-1));
+    const [home, standby] = [cluster.machine(number), cluster.machine(5 - number)];
+    // This holds up the handover until the shutdown.
+    await home.sh(`docker run -d --rm --stop-signal KILL -v rows:/data ${busyboxImage} sleep 600`);
+    await sh(`docker node update --availability drain ${home.name}`);
+    await home.reboot({ hasAddress: false });
+    await standby.until('grep last /var/lib/enxame/volumes/rows/_data/rows', 30_000);
+    await home.reboot();
+    await sh(`docker service rm rows; docker node update --availability active ${home.name}`);
+    await replicas('everywhere', '3/3');
   });
 
   it('fails no request through the other machine when there is no quorum', async () => {

@@ -359,7 +359,7 @@ export class NodeAgent {
     // Stop the containers without waiting for the load balancer. A cloud may cut the power soon, and their data matters
     // more.
     const announced = this.#gateway.announceShutdown();
-    const unmounted = stopPlainUsersOf(this.#leases.volumes, runtime, log);
+    const unmounted = stopPlainUsersOf(this.#leases.leavingVolumes, runtime, log);
     await member
       ?.evacuate(reason)
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));

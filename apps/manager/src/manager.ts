@@ -34,6 +34,7 @@ import { agentRoutes } from './cluster/agent-routes.js';
 import type { ApiListener } from './api-listener.js';
 import type { EngineDirectory } from './api/edge/providers.js';
 import { engineAddress, lastEngineAddress } from './api/engine/engine-address.js';
+import { dueHandovers } from './data/standbys/handover-items.js';
 import { outsideHostItemKinds } from './objects/networks/outside-host-items.js';
 import { divergedVolumes } from './data/standbys/diverged-items.js';
 import { LeaseGrantor, offeredLeases } from './data/standbys/lease-grantor.js';
@@ -243,6 +244,7 @@ export class Manager {
         ...volumeItemKinds,
         ...outsideHostItemKinds,
         divergedVolumes,
+        dueHandovers,
         offeredLeases,
         stackNames(this.#reports),
       ],

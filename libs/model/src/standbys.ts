@@ -53,6 +53,14 @@ export interface DivergedItem {
   volumes: { name: string; keptAs: string }[];
 }
 
+/** Volumes that a drain or a promotion is about to take from this node, which must not switch off before that. */
+export interface HandoverItem {
+  kind: 'volume-standbys/handover';
+  id: string;
+  nodeId: NodeId;
+  volumes: string[];
+}
+
 /** Adds the standby's warning, if it has one, to a text that advises its promotion. */
 export const withWarning = (advice: string, standby: { warning?: string | undefined } | undefined): string =>
   standby?.warning ? `${advice}. ${standby.warning}` : advice;

@@ -7,20 +7,21 @@ import type { ImageStore } from '#libs/images';
 import type { LeaseItem } from '#libs/leases';
 import {
   builtImagesKind,
-  type BuiltImagesItem,
   callReportKind,
   loadReportKind,
+  type BuiltImagesItem,
   type DivergedItem,
   type EnxameError,
   type FaultDomains,
+  type HandoverItem,
   type LoadRequestItem,
   type MachineStop,
   type NodeConfig,
   type NodeDescription,
   type PinnedVolumeItem,
+  type StackNamesItem,
   type StatsRequestItem,
   type VolumeOwnerItem,
-  type StackNamesItem,
 } from '#libs/model';
 import { listenersOf } from '../node/container-listeners.js';
 import { greet } from '../node/protocol-greeting.js';
@@ -78,7 +79,12 @@ export interface ClusterConnectionOptions {
   events: NodeEvents;
   traffic: TrafficCounter;
   gateway: Pick<Gateway, 'apply' | 'watch' | 'status' | 'busyTaskIds'>;
-  leases: { follow(isOffered: boolean): void; renewNow(): void; readonly diskFault: string | undefined };
+  leases: {
+    follow(isOffered: boolean): void;
+    expectHandover(volumes: string[]): void;
+    renewNow(): void;
+    readonly diskFault: string | undefined;
+  };
   sessionBegun(): void;
   onDirectives(directives: NodeDirectives): void;
   nowMs(): number;
@@ -227,6 +233,16 @@ export class ClusterConnection {
           options.leases.follow(
             [...set.items<LeaseItem>('volume-failover/lease').values()].some(
               (item) => item.nodeId === nodeId,
+            ),
+          ),
+      },
+      {
+        name: 'handovers',
+        kinds: ['volume-standbys/handover'],
+        apply: (set) =>
+          options.leases.expectHandover(
+            [...set.items<HandoverItem>('volume-standbys/handover').values()].flatMap((item) =>
+              item.nodeId === nodeId ? item.volumes : [],
             ),
           ),
       },

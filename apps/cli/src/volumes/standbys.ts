@@ -13,6 +13,7 @@ export type Standby = Operations['listVolumeStandbys']['response']['standbys'][n
 type Plan = Operations['planVolumePromotion']['response'];
 
 const pollMs = 250;
+const checkWaitMs = 45_000;
 const startWaitMs = 300_000;
 
 /** Empty if the manager is older than 0.7.0. */
@@ -114,10 +115,20 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
       console.log(`Waiting for ${wait}`);
     }
   }
-  const { state, error = '', volumes, to, lostSeconds, divergedVolumes } = promotion;
+  for (let waitedMs = 0; promotion.isChecking && waitedMs < checkWaitMs; waitedMs += pollMs) {
+    const next = await read();
+    // Another promotion has begun.
+    if (next.to !== promotion.to) break;
+    promotion = next;
+  }
+  const { state, error = '', volumes, to, lostSeconds, divergedVolumes, lateWriter } = promotion;
   if (state === 'failed')
     throw new UserError(
       `could not promote the standby of volume ${name}: ${printable(error)}. The home is still ${from}`,
+    );
+  if (lateWriter !== undefined)
+    throw new UserError(
+      `${to} is now the home of ${volumes.join(', ')}, but on ${from}, ${printable(lateWriter)}. Whatever that writes stays in the old copy. Stop it, and look at the copy before you remove it`,
     );
   console.log(
     `${to} is now the home of ${volumes.join(', ')}. ${lostSeconds === undefined ? 'Nothing was lost' : `At most ${lostSeconds} seconds of writes were lost`}.`,

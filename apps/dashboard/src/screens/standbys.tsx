@@ -151,6 +151,8 @@ function Progress({ name, started }: { name: string; started: Promotion }) {
       <Warnings
         of={[
           error,
+          promotion.lateWriter &&
+            `on ${from}, ${promotion.lateWriter}. Whatever that writes stays in the old copy`,
           live.error && `cannot read the progress: ${live.error.message}`,
           ...waitingTasks.map((task) => state === 'done' && task.needsUser === true && task.error),
         ]}

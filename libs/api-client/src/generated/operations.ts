@@ -967,6 +967,10 @@ export interface Promotion {
   lostSince?: string;
   /** At most this many seconds of writes were lost */
   lostSeconds?: number;
+  /** The old home still looks for writes that a handover has missed */
+  isChecking?: boolean;
+  /** What may have written on the old home after the last round */
+  lateWriter?: string;
   /** The names under which the old node keeps its data */
   divergedVolumes: Array<string>;
   /** The tasks that use the volumes and are not running yet */

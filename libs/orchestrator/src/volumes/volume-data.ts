@@ -169,11 +169,12 @@ function strandedWith(view: ClusterView, volume: string, node: NodeReference): s
   return [...volumes].sort();
 }
 
-/** The node of a volume that the cluster has set aside or copied itself, before any task has used it. */
+/** The node of a volume that the cluster has set aside or copied itself, unless it has moved since. */
 export function nodeOfKeptCopy(view: ClusterView, name: string): NodeReference | undefined {
   const original = /^(.+)-(?:diverged|replaced|snapshot)-\d+$/.exec(name)?.[1];
-  if (original === undefined || dataNodesOf(view, name).length > 0) return undefined;
-  return volumeDataOf(view, original).copies.find((each) => each.name === name)?.node;
+  if (original === undefined) return undefined;
+  const { node } = volumeDataOf(view, original).copies.find((each) => each.name === name) ?? {};
+  return node && dataNodesOf(view, name).every((each) => isSameNode(view, each, node)) ? node : undefined;
 }
 
 /** Whether the volume was removed or created again, so that a standby may have the only recent copy of its data. */

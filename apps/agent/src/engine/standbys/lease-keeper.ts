@@ -40,6 +40,7 @@ export class LeaseKeeper {
   readonly #failing = new Set<string>();
   #holder!: LeaseHolder;
   #isOffered = false;
+  #expected: string[] = [];
   #isStopped = false;
   #isRebooting = false;
   /** An ordinary renewal tells the leader that the restart is over. */
@@ -71,6 +72,15 @@ export class LeaseKeeper {
   follow(isOffered: boolean): void {
     this.#isOffered = isOffered;
     this.renewNow();
+  }
+
+  /** A shutdown waits for the handover of these volumes, even if they have no lease. */
+  expectHandover(volumes: string[]): void {
+    this.#expected = volumes;
+  }
+
+  get leavingVolumes(): string[] {
+    return [...new Set([...this.volumes, ...this.#expected])];
   }
 
   /** A slow leader, standby or disk holds up only its own step. */
@@ -144,16 +154,19 @@ export class LeaseKeeper {
   async untilHandedOver(): Promise<void> {
     let leaderlessMs = 0;
     for (let waitedMs = 0; waitedMs < handoverWaitMs && leaderlessMs < leaderWaitMs; waitedMs += pollMs) {
-      if (!this.#isOffered) return;
+      if (!this.#isOffered && this.#expected.length === 0) return;
       await sleep(pollMs);
       leaderlessMs = this.#options.cluster.session?.connected ? 0 : leaderlessMs + pollMs;
     }
-    this.#options.log('warn', 'shutting down before the standbys have taken over', { volumes: this.volumes });
+    this.#options.log('warn', 'shutting down before the standbys have taken over', {
+      volumes: this.leavingVolumes,
+    });
   }
 
   /** For a node that has left its cluster and removed its tasks. */
   async clear(): Promise<void> {
     this.#isOffered = false;
+    this.#expected = [];
     await this.#renewals.take(async () => {
       const renewal = this.#holder.renewal(() => true, false);
       this.#holder.leaderAnswered({ granted: [], released: renewal.volumes }, renewal, 0);

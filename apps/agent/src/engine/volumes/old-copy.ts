@@ -29,6 +29,6 @@ export function refuseNewKeptCopy(name: string): void {
   if (/-(diverged|replaced|standby)-(\d{14}|\d{17})$/.test(name))
     throw new EnxameError(
       'conflict',
-      `volume ${name} is not on this node. "enxame volume ls" shows its node. For a service, run "enxame volume use ${name} --on NODE"`,
+      `volume ${name} is not on this node. "enxame volume ls" shows its node. For a service, run "enxame volume use ${name} --on NODE". For a new, empty one, run "docker volume create ${name}"`,
     );
 }

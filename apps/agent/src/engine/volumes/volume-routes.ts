@@ -17,6 +17,7 @@ import { randomBytes } from 'node:crypto';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { Notify } from '../events/notices.js';
 import { flagOf } from '../images/index.js';
+import { refuseDeparted } from './old-copy.js';
 import { presentVolume, volumeLabels } from './volume-view.js';
 
 export class VolumeCreateDto {
@@ -66,6 +67,8 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
         }
         const name = body.Name || randomBytes(anonymousNameBytes).toString('hex');
         const isNew = volumes.get(name) === undefined;
+        // Compose creates a missing volume without asking, which is no consent to an empty one.
+        if (isNew && body.Labels?.['com.docker.compose.volume'] !== undefined) refuseDeparted(volumes, name);
         const volume = await volumes.create({
           name,
           driver: body.Driver || 'local',

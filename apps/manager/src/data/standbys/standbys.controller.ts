@@ -1,5 +1,12 @@
 import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
-import { isScheduled, lockHolding, lostSecondsOf, operationOn } from '#libs/orchestrator';
+import {
+  isScheduled,
+  lockHolding,
+  lostSecondsOf,
+  operationOn,
+  resolveNode,
+  standbys,
+} from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
@@ -27,7 +34,7 @@ import {
   StandbyListDto,
   type StandbyDto,
 } from './standbys.dto.js';
-import { sourceOf, usersOf } from './volume-groups.js';
+import { isUp, overlap, sourceOf, usersOf } from './volume-groups.js';
 
 const answerWaitMs = 10_000;
 
@@ -176,7 +183,7 @@ function presentStandby(
     condition,
     reason,
     ...(copy && {
-      ...presentAge(ages.timeOf(standby.id, copy), nowMs),
+      ...presentAge(ages.timeOf(standby.id, copy), nowMs - (copy.skippedMs ?? 0)),
       pauseMs: Math.round(copy.pauseMs),
       sentBytes: copy.sentBytes,
     }),
@@ -213,6 +220,13 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
     stoppingTasks: state === 'running' ? stoppingTasksOf(view, volumes) : undefined,
     error,
     ...(loss && { lostSince: new Date(loss.sinceMs).toISOString(), lostSeconds: lostSecondsOf(loss) }),
+    isChecking:
+      state === 'done' &&
+      isUp(resolveNode(view, from)) &&
+      [...standbys.rows(view).all()].some(
+        (row) => row.handedOver && !row.isDiscarded && overlap(row, promotion),
+      ),
+    lateWriter: promotion.lateWriter,
     divergedVolumes: diverged?.volumes.map(({ keptAs }) => keptAs) ?? [],
     waitingTasks: [...waitingTasks, ...abandonedTasks(view, services)],
     runningTasks: services

@@ -73,6 +73,16 @@ export class PromotionDto {
   lostSince?: string;
   @Field('integer', { optional: true, description: 'At most this many seconds of writes were lost' })
   lostSeconds?: number;
+  @Field('boolean', {
+    optional: true,
+    description: 'The old home still looks for writes that a handover has missed',
+  })
+  isChecking?: boolean;
+  @Field('string', {
+    optional: true,
+    description: 'What may have written on the old home after the last round',
+  })
+  lateWriter?: string;
   @Field(['string'], { description: 'The names under which the old node keeps its data' })
   divergedVolumes!: string[];
   @Field([WaitingTaskDto], { description: 'The tasks that use the volumes and are not running yet' })
