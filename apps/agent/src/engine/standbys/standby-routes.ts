@@ -154,6 +154,7 @@ export function standbyRoutes({
       await source.unseal(validateBody(PromoteDto, await request.json()).volumes);
       return null;
     }),
+    slowRoute('POST', '/:name/standby/whole', (id) => store.isWhole(id)),
     slowRoute('POST', '/:name/standby/age', (id) => store.ageOf(id)),
     slowRoute('POST', '/:name/standby/revoke', async (id, { query }) =>
       store.revokeLease(id, { isAutomatic: query.has('automatic') }),

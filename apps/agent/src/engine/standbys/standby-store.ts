@@ -78,6 +78,8 @@ export class StandbyStore {
   readonly #copiedAtMs = new Map<string, number>();
   /** How many rounds in a row have found the copy changed. */
   readonly #repairs = new Map<string, number>();
+  /** Counts the starts and ends of work on a copy, so it is odd meanwhile. */
+  readonly #changes = new Map<string, number>();
   readonly #witness = new Witness(new Grants(performance.now()));
 
   constructor(deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> }) {
@@ -163,6 +165,15 @@ export class StandbyStore {
     });
   }
 
+  /** Null while the copy is changing. It takes no turn, so that it cannot delay a promotion. */
+  async isWhole(id: string): Promise<boolean | null> {
+    const [folder, changes] = [this.#folderOf(id), this.#changes.get(id) ?? 0];
+    const { volumes, hasJournal, isPromoted, outline } = await readState(folder);
+    if (changes % 2 === 1 || hasJournal || isPromoted) return null;
+    const isWhole = volumes !== undefined && !(await isDamaged(folder, ofData(outline)));
+    return changes === (this.#changes.get(id) ?? 0) ? isWhole : null;
+  }
+
   /** Such a copy is whole only for a moment after each round. */
   keepsChanging(id: string): boolean {
     return (this.#repairs.get(id) ?? 0) > 1;
@@ -211,7 +222,10 @@ export class StandbyStore {
       const copies = names.map((name) => {
         const copy = state.volumes?.find((each) => each.name === name);
         if (copy === undefined)
-          throw new EnxameError('not-found', `there is no complete copy of volume ${name}`);
+          throw new EnxameError(
+            'not-found',
+            `there is no complete copy of volume ${name}${state.volumes ? '' : `: ${copyDamage}`}`,
+          );
         return copy;
       });
       if (!state.isPromoted && (await isDamaged(folder, ofData(state.outline))))
@@ -334,7 +348,11 @@ export class StandbyStore {
     const folder = this.#folderOf(id);
     this.#receiving.get(id)?.abort();
     if (!this.#turns.has(id)) this.#turns.set(id, new Turns());
-    return this.#turns.get(id)!.take(() => work(folder));
+    const count = (): void => void this.#changes.set(id, (this.#changes.get(id) ?? 0) + 1);
+    return this.#turns.get(id)!.take(() => {
+      count();
+      return work(folder).finally(count);
+    });
   }
 
   #folderOf(id: string): string {

@@ -325,6 +325,16 @@ describe('a standby', function () {
       await store.promote('one', names);
     });
 
+  it('is found damaged or missing between rounds', async () => {
+    const seen = [];
+    await round();
+    for (const script of ['true', 'rm _data/data/b', 'rm -r ./*']) {
+      sh(script, folder());
+      seen.push(await store.isWhole('one'));
+    }
+    expect(seen).to.deep.equal([true, false, false]);
+  });
+
   it('is reported while each round finds it changed', async () => {
     const seen = [];
     await round();

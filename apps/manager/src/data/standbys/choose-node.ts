@@ -5,7 +5,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import type { Job } from './plan-standbys.js';
 import { candidatesOf } from './standby-nodes.js';
-import { findObstacle } from './start-obstacles.js';
+import { firstObstacle } from './start-obstacles.js';
 import { overlap } from './volume-groups.js';
 
 const candidatesAskedMax = 8;
@@ -41,7 +41,7 @@ export async function chooseNode(
       facts &&
       others.some(({ copy }) => copy) &&
       (earlierRefusal(view, group.volumes, node) ??
-        (await findObstacle(nodes, { ...job, to: node }, signal).catch(describeError)));
+        (await firstObstacle(nodes, { ...job, to: node }, signal).catch(describeError)));
     if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
     else if (obstacle) refusals.unshift(obstacle);
     else if (facts.freeBytes <= neededBytes)

@@ -3,7 +3,7 @@
  * leader that made it. Every manager therefore also counts, on a monotonic clock, from when it first saw the copy.
  */
 import type { Change, ClusterView, CopyAge } from '#libs/model';
-import { standbys, type StandbyCopy } from '#libs/orchestrator';
+import { standbys, volumeDataOf, type StandbyCopy } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 
 /** Clocks that NTP keeps right differ by less than this. */
@@ -13,6 +13,10 @@ const liveMs = 5_000;
 
 export const ageOf = ({ atMs, skippedMs = 0 }: StandbyCopy, nowMs: number): number =>
   nowMs - atMs - skippedMs;
+
+/** A round that begins now is newer than these backups, even if the clock has been set back. */
+export const latestBackupAtMs = (view: ClusterView, volumes: readonly string[]): number =>
+  Math.max(...volumes.map((name) => volumeDataOf(view, name).backup?.atMs ?? 0));
 
 /** What this manager knows of a standby's copy. */
 interface Seen extends StandbyCopy {

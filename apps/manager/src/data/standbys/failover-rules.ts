@@ -32,8 +32,16 @@ import {
 import { ageOf } from './copy-ages.js';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
-import { obstacleOf, whyCrowded, whyOneCannotRun } from './standby-nodes.js';
-import { groupsIn, isRebooting, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+import { obstacleOf, sparesMainServices, whyCrowded, whyOneCannotRun } from './standby-nodes.js';
+import {
+  groupsIn,
+  isRebooting,
+  isUp,
+  mainServicesOf,
+  overlap,
+  sourceOf,
+  type VolumeGroup,
+} from './volume-groups.js';
 
 export const managersMin = 3;
 /** A copy ages by about this much between the loss of its home and the failover. */
@@ -64,9 +72,10 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
-  const [missing] = missingImagesOf(row, group.services);
+  const services = mainServicesOf(view, group);
+  const [missing] = missingImagesOf(row, services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
-  const unsuitable = whyOneCannotRun(view, group.services, node);
+  const unsuitable = whyOneCannotRun(view, services, node);
   return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
 }
 
@@ -85,7 +94,8 @@ function whyNoRoom(
   if (failure?.isFull)
     return `the disk of node ${node!.hostname} ${isDiskFailure(failure.error) ? 'has failed' : /space|fill/.test(failure.error) ? 'is full' : 'does not take the changes'}`;
   const crowded = whyCrowded(view, group, resolveNode(view, node!)!);
-  return obstacleOf({ failure }) ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
+  const obstacle = failure?.error.endsWith(sparesMainServices) ? undefined : obstacleOf({ failure });
+  return obstacle ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
 }
 
 /** `waitMs` is how long it will be until the standby can take over. */

@@ -47,7 +47,7 @@ import {
   whyUnfit,
   whyUnsuitable,
 } from './standby-nodes.js';
-import { groupsOf, isUp, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+import { groupsOf, isUp, mainServicesOf, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
 export type Job = { standbyId: string; dueAtMs: number } & (
@@ -235,7 +235,8 @@ function planRunning(
     return fail(`that would cut job ${migration.spec.Name} short`);
   if (!(promotion.isReturn ? takesReturn : takesTasks)(node))
     return fail(`node ${promotion.to.hostname} takes no tasks`);
-  const unsuitable = whyUnsuitable(view, group.services, node);
+  const isUrgent = source.node.status.stopping !== undefined || promotion.diskFault !== undefined;
+  const unsuitable = whyUnsuitable(view, isUrgent ? mainServicesOf(view, group) : group.services, node);
   if (unsuitable !== undefined)
     return fail(`the services cannot run on ${promotion.to.hostname}: ${unsuitable}`);
   plan.jobs.push(
@@ -342,7 +343,10 @@ function planGroup(
     .sort((a, b) => (b.startIndex ?? 0) - (a.startIndex ?? 0));
   const escape = arrival && planReturn(input, group, rows, arrival);
   if (escape !== undefined) return void plan.changes.push(escape);
-  const active = chooseActive(view, rows, { group, home, nowMs });
+  // The alternative to a shutdown's handover is a failover to the lease's standby, so that one is good enough.
+  const successorId = home.status.stopping && confirmedLeaseOf(view, volumes, home)?.standbyId;
+  const chosen = chooseActive(view, rows, { group, home, nowMs });
+  const active = (chosen?.copy ? undefined : rows.find(({ id }) => id === successorId)) ?? chosen;
   if (active === undefined) {
     const epoch = Math.max(1, ...rows.map((row) => row.epoch));
     // The next node may be as full as the last one, so the failure of a first copy stands until one succeeds.

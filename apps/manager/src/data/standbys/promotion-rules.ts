@@ -48,8 +48,10 @@ import { strandedOutcome } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
 import {
   groupsOf,
+  isFinished,
   isRebooting,
   isUp,
+  mainServicesOf,
   overlap,
   sourceOf,
   usersOf,
@@ -125,7 +127,9 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
         : whole.reason,
     );
   }
-  const services = usersOf(view, volumes);
+  const services = usersOf(view, volumes).filter(
+    (each) => group?.services.includes(each) ?? !isFinished(view, each),
+  );
   const obstacle = takesTasks(node)
     ? whyUnsuitable(view, services, node)
     : `it takes no tasks. Run "docker node update --availability active ${row.node.hostname}"`;
@@ -150,7 +154,12 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       warnings: [...leftBehind, ...waits],
     };
   }
-  const stranded = strandedOutcome(view, { group, services }, node);
+  const main = group ? mainServicesOf(view, { services, volumes }) : services;
+  const stranded = strandedOutcome(view, { group, services: main }, node);
+  for (const service of services.filter((each) => !main.includes(each))) {
+    const reason = whyUnsuitable(view, [service], node);
+    if (reason) waits.push(`service ${service.spec.Name} cannot run on ${row.node.hostname}: ${reason}`);
+  }
   return {
     ...plan,
     ...(stranded !== undefined && { services: [] }),

@@ -33,7 +33,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
 import { disownAnonymousVolumes, sendAnonymousVolumes } from './anonymous-volumes.js';
 import { chooseNode } from './choose-node.js';
-import type { CopyAges } from './copy-ages.js';
+import { latestBackupAtMs, type CopyAges } from './copy-ages.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import { diskLoss, isDiskLoss } from './failed-disks.js';
 import { FailedStops } from './failed-stops.js';
@@ -44,9 +44,9 @@ import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planLateWriter, planPromoted, type Promoted } from './promotion-rules.js';
-import { obstacleOf } from './standby-nodes.js';
+import { obstacleOf, sparesMainServices } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
-import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { groupsOf, mainServicesOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
 export interface JobDependencies {
   store: ClusterStore;
@@ -202,7 +202,7 @@ export class StandbyJobs {
       const copy = await this.#sendRound(job, 'usual', signal);
       const failure = this.#obstacle(
         earlierRefusal(store.view(), job.group.volumes, job.to) ??
-          (await findObstacle(nodes, job, signal).catch(() => obstacleOf(this.#rowOf(job)))),
+          (await findObstacle(nodes, store.view(), job, signal).catch(() => obstacleOf(this.#rowOf(job)))),
       );
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
     }
@@ -233,6 +233,7 @@ export class StandbyJobs {
     const { standbyId, group, from, to } = job;
     const [row, roundId, beganAtMs] = [this.#rowOf(job), newId(), steadyClock.nowMs()];
     const [{ index }, originals] = [store.view(), originalsOf(store.view(), group.volumes)];
+    const backupAtMs = latestBackupAtMs(store.view(), group.volumes);
     const refuseLoss = async (): Promise<void> => {
       const loss = await findLoss(nodes, from, originals, signal);
       if (loss !== undefined) throw new EnxameError('not-found', loss);
@@ -288,6 +289,7 @@ export class StandbyJobs {
     return {
       atMs: Math.floor(clock.nowMs() - durationMs + takenAfterMs),
       index,
+      ...(backupAtMs > clock.nowMs() && { stampedAtMs: backupAtMs }),
       ...(kind !== 'last' && offer.readOnlyVolume !== undefined && { readOnlyVolume: offer.readOnlyVolume }),
       volumes: Object.fromEntries(offer.volumes.map(({ name, createdAtMs }) => [name, createdAtMs])),
       pauseMs,
@@ -346,10 +348,13 @@ export class StandbyJobs {
       for (const node of diskFault ? [to] : [from, to])
         for (const name of group.volumes)
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume, group.services);
-      const imageError = await this.#pullImages(group, to, signal);
+      const isUrgent = sendsFirst || diskFault !== undefined;
+      const services = isUrgent ? mainServicesOf(store.view(), group) : group.services;
+      const imageError = await this.#pullImages({ ...group, services }, to, signal);
       if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
-      const obstacle = await findObstacle(nodes, job, signal);
-      if (obstacle !== undefined) throw new EnxameError('conflict', obstacle);
+      const obstacle = await findObstacle(nodes, store.view(), job, signal);
+      if (obstacle !== undefined && !(isUrgent && obstacle.endsWith(sparesMainServices)))
+        throw new EnxameError('conflict', obstacle);
       // The original is overwritten afterwards, so the copy must be proven equal. A shutdown leaves no time for that.
       if (!isShuttingDown()) await catchUp('thorough');
       if (!sendsFirst) await catchUp();

@@ -20,6 +20,7 @@ import { LeaderLoop } from '../../timing/leader-loop.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { CopyAges } from './copy-ages.js';
+import { CopyChecker } from './copy-checker.js';
 import { mayGoOn, planStandbys, type Job } from './plan-standbys.js';
 import { SealLifter } from './seal-lifter.js';
 import { StandbyJobs } from './standby-jobs.js';
@@ -38,6 +39,7 @@ const retryMs = 1_000;
 @Injectable()
 export class StandbyLoop extends LeaderLoop {
   readonly #seals: SealLifter;
+  readonly #copies: CopyChecker;
   readonly #jobs: StandbyJobs;
   /** By standby. An aborted job stays until it has ended. */
   readonly #running = new Map<string, { job: Job; controller: AbortController }>();
@@ -64,6 +66,7 @@ export class StandbyLoop extends LeaderLoop {
       runsAfter: ({ table }) => tables.includes(table),
     });
     this.#seals = new SealLifter(nodes);
+    this.#copies = new CopyChecker({ store, nodes, clock, steadyClock });
     this.#jobs = new StandbyJobs({
       store,
       nodes,
@@ -102,6 +105,7 @@ export class StandbyLoop extends LeaderLoop {
     for (const [id, { job, controller }] of this.#running)
       if (!mayGoOn(job, wanted.get(id))) controller.abort();
     void this.#seals.lift(store.view());
+    void this.#copies.check();
     const waiting = jobs.filter(({ standbyId }) => !this.#running.has(standbyId));
     for (const job of waiting) if (this.#jobs.isDue(job)) void this.#start(job);
     const later = waiting.flatMap(({ dueAtMs }) => (dueAtMs > nowMs ? dueAtMs : []));

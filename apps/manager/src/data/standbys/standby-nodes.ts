@@ -38,6 +38,9 @@ export const whyTooOld = ({ description }: Readonly<Node>): string | undefined =
 /** Begins the failure of a standby whose node lacks a host port or path. */
 export const cannotStart = 'the services could not start on';
 
+/** Ends that failure if it is no reason against a failover. */
+export const sparesMainServices = '. Only a job, a reader or a stopped service needs that';
+
 export const obstacleOf = ({ failure }: Pick<Standby, 'failure'>): string | undefined =>
   failure?.error.startsWith(cannotStart) ? failure.error : undefined;
 

@@ -12,10 +12,12 @@ import {
   isCopyDamaged,
   isSameNode,
   leases,
+  nodeOfKeptCopy,
   promotions,
   recordedLossOf,
   replacementWarning,
   resolveNode,
+  standbyOwners,
   standbys,
   volumeDataOf,
   type Standby,
@@ -44,6 +46,7 @@ import {
   isUp,
   labelledServices,
   localVolumeNames,
+  mainServicesOf,
   overlap,
   sourceOf,
   usersOf,
@@ -268,7 +271,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   const { error } = promotions.rows(view).get(standby?.id ?? '') ?? {};
   const attemptError = error === standby?.failure?.error ? error : undefined;
   const obstacle = isUp(node)
-    ? whyStranded(view, group?.services ?? usersOf(view, volumes), node)
+    ? whyStranded(view, group ? mainServicesOf(view, group) : usersOf(view, volumes), node)
     : undefined;
   const activate = obstacle !== undefined && isInactive(node) ? [activation(node!)] : [];
   const move = source.state === 'usable' && standby ? describeMove(view, standby) : undefined;
@@ -393,7 +396,13 @@ function divergedFindings(view: ClusterView): Identified[] {
   return [...promotions.rows(view).all()].flatMap(({ from, diverged, isSetAside }) => {
     const node = resolveNode(view, from);
     if (!isUp(node) || !isSetAside) return [];
-    return (diverged?.volumes ?? []).map(({ name, keptAs }) => {
+    return (diverged?.volumes ?? []).flatMap(({ name, keptAs }) => {
+      // It is back in service.
+      if (
+        usersOf(view, [keptAs]).some((each) => standbyOwners(view).get(keptAs) === each) ||
+        !nodeOfKeptCopy(view, keptAs)
+      )
+        return [];
       const found = advice(
         `Volume ${keptAs} on ${from.hostname} has the data from before the standby of ${name} was promoted, with the writes that were lost.`,
         `enxame volume export ${keptAs} -o ${keptAs}.tar --node ${node.description.hostname}`,

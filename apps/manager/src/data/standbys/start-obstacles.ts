@@ -1,12 +1,26 @@
 /** Asks a standby's node what would keep the services from starting there. */
-import { errorCodeOf, hostConfigLabel, type ServiceSpec } from '#libs/model';
+import { errorCodeOf, hostConfigLabel, type ClusterView, type ServiceSpec } from '#libs/model';
 import { fixedVolumesOf, isPerNode, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
-import { cannotStart } from './standby-nodes.js';
-import type { VolumeGroup } from './volume-groups.js';
+import { cannotStart, sparesMainServices } from './standby-nodes.js';
+import { mainServicesOf, type VolumeGroup } from './volume-groups.js';
+
+type Question = Parameters<typeof firstObstacle>[1];
+
+export async function findObstacle(
+  nodes: Pick<NodeVolumes, 'ask' | 'facts'>,
+  view: ClusterView,
+  question: Question,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const obstacle = await firstObstacle(nodes, question, signal);
+  const group = { ...question.group, services: mainServicesOf(view, question.group) };
+  if (obstacle === undefined || group.services.length === question.group.services.length) return obstacle;
+  return (await firstObstacle(nodes, { ...question, group }, signal)) ?? obstacle + sparesMainServices;
+}
 
 /** The scheduler knows neither host paths nor the ports of other programs, and a pinned task cannot try another node. */
-export async function findObstacle(
+export async function firstObstacle(
   nodes: Pick<NodeVolumes, 'ask' | 'facts'>,
   {
     kind,

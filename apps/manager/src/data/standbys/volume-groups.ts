@@ -1,9 +1,12 @@
 /** Which volumes get a standby together, and whether their node can send them now. Pure. */
 import {
+  isJob,
+  isTerminal,
   isWanted,
   memoized,
   serviceLabels,
   settingsOf,
+  wantedReplicas,
   type ClusterView,
   type Node,
   type Service,
@@ -16,10 +19,12 @@ import {
   hasTasksToStop,
   heldServices,
   isLostVolume,
+  isScheduled,
   labelledServices,
   recordedLossOf,
   resolveNode,
   standbyIntervalOf,
+  strayVolumesOf,
   usersOf,
   volumeLocks,
   volumeOperations,
@@ -33,6 +38,7 @@ export { labelledServices, usersOf };
 export interface VolumeGroup {
   /** Sorted. Only those that have held data. */
   volumes: string[];
+  /** Those that need a node. */
   services: Readonly<Service>[];
   /** The service with the shortest interval, whose settings count. */
   owner: Readonly<Service>;
@@ -52,15 +58,44 @@ export function localVolumeNames(view: ClusterView, service: Readonly<Service>):
   return [...fixedVolumesOf(service.spec.TaskTemplate).keys()].filter((name) => !shared.includes(name));
 }
 
+/** True for a job, or a service used as one, that has ended and will not run again by itself. */
+export function isFinished(view: ClusterView, service: Readonly<Service>): boolean {
+  if (standbyIntervalOf(service) < Infinity || isScheduled(view, service)) return false;
+  const restarts = (service.spec.TaskTemplate.RestartPolicy?.Condition ?? 'any') === 'any';
+  if (restarts && !isJob(service.spec)) return false;
+  const tasks = view.tasksOfService(service.id);
+  return (
+    tasks.every(({ status }) => isTerminal(status.state)) &&
+    tasks.some(({ status }) => isJob(service.spec) || status.state === 'complete')
+  );
+}
+
+/** The services without which a failover is of no use. A job, a reader or a stopped service must not keep those down. */
+export const mainServicesOf = (
+  view: ClusterView,
+  { services, volumes }: Pick<VolumeGroup, 'services' | 'volumes'>,
+): Readonly<Service>[] =>
+  services.filter(
+    (service) =>
+      standbyIntervalOf(service) < Infinity ||
+      (!isJob(service.spec) &&
+        !isScheduled(view, service) &&
+        wantedReplicas(service) !== 0 &&
+        volumes.some((name) => fixedVolumesOf(service.spec.TaskTemplate).get(name))),
+  );
+
 export function groupsOf(view: ClusterView): VolumeGroup[] {
   const groups: VolumeGroup[] = [];
   const seen = new Set<Readonly<Service>>();
   for (const owner of labelledServices(view.services)) {
     if (seen.has(owner)) continue;
     const [services, names] = [new Set([owner]), new Set<string>()];
+    const members: Readonly<Service>[] = [];
     for (const service of services) {
       seen.add(service);
-      const own = localVolumeNames(view, service);
+      const stray = strayVolumesOf(view, service, owner);
+      if (stray.length === 0 && !isFinished(view, service)) members.push(service);
+      const own = localVolumeNames(view, service).filter((name) => !stray.includes(name));
       for (const name of own) names.add(name);
       for (const other of usersOf(view, own)) services.add(other);
     }
@@ -75,7 +110,7 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
       maxPauseMs,
       ...(limits.length > 0 && (keptManualBy ? { keptManualBy } : { maxLossMs: Math.min(...limits) })),
     };
-    if (volumes.length > 0) groups.push({ volumes, services: [...services], owner, ...settings });
+    if (volumes.length > 0) groups.push({ volumes, services: members, owner, ...settings });
   }
   return groups;
 }

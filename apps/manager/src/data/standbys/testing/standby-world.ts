@@ -49,6 +49,8 @@ interface Machine {
 }
 
 export const names = ['rows', 'uploads'];
+/** In use on every standby's node. */
+export const takenPort = 81;
 const volumeBytes = 1_000;
 
 export class StandbyWorld {
@@ -320,7 +322,7 @@ export class StandbyWorld {
     const strays = [...world.view.tasks.all()].filter(
       (task) =>
         isWanted(task) &&
-        dataMountsOf(world.view, task).length > 0 &&
+        dataMountsOf(world.view, task).some(({ localVolume = '' }) => names.includes(localVolume)) &&
         task.status.state === 'running' &&
         task.nodeId !== (this.home || task.nodeId),
     );
@@ -398,6 +400,11 @@ export class StandbyWorld {
   #answer(node: NodeReference, path: string, body: unknown): unknown {
     const [, id = '', , step = 'discard', query] = path.split(/[/?]/);
     if (id === 'standby' || step === 'directories') return null;
+    if (
+      step === 'obstacle' &&
+      (body as { ports: { port: number }[] }).ports.some(({ port }) => port === takenPort)
+    )
+      return 'the port is in use';
     if (step === 'obstacle') return this.nodesWithoutPorts.has(node.id) ? 'the port is in use' : null;
     const { volumes, copies, freeBytes, witness } = this.machines.get(node.id)!;
     const request = body as {
