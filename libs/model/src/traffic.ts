@@ -23,6 +23,8 @@ export interface RevisionTraffic {
   abandoned?: number;
   /** Of a route's `errors`: those that no task's program sent. Gateways up to 0.9.0 do not report it. */
   unanswered?: number;
+  /** Of a route's `errors`: those with any status but the 503 of a maintenance page. Gateways up to 0.9.0 do not report it. */
+  faults?: number;
   /** Of a route's `requests`: those that got a 4xx status. Gateways up to 0.9.0 do not report it. */
   rejected?: number;
 }

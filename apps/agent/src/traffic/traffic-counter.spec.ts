@@ -61,6 +61,7 @@ describe('the traffic counter', () => {
     expect(reports[0]!.services[web.serviceId]!.routes!['shop']).to.include({
       errors: 3,
       unanswered: 2,
+      faults: 2,
       rejected: 1,
     });
   });

@@ -122,6 +122,8 @@ export class TrafficCounter {
     count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
     if (isError && !request.isFromTask)
       add(entryOf(counts.routes, request.route), 'unanswered', request.count);
+    if (request.status >= 500 && request.status !== 503)
+      add(entryOf(counts.routes, request.route), 'faults', request.count);
     else if (status >= 400 && !isError) add(entryOf(counts.routes, request.route), 'rejected', request.count);
     if (revisionId === undefined) return;
     const revision = entryOf(counts.revisions, revisionId);
@@ -228,7 +230,7 @@ function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number, ti
 
 function add(
   traffic: RevisionTraffic,
-  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered' | 'rejected',
+  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered' | 'rejected' | 'faults',
   amount: number,
 ): void {
   if (amount > 0) traffic[field] = (traffic[field] ?? 0) + amount;

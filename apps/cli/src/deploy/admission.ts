@@ -24,11 +24,14 @@ export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolea
     ...plan.payloads.map(({ payload }) => [`${payload.kind} ${payload.spec.Name}`, payload] as const),
   ]);
   const admission: Admission = { fit: answer.fit, refusals: [], warnings: [] };
-  for (const { kind, name, refusals, warnings } of answer.objects) {
+  for (const { kind, name, refusals, deploymentRefusal, warnings } of answer.objects) {
     const { at, title = name } = places.get(`${kind} ${name}`) ?? {};
     const about = (text: string): string => `${kind} ${title}: ${inComposeTerms(text)}`;
     admission.refusals.push(
-      ...refusals.map(({ message }) => (at ? `${at.file}:${at.line}: ` : '') + about(message)),
+      ...refusals
+        .map(({ message }) => message)
+        .concat(deploymentRefusal ?? [])
+        .map((message) => (at ? `${at.file}:${at.line}: ` : '') + about(message)),
     );
     if (at)
       admission.warnings.push(

@@ -935,6 +935,8 @@ export interface PlannedObject {
   kind: 'service' | 'network' | 'secret' | 'config';
   name: string;
   refusals: Array<Refusal>;
+  /** Why a stack's deployment would refuse the service, although a plain write would not */
+  deploymentRefusal?: string;
   warnings: Array<string>;
 }
 

@@ -5,9 +5,9 @@ import { writtenBy } from './data-history.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasLeftChanges } from './failed-versions.js';
 import { isStoppedByHand } from './final-verdict.js';
-import { changedByOthers } from './manual-changes.js';
+import { changedByOthers, plainLabelsOf } from './manual-changes.js';
+import { failsEveryRequest, type RequestInput } from './request-outcome.js';
 import { servicesOf } from './route-outcome.js';
-import { isSameContent } from './stack-content.js';
 import { hasFailed } from './step-waits.js';
 
 /** The undo keeps these changes, so they are no reason against it. */
@@ -19,11 +19,12 @@ const keptFields = [
 
 /** Returns a note for the failed deployment, or undefined if it may return to deployment `to`. */
 export function whyNotUndone(
-  view: ClusterView,
+  input: RequestInput,
   deployment: Readonly<Deployment>,
   steps: readonly Step[],
   to: number,
 ): string | undefined {
+  const { view } = input;
   const history = historyOf(view, deployment.stack);
   const since = history.filter(({ number }) => number > to);
   if (!steps.some(({ hasWritten }) => hasWritten) && !hasLeftChanges(view, deployment))
@@ -33,15 +34,19 @@ export function whyNotUndone(
     ({ name, state, isJob, keepsSites }) =>
       state === 'done' && !isJob && !keepsSites && written.includes(name),
   );
+  const live = servicesOf(view, settled);
+  const notes = live.flatMap(({ spec }) => plainLabelsOf(spec)).map(([name]) => `label ${name}`);
   if (
     steps.some((step) => step.isOverridden || isStoppedByHand(view, deployment, step)) ||
-    changedByOthers(view, history, servicesOf(view, settled), keptFields).length > 0
+    changedByOthers(view, history, live, [...keptFields, ...notes]).length > 0
   )
     return 'Nothing was undone, because somebody else has changed the stack meanwhile.';
   if (deployment.kind === 'undo') return undefined;
   if (since.some((row) => row.steps.some(isMigration)) && isAborted(view, steps))
     return 'Nothing else was undone, because the rollout was aborted by hand, and the data stays migrated.';
-  return steps.some(hasFailed) && hasGoneOnFromMigration(view, deployment, since.slice(0, -1))
+  // A site that is down has nothing to lose.
+  const isDown = servicesOf(view, steps).some((service) => failsEveryRequest(input, service));
+  return steps.some(hasFailed) && !isDown && hasGoneOnFromMigration(view, since.slice(0, -1))
     ? `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted or has gone live.`
     : undefined;
 }
@@ -55,12 +60,8 @@ const isAborted = (view: ClusterView, steps: readonly Step[]): boolean =>
     steps.filter(({ state }) => state === 'rolled-back'),
   ).some((service) => /^(aborted|rolled back) by /.test(latestRollout(view, service).cause ?? ''));
 
-/** True if the user builds on what an unsuccessful release has migrated and brought live. A mere retry does not. */
-function hasGoneOnFromMigration(
-  view: ClusterView,
-  { content }: Readonly<Deployment>,
-  earlier: readonly Readonly<Deployment>[],
-): boolean {
+/** True if an unsuccessful release has migrated the data, and brought a version live that no requests spoke against. */
+function hasGoneOnFromMigration(view: ClusterView, earlier: readonly Readonly<Deployment>[]): boolean {
   const first = earlier.findIndex(({ steps }) =>
     steps.some((step) => isMigration(step) && step.state === 'done'),
   );
@@ -74,7 +75,7 @@ function hasGoneOnFromMigration(
         state === 'done' &&
         !isJob &&
         hasWritten === true &&
-        !isSameContent(view, row.content, content);
+        !row.reason?.includes('requests to service ');
   return (
     first >= 0 &&
     earlier.slice(first).some((row) => row.kind === 'deploy' && row.steps.some((step) => isLive(row, step)))

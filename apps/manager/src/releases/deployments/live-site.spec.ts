@@ -191,6 +191,41 @@ describe('a release whose back end goes live before its site', () => {
       });
   });
 
+  it('goes back behind a migration whose release has left the site dead', () => {
+    const deploy = (api: string) => `deploy m:done,job api:${api},after=m web:1,site,after=api,manual`;
+    start('manual');
+    expect(play(deploy('2'), 'run 120')).to.contain('Deployment 2 of shop failed');
+    expect(play(`${deploy('crash')} on-failure=rollback`, 'run 200', 'show')).to.contain(
+      'api: demo:1 running',
+    );
+  });
+
+  it('keeps a migrated back end when a retry fails in a worker again', () => {
+    const line = 'deploy m:done,job api:3,after=m web:1,site,after=api,manual worker:crash,after=api';
+    start('manual');
+    stage.visitors = undefined;
+    play(line, 'run 120', `${line} on-failure=rollback`, 'run 200');
+    expect(play('show')).to.contain('api: demo:3 running');
+  });
+
+  it('is undone in spite of a label that was added by hand, which stays', () => {
+    const api = () => stage.world.view.serviceByName('shop_api')!;
+    start('manual');
+    play(`${release(2, 'manual')} on-failure=rollback`, 'run 20');
+    stage.world.updateService(api().id, { ...api().spec, Labels: { ...api().spec.Labels, team: 'shop' } });
+    expect(play('run 120', 'show')).to.contain('api: demo:1 running');
+    expect(api().spec.Labels).to.include({ team: 'shop' });
+  });
+
+  for (const line of ['undo', 'deploy api:4 web:1,site,after=api,manual on-failure=rollback'])
+    it(`does not call "${line}" a success on a site that was dead and stays so`, () => {
+      start('manual');
+      play('deploy api:3 web:1,site,after=api,manual', 'run 60');
+      stage.visitors = new Visitors(4, () => 'error');
+      play('run 30', line, 'run 120');
+      expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ number: 3, state: 'failed' });
+    });
+
   it('does not overwrite a hot fix of the back end by itself', () => {
     start('manual');
     play(`${release(3, 'manual')} on-failure=rollback`, 'run 90', 'update api:4', 'run 20');

@@ -1,10 +1,14 @@
-/** Nobody reviews an automatic undo, so like a rollback it keeps the guards and replica counts that were set by hand. Pure. */
+/** Nobody reviews an automatic undo, so like a rollback it keeps the guards, labels and replica counts that were set by hand. Pure. */
 import { replicasMaxOf } from '#libs/compose/changes';
 import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { withImage, withNewFields, withNewGuards } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { pinnedSpecOf, type Deployment } from './deployment-table.js';
 import { differencesOf } from './stack-content.js';
+
+/** The service's labels that mean nothing to the cluster. */
+export const plainLabelsOf = ({ Labels = {} }: ServiceSpec): [string, string][] =>
+  Object.entries(Labels).filter(([name]) => !/^(enxame|traefik|swarm|com\.docker)\./i.test(name));
 
 /** A value was set by hand if none of the deployments has it. */
 export function withManualChanges(
@@ -21,10 +25,16 @@ export function withManualChanges(
     serviceLabels.scale.range.isSetOn(live) || !restored.Mode?.Replicated
       ? [withNewGuards]
       : [withNewGuards, withNewFields];
-  return keepers.reduce((spec, keep) => {
-    const results = deployed.map((each) => keep(each.spec, live, spec));
-    return results.find((each) => isDeepStrictEqual(each, spec)) ?? results.at(-1) ?? spec;
-  }, restored);
+  const labels = plainLabelsOf(live).filter(([name, value]) =>
+    deployed.every(({ spec }) => spec.Labels?.[name] !== value),
+  );
+  return keepers.reduce<ServiceSpec>(
+    (spec, keep) => {
+      const results = deployed.map((each) => keep(each.spec, live, spec));
+      return results.find((each) => isDeepStrictEqual(each, spec)) ?? results.at(-1) ?? spec;
+    },
+    { ...restored, Labels: { ...restored.Labels, ...Object.fromEntries(labels) } },
+  );
 }
 
 /** Names the services whose spec no deployment has written since the last success. */

@@ -228,7 +228,7 @@ export function planDeployment(
   )
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
-  const whyNoUndo = unreached?.isDoubt ? 'the stack may work by now' : unreached?.whyNoUndo;
+  const whyNoUndo = unreached?.whyNoUndo ?? (unreached?.isDoubt ? 'the stack may work by now' : undefined);
   if (fields.state === 'failed' && whyNoUndo !== undefined) {
     if (deployment.onFailure === 'rollback')
       fields.notes = [...deployment.notes, `Nothing was undone, because ${whyNoUndo}.`];
@@ -446,7 +446,7 @@ function withUndo(
   const { stack, number } = deployment;
   const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;
   if (to === undefined) return without('Nothing was undone, because no earlier deployment has succeeded.');
-  const objection = whyNotUndone(context.view, deployment, steps, to);
+  const objection = whyNotUndone(context, deployment, steps, to);
   if (objection !== undefined) return without(objection);
   const transaction = new Transaction(context);
   transaction.add([ended({ undoneBy: number + 1 })]);

@@ -24,7 +24,6 @@ import { PayloadSpecDto } from '../../objects/secrets-and-configs/payload-spec.d
 import { changesContent, newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { completed } from '../../objects/services/admission/defaults.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
-import { routesOf } from '../../objects/services/admission/held-claims.js';
 import { rivalsOf } from '../../objects/services/exclusive-volumes.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
@@ -33,7 +32,6 @@ import { requireNoUnseenRun } from './awaited-jobs.js';
 import {
   historyOf,
   isOpen,
-  withheldSitesOf,
   type DeployedService,
   type NewDeployment,
   type ServiceChanges,
@@ -47,6 +45,7 @@ import { rerunNotes } from './lost-jobs.js';
 import { changedByOthers } from './manual-changes.js';
 import { withLateCompletions } from './one-off-services.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { requireFreeRoutes } from './site-handover.js';
 import { planSnapshot } from './snapshot-rules.js';
 import {
   contentOf,
@@ -115,7 +114,7 @@ export function planSubmission(
   const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
   const steps = stepsFor(services);
   requireWritersInTurn(view, steps, services);
-  requireFreeRoutes(view, stack, services);
+  requireFreeRoutes(view, steps, services);
   for (const step of steps) requireNoUnseenRun(view, step);
   const stays = (kind: Step['kind'], name: string): boolean =>
     !steps.some((step) => step.kind === kind && step.name === name);
@@ -153,30 +152,6 @@ export function planSubmission(
     request,
   );
   return { record, changes: transaction.changes };
-}
-
-/** Such a deployment would fail, but its service would stay next in line, and get the route whenever the owner lets go. */
-function requireFreeRoutes(view: ClusterView, stack: string, services: readonly DeployedService[]): void {
-  const own = new Set(servicesOf(view, stack).flatMap(({ spec }) => routesOf(view, spec)));
-  const added = new Map(
-    services.flatMap(({ spec }) => {
-      // A conflict between Traefik's routers fails no deployment.
-      const Labels = Object.fromEntries(
-        Object.entries(spec.Labels ?? {}).filter(([name]) => !/^traefik\./i.test(name)),
-      );
-      return routesOf(view, { ...spec, Labels }).flatMap((claim) =>
-        own.has(claim) ? [] : [[claim, spec.Name] as const],
-      );
-    }),
-  );
-  for (const other of added.size > 0 ? view.services.all() : []) {
-    const claim = routesOf(view, other.spec).find((each) => added.has(each));
-    if (claim !== undefined && !isPartOf(stack, other.spec) && withheldSitesOf(view, other).length === 0)
-      throw new EnxameError(
-        'failed-precondition',
-        `service ${added.get(claim)}: one of its routes is already used by service ${other.spec.Name}. See "enxame routes"`,
-      );
-  }
 }
 
 /**

@@ -60,6 +60,7 @@ import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
 import type { Requests } from './request-outcome.js';
 import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { requireFreeRoutes } from './site-handover.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
 import {
   contentOf,
@@ -220,6 +221,7 @@ export function planUndo(
     hasMigrated && request.cause ? withUntestedLast(view, stepsFor(services), services) : stepsFor(services);
   requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps);
+  if (request.cause === undefined) requireFreeRoutes(view, steps, services);
   const ofMounts = mountNotes(view, steps, services, restoredVolumes);
   notes.push(
     ...ofMounts,

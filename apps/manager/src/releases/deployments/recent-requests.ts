@@ -191,7 +191,7 @@ function batchOf(
   current: RevisionId,
   atMs: number,
 ): Omit<Batch, 'stuck'> {
-  const sum = (key: 'requests' | 'errors' | 'rejected' | 'unanswered'): number =>
+  const sum = (key: 'requests' | 'errors' | 'rejected' | 'unanswered' | 'faults'): number =>
     Object.values(routes).reduce((count, route) => count + (route[key] ?? 0), 0);
   return {
     atMs,
@@ -199,6 +199,7 @@ function batchOf(
     errors: sum('errors'),
     rejected: sum('rejected'),
     unanswered: sum('unanswered'),
+    faults: sum('faults'),
     hasOwnError: sum('errors') > sum('unanswered') && (revisions[current]?.errors ?? 0) > 0,
   };
 }

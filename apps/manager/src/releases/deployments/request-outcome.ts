@@ -15,6 +15,7 @@ import {
   total,
   visitsMin,
   whyBroken,
+  whyDead,
   whyHanging,
   whySilent,
   type Batch,
@@ -82,7 +83,8 @@ function failureOf(
   const history = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
   const hasFailedBefore = !isUndo && hasUnansweredFailure(history, steps, step);
   const silence = whySilent(service, counted);
-  const what = silence ?? whyBroken(service, counted, failingShare(input));
+  const worse = silence ?? whyBroken(service, counted, failingShare(input));
+  const what = worse ?? whyDead(service, counted);
   if (what === undefined) {
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
@@ -111,6 +113,12 @@ function failureOf(
   const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(input, [step], failed);
   const isExcused = isOfOldTasks || (mayBeCured && isInherited && !hasFailedBefore);
   if (nowMs - sinceMs >= waitMs && (hasRecovered(counted.recent) || isExcused)) return undefined;
+  // The version is not to blame for certain, and the one before it was no better.
+  if (worse === undefined)
+    return {
+      ...failure(`${what}, as before this deployment`, waitMs, true),
+      whyNoUndo: 'the requests had failed before too',
+    };
   return failure(what + (mayBeCured || nowMs - failed.atMs > waitMs ? unrefuted : ''), waitMs, mayBeCured);
 }
 

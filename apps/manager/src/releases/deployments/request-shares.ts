@@ -15,6 +15,8 @@ export interface Batch {
   rejected: number;
   /** The errors that no program has sent. */
   unanswered: number;
+  /** The errors that cannot be a maintenance page. */
+  faults?: number;
   /** How many more requests wait for an answer than before, plus those whose clients gave up. It can be negative. */
   stuck: number;
   /** Only for one version's part: the sum of the requests' times until their answers began. */
@@ -60,7 +62,7 @@ export const hasSuccess = (batches: readonly Batch[]): boolean =>
 
 export const total = (
   batches: readonly Batch[],
-  kind: 'requests' | 'errors' | 'rejected' | 'stuck' | 'seconds',
+  kind: 'requests' | 'errors' | 'rejected' | 'stuck' | 'seconds' | 'faults',
 ): number => batches.reduce((sum, batch) => sum + (batch[kind] ?? 0), 0);
 
 export const successesIn = (batches: readonly Batch[]): number =>
@@ -118,6 +120,12 @@ export function whyBroken(
   if (failed === undefined || (earlier !== undefined && !isWorse(failed, earlier))) return undefined;
   return `${failed.count} of the last ${failed.requests} requests to service ${spec.Name} got a 5xx status`;
 }
+
+/** Earlier errors excuse new ones, but not that nothing works at all. */
+export const whyDead = (service: Readonly<Service>, { recent }: ServiceRequests): string | undefined =>
+  hasSuccess(recent) || total(recent, 'faults') < countMin
+    ? undefined
+    : whyBroken(service, { recent, before: [] }, 1);
 
 /** A few lucky requests do not clear a service whose errors have reached the share. */
 function lingering(batches: readonly Batch[], share: number): Failures | undefined {

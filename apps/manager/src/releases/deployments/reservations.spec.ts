@@ -89,14 +89,21 @@ describe('an update by hand', () => {
 });
 
 describe('a deployment with a route that is served outside its stack', () => {
-  it('changes nothing', () => {
-    const stage = new Stage();
-    stage.world.createService({
-      Name: 'other',
-      Labels: { 'enxame.http': 'shop.example.com:80' },
-      TaskTemplate: { ContainerSpec: { Image: 'demo:1' } },
+  for (const [earlier, line] of [
+    [[], 'deploy web:1,site'],
+    [['deploy web:1,site'], 'deploy renamed:1,site'],
+    [['deploy web:1,site', 'deploy web:2'], 'undo'],
+  ] as const)
+    it(`changes nothing in "${line}"`, () => {
+      const stage = new Stage();
+      for (const each of earlier) for (const step of [each, 'run 30']) stage.run(step);
+      stage.world.createService({
+        Name: 'other',
+        Labels: { 'enxame.http': 'shop.example.com:80' },
+        TaskTemplate: { ContainerSpec: { Image: 'demo:1' } },
+      });
+      const { services } = stage.world.view;
+      expect(stage.run(line)).to.contain('already used by service other');
+      expect(stage.world.view.services).to.equal(services);
     });
-    expect(stage.run('deploy web:1,site')).to.contain('already used by service other');
-    expect(stage.world.view.serviceByName('shop_web')).to.equal(undefined);
-  });
 });

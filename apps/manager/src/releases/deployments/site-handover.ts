@@ -5,9 +5,23 @@
  * Pure.
  */
 import { fitsBetter, overlappingSites, replicasMaxOf, takesSite, widensRoute } from '#libs/compose/changes';
-import { isJob, serviceLabels, settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import {
+  EnxameError,
+  isJob,
+  serviceLabels,
+  settingsOf,
+  type ClusterView,
+  type ServiceSpec,
+} from '#libs/model';
 import { stableVersion } from '#libs/orchestrator';
-import { historyOf, withheldSitesOf, type Deployment, type Step } from './deployment-table.js';
+import { whyRouteIsTaken } from '../../objects/services/admission/held-claims.js';
+import {
+  historyOf,
+  withheldSitesOf,
+  type DeployedService,
+  type Deployment,
+  type Step,
+} from './deployment-table.js';
 import { replicasOf } from './final-verdict.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
@@ -153,4 +167,16 @@ export function keptGuardWarnings(written: ServiceSpec, wanted: ServiceSpec): st
   return Object.entries(labelsOf(wanted, isGuard)).some(([name, text]) => written.Labels?.[name] !== text)
     ? ['its new logins and allow lists apply only with its new routes, once all services are up']
     : [];
+}
+
+export function requireFreeRoutes(
+  view: ClusterView,
+  steps: readonly Step[],
+  services: readonly DeployedService[],
+): void {
+  for (const { spec } of services) {
+    const isRecreated = steps.some(({ name, action }) => name === spec.Name && action === 'recreate');
+    const reason = whyRouteIsTaken(view, spec, { isRecreated });
+    if (reason !== undefined) throw new EnxameError('failed-precondition', `service ${spec.Name}: ${reason}`);
+  }
 }

@@ -45,6 +45,11 @@ export class PlannedObjectDto {
   @Field('string', { values: kinds }) kind!: (typeof kinds)[number];
   @Field('string') name!: string;
   @Field([RefusalDto]) refusals!: RefusalDto[];
+  @Field('string', {
+    optional: true,
+    description: "Why a stack's deployment would refuse the service, although a plain write would not",
+  })
+  deploymentRefusal?: string;
   @Field(['string']) warnings!: string[];
 }
 

@@ -28,6 +28,7 @@ import type {
   ServicePlanDto,
   ServicePlanRequestDto,
 } from './dry-run.dto.js';
+import { whyRouteIsTaken } from './held-claims.js';
 
 export function dryRun(context: WriteContext, request: ServicePlanRequestDto): ServicePlanDto {
   const { services, remove = [], removeAfter = [], networks = [], secrets = [], configs = [] } = request;
@@ -45,10 +46,13 @@ export function dryRun(context: WriteContext, request: ServicePlanRequestDto): S
 
   const { view } = copy.context;
   const specs = new Set<ServiceSpec>();
-  for (const { name, refusals, warnings } of writes) {
+  for (const write of writes) {
+    const { name, refusals, warnings } = write;
     const spec = view.serviceByName(name)?.spec;
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
+    const taken = whyRouteIsTaken(context.view, spec, { isRecreated: remove.includes(name) });
+    if (taken !== undefined) write.deploymentRefusal = taken;
     warnings.push(...ignoredTraefikWarnings(spec, view));
     // Skip the route warnings if the passwords come from a new secret, which is empty in the copy of the store.
     const { auth } = settingsOf(spec).http;

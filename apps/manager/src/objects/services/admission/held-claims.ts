@@ -15,7 +15,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { heldSpecOf } from '#libs/orchestrator';
-import { reservationsIn } from '../../../releases/deployments/deployment-table.js';
+import { reservationsIn, withheldSitesOf } from '../../../releases/deployments/deployment-table.js';
 import { readingOf, routeClaimChanges } from '../../../traffic/gateway/cluster-routes.js';
 
 export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
@@ -90,6 +90,35 @@ export function claimChanges(
     added.every((claim) => earlier!.has(claim)) &&
     ![...view.services.all()].some(isTaken);
   return routeClaimChanges(view, regains ? { ...service, spec } : service, spec, nowMs);
+}
+
+/**
+ * For a deployment. A new claim ranks behind one from outside the stack, even if that has only waited so far. The other
+ * service would then keep the route, or get it from the stack's former owner.
+ */
+export function whyRouteIsTaken(
+  view: ClusterView,
+  spec: ServiceSpec,
+  { isRecreated }: { isRecreated: boolean },
+): string | undefined {
+  const live = isRecreated ? undefined : view.serviceByName(spec.Name);
+  const own = [live?.spec, live && heldSpecOf(live)].flatMap((each) => (each ? routesOf(view, each) : []));
+  // A conflict between Traefik's routers fails no deployment.
+  const Labels = Object.fromEntries(
+    Object.entries(spec.Labels ?? {}).filter(([name]) => !/^traefik\./i.test(name)),
+  );
+  const added = routesOf(view, { ...spec, Labels }).filter((claim) => !own.includes(claim));
+  const rival = [...(added.length > 0 ? view.services.all() : [])].find(
+    (other) =>
+      other.spec.Name !== spec.Name &&
+      !isSameStack(spec, other.spec) &&
+      routesOf(view, other.spec).some((claim) => added.includes(claim)) &&
+      withheldSitesOf(view, other).length === 0,
+  );
+  return (
+    rival &&
+    `one of its routes is already used by service ${rival.spec.Name}, or would go to it. Remove the route there first. See "enxame routes"`
+  );
 }
 
 export function routesOf(view: ClusterView, spec: ServiceSpec): string[] {

@@ -49,6 +49,7 @@ export class Visitors {
           const key = traffic === route ? 'rejected' : 'abandoned';
           traffic[key] = (traffic[key] ?? 0) + Number(answer === 'abandoned');
           traffic.errors += Number(answer === 'error');
+          traffic.faults = traffic.errors;
         }
     }
     for (const id of this.#waiting) {
