@@ -7,7 +7,7 @@ import { dataMountsOf } from '../task-data.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { isPerNode } from './pins.js';
 import { standbyOwners } from './standby-groups.js';
-import { standbys } from './standbys.js';
+import { promotions, standbys } from './standbys.js';
 import { isNode, locationsOfVolume, resolveNode, volumeHomes } from './tables.js';
 import { dataNodesOf } from './volume-data.js';
 
@@ -53,6 +53,12 @@ const isDrained = (view: ClusterView, nodeId: NodeId | undefined): boolean =>
 export const isHandingOver = (view: ClusterView, task: Readonly<Task>, homeId: NodeId | undefined): boolean =>
   isDrained(view, homeId) && volumesHandedOver(view, task, homeId).length > 0;
 
+/** The leader leaves a volume out of a standby if only a service that cannot start connects it. */
+const isCopiedWithout = (view: ClusterView, volumes: readonly string[], name: string): boolean =>
+  [...promotions.rows(view).all()].some(
+    (row) => row.state === 'running' && !row.volumes.includes(name) && volumes.includes(row.volumes[0]!),
+  );
+
 /** For the line of a task that still runs on a drained node: what the handover of its volumes waits for. */
 export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string | undefined {
   if (task.status.state !== 'running' || !isDrained(view, task.nodeId)) return undefined;
@@ -60,7 +66,9 @@ export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string 
   if (volumes.length === 0) return undefined;
   if (volumeHomes.rows(view).get(volumes[0]!)?.isShared)
     return `the node is drained, but volume ${volumes[0]} is on a host path, which no standby copies`;
-  const apart = volumes.find((name) => !isOn(view, name, task.nodeId));
+  const apart = volumes.find(
+    (name) => !isOn(view, name, task.nodeId) && !isCopiedWithout(view, volumes, name),
+  );
   if (apart !== undefined)
     return `the node is drained, but volume ${apart} is on another node, so no standby can take over (see enxame status)`;
   const rows = [...standbys.rows(view).all()].filter(

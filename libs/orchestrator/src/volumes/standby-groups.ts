@@ -3,7 +3,6 @@ import { isCommandRun, memoized, settingsOf, type ClusterView, type Service } fr
 import { fixedVolumesOf } from '../task-data.js';
 import { isPerNode } from './pins.js';
 import { volumeHomes } from './tables.js';
-import { dataNodesOf } from './volume-data.js';
 import { servicesMounting } from './volume-users.js';
 
 export const standbyIntervalOf = ({ spec }: Readonly<Service>): number =>
@@ -22,30 +21,6 @@ export const usersOf = (view: ClusterView, volumes: readonly string[]): Readonly
   [...new Set(volumes.flatMap((name) => servicesMounting(view, name)))].filter(followsHomes);
 
 /**
- * The volumes that keep a service from ever starting beside `owner`, because they are on another node. They do not join
- * its standby, whose rounds would otherwise stop for a mere mistake in another service.
- */
-export function strayVolumesOf(
-  view: ClusterView,
-  service: Readonly<Service>,
-  owner: Readonly<Service>,
-): string[] {
-  const hasRun = view
-    .tasksOfService(service.id)
-    .some(({ revisionId, nodeId }) => revisionId === service.revisionId && nodeId !== undefined);
-  if (hasRun || standbyIntervalOf(service) < Infinity) return [];
-  const namesOf = ({ spec }: Readonly<Service>): string[] =>
-    [...fixedVolumesOf(spec.TaskTemplate).keys()].filter(
-      (name) => !volumeHomes.rows(view).get(name)?.isShared,
-    );
-  const homes = namesOf(owner).flatMap((name) => dataNodesOf(view, name).map(({ id }) => id));
-  return namesOf(service).filter((name) => {
-    const nodes = dataNodesOf(view, name);
-    return homes.length > 0 && nodes.length > 0 && !nodes.some(({ id }) => homes.includes(id));
-  });
-}
-
-/**
  * The volumes of the services that ask for a standby, those that other services mount beside them, and so on. Each is
  * given with the service that asks. All of them are pinned, because they are copied and promoted as one.
  */
@@ -54,9 +29,9 @@ export const standbyOwners = memoized((view: ClusterView): ReadonlyMap<string, R
   for (const owner of labelledServices(view.services)) {
     const services = new Set([owner]);
     // The loop also visits the services that it adds.
-    for (const service of services)
-      for (const name of fixedVolumesOf(service.spec.TaskTemplate).keys()) {
-        if (owners.has(name) || strayVolumesOf(view, service, owner).includes(name)) continue;
+    for (const { spec } of services)
+      for (const name of fixedVolumesOf(spec.TaskTemplate).keys()) {
+        if (owners.has(name)) continue;
         owners.set(name, owner);
         if (!volumeHomes.rows(view).get(name)?.isShared)
           for (const user of usersOf(view, [name])) services.add(user);

@@ -4,15 +4,23 @@ import { referenceTo, standbys, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import type { Job } from './plan-standbys.js';
-import { candidatesOf } from './standby-nodes.js';
+import { candidatesOf, sparesMainServices } from './standby-nodes.js';
 import { firstObstacle } from './start-obstacles.js';
-import { overlap } from './volume-groups.js';
+import { mainServicesOf, overlap } from './volume-groups.js';
 
 const candidatesAskedMax = 8;
 const refusalsShownMax = 3;
 
+/** A node that fits only the main services is better than none. */
+export const chooseNode: typeof bestNode = (nodes, view, job, signal) =>
+  bestNode(nodes, view, job, signal).catch((error: unknown) => {
+    const group = { ...job.group, services: mainServicesOf(view, job.group) };
+    if (!job.isUnprotected || group.services.length === job.group.services.length) throw error;
+    return bestNode(nodes, view, { ...job, group }, signal);
+  });
+
 /** Asks the suitable nodes with the fewest tasks, and returns the one with the most free space. Throws if there is none. */
-export async function chooseNode(
+async function bestNode(
   nodes: Pick<NodeVolumes, 'ask' | 'facts'>,
   view: ClusterView,
   job: Extract<Job, { kind: 'place' }>,
@@ -43,7 +51,8 @@ export async function chooseNode(
       (earlierRefusal(view, group.volumes, node) ??
         (await firstObstacle(nodes, { ...job, to: node }, signal).catch(describeError)));
     if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
-    else if (obstacle) refusals.unshift(obstacle);
+    else if (obstacle && !(job.isUnprotected && obstacle.endsWith(sparesMainServices)))
+      refusals.unshift(obstacle);
     else if (facts.freeBytes <= neededBytes)
       refusals.unshift(
         `${node.hostname}: ${formatBytes(neededBytes)} are needed, and ${formatBytes(facts.freeBytes)} are free`,

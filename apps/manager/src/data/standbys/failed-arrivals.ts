@@ -24,8 +24,8 @@ import {
   type Promotion,
 } from '#libs/orchestrator';
 import { hash } from 'node:crypto';
-import { cannotStart } from './standby-nodes.js';
-import { groupsIn, labelledServices, overlap, usersOf } from './volume-groups.js';
+import { cannotStart, sparesMainServices } from './standby-nodes.js';
+import { groupsIn, labelledServices, mainServicesOf, overlap, usersOf } from './volume-groups.js';
 
 const trialMs = 3_600_000;
 const failuresMin = 2;
@@ -175,8 +175,11 @@ export function earlierRefusal(
   const row = [...promotions.rows(view).all()].find(
     (each) => isRefusalKept(view, each) && overlap(each, { volumes }) && isSameNode(view, each.from, node),
   );
+  const isMain = groupsIn(view).some((group) =>
+    mainServicesOf(view, group).some(({ id }) => id === row?.refusal!.serviceId),
+  );
   return (
     row &&
-    `${cannotStart} ${node.hostname}: ${row.refusal!.error}. Once that is fixed, promote a standby there, or remove the standby and failover labels and add them again`
+    `${cannotStart} ${node.hostname}: ${row.refusal!.error}. Once that is fixed, promote a standby there, or remove the standby and failover labels and add them again${isMain ? '' : sparesMainServices}`
   );
 }

@@ -39,6 +39,7 @@ import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { storePromotion } from './promotion-rules.js';
 import {
+  fitsMainServices,
   hasSpareNode,
   isInactive,
   obstacleOf,
@@ -51,7 +52,7 @@ import { groupsOf, isUp, mainServicesOf, overlap, sourceOf, type VolumeGroup } f
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
 export type Job = { standbyId: string; dueAtMs: number } & (
-  | { kind: 'place'; group: VolumeGroup; from: NodeReference }
+  | { kind: 'place'; group: VolumeGroup; from: NodeReference; isUnprotected: boolean }
   | { kind: 'round' | 'handover'; group: VolumeGroup; from: NodeReference; to: NodeReference }
   | { kind: 'failover'; from: NodeReference; to: NodeReference }
   | {
@@ -360,9 +361,16 @@ function planGroup(
   const witnesses = new Set(Array.from(leases.rows(view).all(), ({ standbyId }) => standbyId));
   const isWayBack = ({ node }: Readonly<Standby>): boolean =>
     isNode(view, node, arrival?.from.id) && awaitedArrivals(view, arrival, nowMs).length > 0;
+  const makeshift = others.find((row) => fitsMainServices(view, row, { group, home, nowMs }));
+  const isOutdone = (row: Readonly<Standby>): boolean =>
+    active.node === undefined &&
+    makeshift === others[0] &&
+    row !== makeshift &&
+    !isCopyDamaged(makeshift!) &&
+    volumes.every((name) => Object.hasOwn(makeshift!.copy?.volumes ?? {}, name));
   for (const row of others)
     if (
-      (isComplete && !witnesses.has(row.id) && !isWayBack(row)) ||
+      ((isComplete || isOutdone(row)) && !witnesses.has(row.id) && !isWayBack(row)) ||
       (row.copy ?? row.handedOver) === undefined
     )
       plan.changes.push(discard(row));
@@ -390,6 +398,7 @@ function planGroup(
   if (active.node === undefined)
     plan.jobs.push({
       kind: 'place',
+      isUnprotected: makeshift === undefined,
       standbyId: active.id,
       group,
       from,

@@ -48,14 +48,38 @@ describe('a database on n1 with an automatic failover', () => {
       expect(cluster.findings).to.deep.equal([]);
     },
     'a reader that is tied to n1': () => add('reader', ['rows'], '==n1'),
+    'a reader that was tied to n1 before the label': async () => {
+      cluster.deploy({});
+      await add('reader', ['rows'], '==n1');
+      expect(cluster.standby).to.equal(undefined);
+      cluster.deploy({ 'enxame.standby': '10s', 'enxame.failover': 'auto' });
+      await cluster.runFor(60_000);
+    },
+    "a tied reader, after the standby's node was drained": async () => {
+      await add('reader', ['rows'], '==n1');
+      cluster.setAvailability('n2', 'drain');
+      await cluster.runFor(120_000);
+      expect(['n2', 'n3'].map((name) => cluster.machines.get(name)!.copies.size)).to.deep.equal([0, 1]);
+    },
+    'a writer that fits no node': () => add('typo', ['rows'], '==n9', {}, false),
     'a reader whose host port is taken elsewhere': () => {
       return add('reader', ['rows'], '!=n4', {
         EndpointSpec: { Ports: [{ PublishMode: 'host', PublishedPort: takenPort, TargetPort: 81 }] },
       });
     },
+    'an update of its own that wants a volume on another node': async () => {
+      await add('other', ['far'], '==n3', {}, false);
+      const { id, spec } = structuredClone(view().serviceByName('db')!);
+      spec.TaskTemplate.ContainerSpec!.Mounts!.push({ Type: 'volume', Source: 'far', Target: '/far' });
+      cluster.world.updateService(id, spec);
+      await cluster.runFor(60_000);
+      expect(cluster.findings).to.deep.equal([]);
+    },
     'a service that also wants a volume on another node': async () => {
-      await add('other', ['far'], '==n3', { Labels: { 'enxame.volumes': 'pinned' } }, false);
+      await add('other', ['far'], '==n3', {}, false);
       await add('compare', ['far', 'rows'], '!=n4', {}, false);
+      expect(cluster.places.at(-1)).to.match(/far is on n3/);
+      await add('asking', ['far', 'rows'], '!=n4', { Labels: { 'enxame.standby': '10s' } }, false);
       expect(cluster.findings).to.deep.equal([]);
     },
   };

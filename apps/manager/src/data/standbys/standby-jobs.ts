@@ -200,10 +200,11 @@ export class StandbyJobs {
     const { clock, nodes, store } = this.#deps;
     if (job.dueAtMs <= clock.nowMs()) {
       const copy = await this.#sendRound(job, 'usual', signal);
-      const failure = this.#obstacle(
-        earlierRefusal(store.view(), job.group.volumes, job.to) ??
-          (await findObstacle(nodes, store.view(), job, signal).catch(() => obstacleOf(this.#rowOf(job)))),
-      );
+      const all = [
+        earlierRefusal(store.view(), job.group.volumes, job.to),
+        await findObstacle(nodes, store.view(), job, signal).catch(() => obstacleOf(this.#rowOf(job))),
+      ].filter((each) => each !== undefined);
+      const failure = this.#obstacle(all.find((each) => !each.endsWith(sparesMainServices)) ?? all[0]);
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
     }
     if (this.#hasPulled(job)) return;

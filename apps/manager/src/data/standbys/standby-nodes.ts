@@ -22,7 +22,7 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { NodeLoads, whyNodeRefuses } from '#libs/scheduler';
-import { groupsIn, isUp, overlap, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, isUp, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
 
 /** A node that reboots is back within this time, and then needs only the changes. */
 export const absenceMsMax = 300_000;
@@ -39,7 +39,7 @@ export const whyTooOld = ({ description }: Readonly<Node>): string | undefined =
 export const cannotStart = 'the services could not start on';
 
 /** Ends that failure if it is no reason against a failover. */
-export const sparesMainServices = '. Only a job, a reader or a stopped service needs that';
+export const sparesMainServices = '. That would not hold up a failover';
 
 export const obstacleOf = ({ failure }: Pick<Standby, 'failure'>): string | undefined =>
   failure?.error.startsWith(cannotStart) ? failure.error : undefined;
@@ -156,8 +156,23 @@ export function whyUnfit(
   return failure?.isFull
     ? 'its disk is full or has failed'
     : (obstacleOf({ failure }) ??
-        whyUnsuitable(view, group.services, node) ??
+        whyUnsuitable(view, (copy ?? handedOver) ? group.services : mainServicesOf(view, group), node) ??
         (copy && whyCrowded(view, group, node)));
+}
+
+/** True for a copy that will do for a failover, until a node fits the other services too. */
+export function fitsMainServices(
+  view: ClusterView,
+  row: Readonly<Standby>,
+  context: Parameters<typeof whyUnfit>[2],
+): boolean {
+  const group = { ...context.group, services: mainServicesOf(view, context.group) };
+  const failure = row.failure?.error.endsWith(sparesMainServices) ? undefined : row.failure;
+  return (
+    (row.copy ?? row.handedOver) !== undefined &&
+    whyUnfit(view, { ...row, failure }, { ...context, group }) === undefined &&
+    !isInactive(resolveNode(view, row.node!))
+  );
 }
 
 /** True for a node that is drained or paused. Unlike a reboot, that does not end by itself. */

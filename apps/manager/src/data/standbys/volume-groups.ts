@@ -23,14 +23,15 @@ import {
   labelledServices,
   recordedLossOf,
   resolveNode,
+  stableVersion,
   standbyIntervalOf,
-  strayVolumesOf,
   usersOf,
   volumeLocks,
   volumeOperations,
   type NodeReference,
 } from '#libs/orchestrator';
 import { sharedVolumesOf } from '../volume-backups/backup-sources.js';
+import { formerHomesOf, homesOf, isStraddling, strayVolumesOf } from './stray-volumes.js';
 
 export { labelledServices, usersOf };
 
@@ -70,41 +71,55 @@ export function isFinished(view: ClusterView, service: Readonly<Service>): boole
   );
 }
 
-/** The services without which a failover is of no use. A job, a reader or a stopped service must not keep those down. */
-export const mainServicesOf = (
+/** The services without which a failover is of no use. A job, a reader, or one that is stopped or never ran must not keep those down. */
+export function mainServicesOf(
   view: ClusterView,
   { services, volumes }: Pick<VolumeGroup, 'services' | 'volumes'>,
-): Readonly<Service>[] =>
-  services.filter(
+): Readonly<Service>[] {
+  const proven = services.filter((service) => stableVersion(view, service) !== undefined);
+  const main = proven.filter(
     (service) =>
-      standbyIntervalOf(service) < Infinity ||
-      (!isJob(service.spec) &&
-        !isScheduled(view, service) &&
-        wantedReplicas(service) !== 0 &&
-        volumes.some((name) => fixedVolumesOf(service.spec.TaskTemplate).get(name))),
+      !isJob(service.spec) &&
+      !isScheduled(view, service) &&
+      wantedReplicas(service) !== 0 &&
+      volumes.some((name) => fixedVolumesOf(service.spec.TaskTemplate).get(name)),
   );
+  const askers = services.filter((service) => standbyIntervalOf(service) < Infinity);
+  return askers.some((service) => main.includes(service)) ? main : [...new Set([...askers, ...main])];
+}
 
 export function groupsOf(view: ClusterView): VolumeGroup[] {
   const groups: VolumeGroup[] = [];
   const seen = new Set<Readonly<Service>>();
-  for (const owner of labelledServices(view.services)) {
+  const isHomeless = (each: Readonly<Service>): boolean =>
+    isStraddling(view, each) && homesOf(view, each).length > 1;
+  const owners = labelledServices(view.services);
+  for (const owner of new Set([...owners.filter((each) => !isHomeless(each)), ...owners])) {
     if (seen.has(owner)) continue;
-    const [services, names] = [new Set([owner]), new Set<string>()];
-    const members: Readonly<Service>[] = [];
-    for (const service of services) {
-      seen.add(service);
-      const stray = strayVolumesOf(view, service, owner);
-      if (stray.length === 0 && !isFinished(view, service)) members.push(service);
+    const [users, names, homes] = [new Set([owner]), new Set<string>(), homesOf(view, owner)];
+    const services: Readonly<Service>[] = [];
+    for (const service of users) {
+      const stray = strayVolumesOf(view, service, homes);
+      if (
+        stray.length === 0 ||
+        service === owner ||
+        formerHomesOf(view, service).some((id) => homes.includes(id))
+      ) {
+        seen.add(service);
+        services.push(service);
+      }
       const own = localVolumeNames(view, service).filter((name) => !stray.includes(name));
       for (const name of own) names.add(name);
-      for (const other of usersOf(view, own)) services.add(other);
+      for (const other of usersOf(view, own)) users.add(other);
     }
     const volumes = [...names].filter((name) => dataNodesOf(view, name).length > 0).sort();
+    if (groups.some((group) => overlap(group, { volumes }))) continue;
+    const members = services.filter((service) => !isFinished(view, service));
     const { maxPauseMs } = settingsOf(owner.spec).backup;
-    const limits = [...services]
+    const limits = services
       .map(({ spec }) => settingsOf(spec).standby)
       .flatMap(({ failover, maxLossMs }) => (failover === 'auto' ? maxLossMs : []));
-    const keptManualBy = [...services].find(({ spec }) => forbidsFailover(spec))?.spec.Name;
+    const keptManualBy = services.find(({ spec }) => forbidsFailover(spec))?.spec.Name;
     const settings = {
       intervalMs: standbyIntervalOf(owner),
       maxPauseMs,
