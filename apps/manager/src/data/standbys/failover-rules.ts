@@ -32,6 +32,7 @@ import {
 import { ageOf } from './copy-ages.js';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
+import { fallbackOf } from './stalled-updates.js';
 import { obstacleOf, sparesMainServices, whyCrowded, whyOneCannotRun } from './standby-nodes.js';
 import {
   groupsIn,
@@ -72,7 +73,7 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
-  const services = mainServicesOf(view, group);
+  const services = mainServicesOf(view, group).map((each) => fallbackOf(view, each, row) ?? each);
   const [missing] = missingImagesOf(row, services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
   const unsuitable = whyOneCannotRun(view, services, node);

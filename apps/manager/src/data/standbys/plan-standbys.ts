@@ -31,6 +31,7 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
+import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 import { awaitedArrivals, isRefusalKept, planArrived, refusalAfter } from './failed-arrivals.js';
 import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
@@ -38,6 +39,7 @@ import { confirmedLeaseOf, judgeFailover, planLeases, whyNotWithoutData } from '
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { storePromotion } from './promotion-rules.js';
+import { fallbackOf } from './stalled-updates.js';
 import {
   fitsMainServices,
   hasSpareNode,
@@ -193,7 +195,7 @@ const mustHandOver = (view: ClusterView, home: Readonly<Node>, volumes: readonly
   (home.status.stopping !== undefined && confirmedLeaseOf(view, volumes, home) !== undefined);
 
 function planRunning(
-  { view, nowMs }: Input,
+  { view, nowMs, newId }: Input,
   plan: StandbyPlan,
   promotion: Readonly<Promotion>,
   groups: readonly VolumeGroup[],
@@ -226,6 +228,9 @@ function planRunning(
   }
   const doubt = whyNotWithoutData(view, promotion, nowMs);
   if (doubt !== undefined) return fail(doubt);
+  const fallback =
+    plan.changes.length === 0 ? planFallback({ view, nowMs, newId }, group?.services ?? [], row) : [];
+  if (fallback.length > 0) return void plan.changes.push(...fallback);
   if (cause === 'failover') return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
   if (group === undefined) return fail('no service asks for a standby any longer');
@@ -244,6 +249,17 @@ function planRunning(
     awaitsTurn(view, { promotion, node }, groups)
       ? { ...job, kind: 'round', group, dueAtMs: nextRoundAtMs(row, group, nowMs) }
       : { ...job, kind: 'handover', group },
+  );
+}
+
+/** One service at a time, because each rollback is admitted against the present state. */
+function planFallback(input: Input, services: VolumeGroup['services'], row: Readonly<Standby>): Change[] {
+  const reason = 'the update had not started when the standby took over, and cannot run on its node';
+  return (
+    services
+      .filter((service) => fallbackOf(input.view, service, row))
+      .map((service) => planAutomaticRollback(input, service, { reason }).changes)
+      .find((changes) => changes.length > 0) ?? []
   );
 }
 

@@ -102,6 +102,25 @@ describe('a database on n1 with an automatic failover', () => {
     });
   }
 
+  for (const Source of ['rows', 'other'])
+    it(`starts the serving version after a takeover, if an update with volume ${Source} fits no node`, async () => {
+      const { id, spec, revisionId } = structuredClone(view().serviceByName('db')!);
+      spec.TaskTemplate.ContainerSpec!.Mounts![0]!.Source = Source;
+      spec.TaskTemplate.Placement = { Constraints: ['node.hostname==n9'] };
+      cluster.world.updateService(id, spec);
+      await cluster.runFor(60_000);
+      cluster.kill('n1');
+      await cluster.runFor(90_000);
+      expect([cluster.places, view().services.get(id)!.revisionId]).to.deep.equal([['n2', 'n2'], revisionId]);
+    });
+
+  it('runs after a drain, although its update waited for a volume elsewhere', async () => {
+    await sides['an update of its own that wants a volume on another node']!();
+    cluster.setAvailability('n1', 'drain');
+    await cluster.runFor(90_000);
+    expect(cluster.places.sort()).to.deep.equal(['n2', 'n2', 'n3']);
+  });
+
   it('reports a copy that has vanished between rounds, until it is back', async () => {
     const clock = { nowMs: () => cluster.world.nowMs };
     const check = (isWhole: boolean | null): Promise<void> =>

@@ -43,6 +43,7 @@ import { uncopiedDataOf } from './uncopied-data.js';
 import {
   groupsIn,
   groupsOf,
+  isFinished,
   isUp,
   labelledServices,
   localVolumeNames,
@@ -303,6 +304,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
             ? `The standby of ${subject} can take over, because ${reason}.`
             : `The standby of ${subject} is needed, because ${reason}, but the services cannot run on ${hostname}: ${obstacle}.`,
           ...activate,
+          ...(source.state === 'missing' ? jobRemovals(view, volumes, source.reason) : []),
           withWarning(`enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`, {
             warning: replacementWarning(view, standby!.copy!),
           }),
@@ -390,6 +392,19 @@ function describeMove(view: ClusterView, old: Readonly<Standby>): string | undef
   return (
     node && `A new copy on ${node.hostname} ${failure ? `has failed: ${failure.error}` : 'is being made'}.`
   );
+}
+
+/** If only finished jobs mount the volume that is lost, the others need not go back to their copy. */
+function jobRemovals(view: ClusterView, volumes: readonly string[], loss: string): string[] {
+  const users = usersOf(
+    view,
+    volumes.filter((name) => loss.includes(`volume ${name} `)),
+  );
+  return users.length > 0 && users.every((each) => isFinished(view, each))
+    ? [
+        `docker service rm ${users.map(({ spec }) => spec.Name).join(' ')}   # enough if you do not need that volume`,
+      ]
+    : [];
 }
 
 function divergedFindings(view: ClusterView): Identified[] {

@@ -6,6 +6,7 @@ import {
   memoized,
   serviceLabels,
   settingsOf,
+  taskStateOrder,
   wantedReplicas,
   type ClusterView,
   type Node,
@@ -16,6 +17,7 @@ import {
   dataNodesOf,
   distinctNodes,
   fixedVolumesOf,
+  hasStandbyOrLease,
   hasTasksToStop,
   heldServices,
   isLostVolume,
@@ -57,6 +59,39 @@ export const forbidsFailover = (spec: ServiceSpec): boolean =>
 export function localVolumeNames(view: ClusterView, service: Readonly<Service>): string[] {
   const shared = sharedVolumesOf(view, service);
   return [...fixedVolumesOf(service.spec.TaskTemplate).keys()].filter((name) => !shared.includes(name));
+}
+
+/** The proven version, if no task of the later one has started and could have changed the data. */
+export function servingVersionOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+): Readonly<Service> | undefined {
+  const stable = stableVersion(view, service);
+  if (stable === undefined || stable.revisionId === service.revisionId) return undefined;
+  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const isUnstarted = tasks.every(
+    ({ nodeId, status }) =>
+      nodeId === undefined ||
+      status.state === 'rejected' ||
+      taskStateOrder[status.state] <= taskStateOrder.preparing,
+  );
+  return tasks.length > 0 && isUnstarted ? { ...service, ...stable } : undefined;
+}
+
+/** A volume that an update drops keeps its copy for as long as the earlier version uses it. */
+function droppedVolumesOf(view: ClusterView, service: Readonly<Service>, homes: readonly string[]): string[] {
+  const stable = wantedReplicas(service) ? stableVersion(view, service) : undefined;
+  if (stable === undefined || stable.revisionId === service.revisionId || isScheduled(view, service))
+    return [];
+  const hasOldTask = view
+    .tasksOfService(service.id)
+    .some(({ revisionId, status }) => revisionId === stable.revisionId && status.state === 'running');
+  if (!hasOldTask && !servingVersionOf(view, service)) return [];
+  return localVolumeNames(view, { ...service, ...stable }).filter(
+    (name) =>
+      hasStandbyOrLease(view, name) &&
+      (homes.length === 0 || dataNodesOf(view, name).every(({ id }) => homes.includes(id))),
+  );
 }
 
 /** True for a job, or a service used as one, that has ended and will not run again by itself. */
@@ -109,6 +144,7 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
         services.push(service);
       }
       const own = localVolumeNames(view, service).filter((name) => !stray.includes(name));
+      own.push(...droppedVolumesOf(view, service, homes));
       for (const name of own) names.add(name);
       for (const other of usersOf(view, own)) users.add(other);
     }
