@@ -29,6 +29,17 @@ export interface RevisionTraffic {
   rejected?: number;
 }
 
+/** The type makes sure that a new count is not dropped when the leader reads a report. */
+const optional: Record<Exclude<keyof RevisionTraffic, 'requests' | 'errors' | 'latency' | 'open'>, true> = {
+  waiting: true,
+  streaming: true,
+  abandoned: true,
+  unanswered: true,
+  faults: true,
+  rejected: true,
+};
+export const optionalTrafficCounts = Object.keys(optional) as (keyof typeof optional)[];
+
 export interface ServiceTraffic {
   /** Requests and WebSockets that are open now, including the held ones. */
   open: number;

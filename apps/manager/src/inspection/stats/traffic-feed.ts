@@ -1,6 +1,7 @@
 /** On the leader: checks the gateways' reports, passes them to subscribers, and knows which gateways have gone silent. */
 import {
   emptyTraffic,
+  optionalTrafficCounts,
   trafficPeriodsMs,
   trafficReportKind,
   type ClusterStore,
@@ -127,7 +128,7 @@ function decodeParts(parts: unknown): Record<string, RevisionTraffic> {
         open: amountOf(open),
         latency,
       };
-      for (const field of ['waiting', 'streaming', 'abandoned', 'unanswered', 'rejected'] as const)
+      for (const field of optionalTrafficCounts)
         if (field in fieldsOf(part)) traffic[field] = amountOf(fieldsOf(part)[field]);
       return [name, traffic];
     }),

@@ -39,7 +39,7 @@ import { payloadGuards } from './payload-references.js';
 import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../../api/routing/access.js';
 import { hasCompletedBefore, stoppedSpecOf } from '../../releases/deployments/deployment-table.js';
 import { admit, type Admission } from './admission/admit.js';
-import { claimChanges } from './admission/held-claims.js';
+import { claimChanges, whyRouteIsTaken } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
 import { rivalsOf, secondWriterError } from './exclusive-volumes.js';
 import { inheritedLogin } from './registry-login.js';
@@ -186,6 +186,14 @@ function writeSpec(
       ...rivalsOf(view, sent)
         .filter(({ isExclusive }) => isExclusive)
         .map(secondWriterError),
+    );
+  const taken =
+    rollback?.isAutomatic === false &&
+    !intent.isWithStack &&
+    whyRouteIsTaken(view, sent, { isRecreated: false });
+  if (taken)
+    admission.refusals.push(
+      new EnxameError('failed-precondition', `cannot go back to that version of ${sent.Name}: ${taken}`),
     );
   const restarts = !isSameTemplate(service.spec.TaskTemplate, sent.TaskTemplate);
   // `sent` may name the previous image by its digest.

@@ -6,8 +6,9 @@ import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasLeftChanges } from './failed-versions.js';
 import { isStoppedByHand } from './final-verdict.js';
 import { changedByOthers, plainLabelsOf } from './manual-changes.js';
-import { failsEveryRequest, type RequestInput } from './request-outcome.js';
-import { servicesOf } from './route-outcome.js';
+import { failsEveryRequest, servesSomeRequests, type RequestInput } from './request-outcome.js';
+import { isRouted, servicesOf } from './route-outcome.js';
+import { isSameContent } from './stack-content.js';
 import { hasFailed } from './step-waits.js';
 
 /** The undo keeps these changes, so they are no reason against it. */
@@ -44,9 +45,21 @@ export function whyNotUndone(
   if (deployment.kind === 'undo') return undefined;
   if (since.some((row) => row.steps.some(isMigration)) && isAborted(view, steps))
     return 'Nothing else was undone, because the rollout was aborted by hand, and the data stays migrated.';
-  // A site that is down has nothing to lose.
-  const isDown = servicesOf(view, steps).some((service) => failsEveryRequest(input, service));
-  return steps.some(hasFailed) && !isDown && hasGoneOnFromMigration(view, since.slice(0, -1))
+  const all = servicesOf(view, steps);
+  const hasFailedSite = servicesOf(view, steps.filter(hasFailed)).some(
+    (each) => isRouted(view, each) || each.spec.EndpointSpec?.Ports?.length,
+  );
+  const isServing = all.some((service) => servesSomeRequests(input, service));
+  // A stack that is down has nothing to lose.
+  const isDown = !isServing && all.some((service) => failsEveryRequest(input, service));
+  // Without requests to tell, a release whose site has failed is not worth keeping.
+  const mayWork = ({ reason, content }: Readonly<Deployment>): boolean =>
+    isServing ||
+    !(
+      reason?.includes('requests to service ') ||
+      (hasFailedSite && isSameContent(view, content, deployment.content))
+    );
+  return steps.some(hasFailed) && !isDown && hasGoneOnFromMigration(view, since.slice(0, -1), mayWork)
     ? `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted or has gone live.`
     : undefined;
 }
@@ -60,8 +73,12 @@ const isAborted = (view: ClusterView, steps: readonly Step[]): boolean =>
     steps.filter(({ state }) => state === 'rolled-back'),
   ).some((service) => /^(aborted|rolled back) by /.test(latestRollout(view, service).cause ?? ''));
 
-/** True if an unsuccessful release has migrated the data, and brought a version live that no requests spoke against. */
-function hasGoneOnFromMigration(view: ClusterView, earlier: readonly Readonly<Deployment>[]): boolean {
+/** True if an unsuccessful release has migrated the data, and brought a version live that may work. */
+function hasGoneOnFromMigration(
+  view: ClusterView,
+  earlier: readonly Readonly<Deployment>[],
+  mayWork: (row: Readonly<Deployment>) => boolean,
+): boolean {
   const first = earlier.findIndex(({ steps }) =>
     steps.some((step) => isMigration(step) && step.state === 'done'),
   );
@@ -71,11 +88,7 @@ function hasGoneOnFromMigration(view: ClusterView, earlier: readonly Readonly<De
   ): boolean =>
     state === 'waiting'
       ? findRollout(view, rolloutId)?.state === 'succeeded'
-      : stage === 'services' &&
-        state === 'done' &&
-        !isJob &&
-        hasWritten === true &&
-        !row.reason?.includes('requests to service ');
+      : stage === 'services' && state === 'done' && !isJob && hasWritten === true && mayWork(row);
   return (
     first >= 0 &&
     earlier.slice(first).some((row) => row.kind === 'deploy' && row.steps.some((step) => isLive(row, step)))

@@ -226,6 +226,15 @@ describe('a release whose back end goes live before its site', () => {
       expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ number: 3, state: 'failed' });
     });
 
+  it('goes on if a service that waits for its turn gets a label', () => {
+    start('manual');
+    play(release(3, 'manual'), 'run 0.5');
+    const { id, spec } = stage.world.view.serviceByName('shop_web')!;
+    expect(spec.TaskTemplate.ContainerSpec!.Image).to.contain('demo:1');
+    stage.world.updateService(id, { ...spec, Labels: { ...spec.Labels, team: 'shop' } });
+    expect(play('run 90', 'promote web', 'run 30')).to.contain('Deployment 2 of shop succeeded');
+  });
+
   it('does not overwrite a hot fix of the back end by itself', () => {
     start('manual');
     play(`${release(3, 'manual')} on-failure=rollback`, 'run 90', 'update api:4', 'run 20');

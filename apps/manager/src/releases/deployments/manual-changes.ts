@@ -4,11 +4,28 @@ import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from 
 import { withImage, withNewFields, withNewGuards } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { pinnedSpecOf, type Deployment } from './deployment-table.js';
-import { differencesOf } from './stack-content.js';
+import { differencesOf, fingerprintOf } from './stack-content.js';
 
 /** The service's labels that mean nothing to the cluster. */
 export const plainLabelsOf = ({ Labels = {} }: ServiceSpec): [string, string][] =>
   Object.entries(Labels).filter(([name]) => !/^(enxame|traefik|swarm|com\.docker)\./i.test(name));
+
+/** True if the service had this fingerprint until its last update, which changed only plain labels. */
+export function isOnlyRelabelled(
+  { spec, previousSpec }: Readonly<Service>,
+  fingerprint: string | undefined,
+): boolean {
+  const bare = (each: ServiceSpec): string => {
+    const Labels = { ...each.Labels };
+    for (const [name] of plainLabelsOf(each)) delete Labels[name];
+    return fingerprintOf({ ...each, Labels });
+  };
+  return (
+    previousSpec !== undefined &&
+    fingerprintOf(previousSpec) === fingerprint &&
+    bare(spec) === bare(previousSpec)
+  );
+}
 
 /** A value was set by hand if none of the deployments has it. */
 export function withManualChanges(

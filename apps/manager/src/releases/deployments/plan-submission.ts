@@ -42,7 +42,7 @@ import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handov
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
-import { changedByOthers } from './manual-changes.js';
+import { changedByOthers, plainLabelsOf } from './manual-changes.js';
 import { withLateCompletions } from './one-off-services.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { requireFreeRoutes } from './site-handover.js';
@@ -224,6 +224,9 @@ function recordExisting(
   if (restored.length === 0 || history.some(isOpen)) return [];
   // Scaling makes no new version. But nobody reviews an automatic undo, so that must not revert a replica count either.
   const ignored = onFailure === 'rollback' ? ['force_update'] : ['force_update', 'replicas'];
+  // A mere label must not turn what a failed deployment has left into a state to return to.
+  if (history.at(-1)?.state !== 'succeeded')
+    ignored.push(...restored.flatMap(({ spec }) => plainLabelsOf(spec)).map(([name]) => `label ${name}`));
   const changed = changedByOthers(
     view,
     history,

@@ -84,7 +84,9 @@ function failureOf(
   const hasFailedBefore = !isUndo && hasUnansweredFailure(history, steps, step);
   const silence = whySilent(service, counted);
   const worse = silence ?? whyBroken(service, counted, failingShare(input));
-  const what = worse ?? whyDead(service, counted);
+  // A site that was dead and is left alone must not block the releases of those that work.
+  const isAside = !step.hasWritten && servicesOf(view, steps).some((each) => servesSomeRequests(input, each));
+  const what = worse ?? (isAside ? undefined : whyDead(service, counted));
   if (what === undefined) {
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));

@@ -41,6 +41,7 @@ import {
 import { doubtAbout, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
+import { isOnlyRelabelled } from './manual-changes.js';
 import { completionOf, mayBeMigrating } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
@@ -109,7 +110,10 @@ function attempt<Result = Step>(
 function startService(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   const { kind, content, data } = deployment;
   const live = transaction.view.serviceByName(step.name);
-  const isChanged = live?.id !== step.objectId || (live && fingerprintOf(live.spec)) !== step.fingerprint;
+  const isChanged =
+    live?.id !== step.objectId ||
+    ((live && fingerprintOf(live.spec)) !== step.fingerprint &&
+      !(live && isOnlyRelabelled(live, step.fingerprint)));
   // After a data restore, write the old spec even over somebody else's change, because only that spec fits the data.
   // A service that somebody has removed stays removed.
   if (isChanged && (data?.action !== 'restore' || live === undefined))

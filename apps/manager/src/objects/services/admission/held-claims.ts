@@ -103,11 +103,18 @@ export function whyRouteIsTaken(
 ): string | undefined {
   const live = isRecreated ? undefined : view.serviceByName(spec.Name);
   const own = [live?.spec, live && heldSpecOf(live)].flatMap((each) => (each ? routesOf(view, each) : []));
-  // A conflict between Traefik's routers fails no deployment.
+  // A conflict between Traefik's routers fails no deployment, unless the stack would lose a route by it.
   const Labels = Object.fromEntries(
     Object.entries(spec.Labels ?? {}).filter(([name]) => !/^traefik\./i.test(name)),
   );
-  const added = routesOf(view, { ...spec, Labels }).filter((claim) => !own.includes(claim));
+  const plain = routesOf(view, { ...spec, Labels });
+  const isOfStack = (claim: string): boolean =>
+    [...view.services.all()].some(
+      (each) => isSameStack(spec, each.spec) && routesOf(view, each.spec).includes(claim),
+    );
+  const added = routesOf(view, spec).filter(
+    (claim) => !own.includes(claim) && (plain.includes(claim) || isOfStack(claim)),
+  );
   const rival = [...(added.length > 0 ? view.services.all() : [])].find(
     (other) =>
       other.spec.Name !== spec.Name &&
