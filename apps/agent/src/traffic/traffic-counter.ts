@@ -122,9 +122,8 @@ export class TrafficCounter {
     count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
     if (isError && !request.isFromTask)
       add(entryOf(counts.routes, request.route), 'unanswered', request.count);
-    if (request.status >= 500 && request.status !== 503)
-      add(entryOf(counts.routes, request.route), 'faults', request.count);
     else if (status >= 400 && !isError) add(entryOf(counts.routes, request.route), 'rejected', request.count);
+    if (status >= 500 && status !== 503) add(entryOf(counts.routes, request.route), 'faults', request.count);
     if (revisionId === undefined) return;
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);

@@ -133,6 +133,8 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   console.log(
     `${to} is now the home of ${volumes.join(', ')}. ${lostSeconds === undefined ? 'Nothing was lost' : `At most ${lostSeconds} seconds of writes were lost`}.`,
   );
+  if (promotion.isChecking)
+    console.log(`Warning: ${from} has not yet confirmed that no program on the host wrote to the old copy.`);
   if (divergedVolumes.length > 0)
     console.log(`${from} will keep its data as ${divergedVolumes.join(', ')}, if it still has it.`);
 
