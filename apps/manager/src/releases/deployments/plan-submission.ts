@@ -38,6 +38,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
+import { isUnreleased } from './failed-versions.js';
 import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
@@ -224,9 +225,11 @@ function recordExisting(
   if (restored.length === 0 || history.some(isOpen)) return [];
   // Scaling makes no new version. But nobody reviews an automatic undo, so that must not revert a replica count either.
   const ignored = onFailure === 'rollback' ? ['force_update'] : ['force_update', 'replicas'];
-  // A mere label must not turn what a failed deployment has left into a state to return to.
-  if (history.at(-1)?.state !== 'succeeded')
+  // A mere label or replica count must not turn what a failed deployment has left into a state to return to.
+  if (history.at(-1)?.state !== 'succeeded') {
     ignored.push(...restored.flatMap(({ spec }) => plainLabelsOf(spec)).map(([name]) => `label ${name}`));
+    if (restored.some((service) => isUnreleased(view, stack, service))) ignored.push('replicas');
+  }
   const changed = changedByOthers(
     view,
     history,
