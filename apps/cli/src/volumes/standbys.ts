@@ -138,6 +138,8 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   if (divergedVolumes.length > 0)
     console.log(`${from} will keep its data as ${divergedVolumes.join(', ')}, if it still has it.`);
 
+  if (promotion.monitorMs !== undefined)
+    console.log(`Waiting until the tasks have run for ${formatSpan(promotion.monitorMs)}.`);
   const shownErrors = new Set<string>();
   const comeback = new Comeback(performance.now(), startWaitMs);
   for (; ; promotion = await read()) {
@@ -156,6 +158,7 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
         ),
         needsUser: task?.needsUser === true,
         runningTasks,
+        monitorMs: promotion.monitorMs,
         hasTasks: runningTasks?.length !== 0,
       },
       performance.now(),

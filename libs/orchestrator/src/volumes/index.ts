@@ -25,3 +25,4 @@ export { awaitsHandover, handoverNoteOf } from './handovers.js';
 export * from './replaced-volumes.js';
 export { taskErrorOf } from './standby-advice.js';
 export * from './abandoned-leases.js';
+export * from './serving-versions.js';

@@ -6,6 +6,7 @@ import { wantedReplicas, type ClusterView, type NodeId, type Service } from '#li
 import { isScheduled } from '../cron/labels.js';
 import { volumeLocks } from './locks.js';
 import { isPerNode, needsSeveralNodes } from './pins.js';
+import { servingVersionOf } from './serving-versions.js';
 import { usersOf } from './standby-groups.js';
 import { leases, promotions, standbys } from './standbys.js';
 import { resolveNode, type NodeReference } from './tables.js';
@@ -67,7 +68,8 @@ export function roomForPromotions(
     if (state === 'running') expect(volumes, to);
   const rooms = [...new Set(targets.values())].map((nodeId) => {
     const volumes = [...targets.keys()].filter((name) => targets.get(name) === nodeId);
-    return { nodeId, ...reservationOfGroup(view, usersOf(view, volumes)) };
+    const services = usersOf(view, volumes).map((each) => servingVersionOf(view, each) ?? each);
+    return { nodeId, ...reservationOfGroup(view, services) };
   });
   return { rooms, untilMs };
 }

@@ -38,6 +38,8 @@ export interface VolumeLock extends ObjectMeta {
   renewals: number;
   /** No task may use the volume on these nodes, and no new task with the volume is placed. */
   stopsTasksOn?: NodeId[];
+  /** For now, only tasks that write to no locked volume are stopped. */
+  sparesWriters?: boolean | undefined;
 }
 
 export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock`, isStatus: true });
@@ -101,7 +103,10 @@ export function lockHolding(
 ): Readonly<VolumeLock> | undefined {
   const locks = volumeLocks.rows(view);
   if (locks.size === 0) return undefined;
-  return dataMountsOf(view, task)
+  const mounts = dataMountsOf(view, task);
+  if (mounts.some(({ isWritable, localVolume = '' }) => isWritable && locks.get(localVolume)?.sparesWriters))
+    return undefined;
+  return mounts
     .filter(({ localVolume }) => volume === undefined || localVolume === volume)
     .map(({ localVolume }) => locks.get(localVolume ?? ''))
     .find((lock) => lock?.stopsTasksOn?.some((id) => task.nodeId === undefined || id === task.nodeId));

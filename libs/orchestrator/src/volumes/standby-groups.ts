@@ -2,8 +2,9 @@
 import { isCommandRun, memoized, settingsOf, type ClusterView, type Service } from '#libs/model';
 import { fixedVolumesOf } from '../task-data.js';
 import { isPerNode } from './pins.js';
+import { droppedVolumesOf } from './serving-versions.js';
 import { volumeHomes } from './tables.js';
-import { servicesMounting } from './volume-users.js';
+import { servicesAffectedBy, servicesMounting } from './volume-users.js';
 
 export const standbyIntervalOf = ({ spec }: Readonly<Service>): number =>
   settingsOf(spec).standby.intervalMs ?? Infinity;
@@ -17,8 +18,15 @@ export const labelledServices = memoized((services: ClusterView['services']) =>
     .sort((a, b) => standbyIntervalOf(a) - standbyIntervalOf(b) || (a.spec.Name < b.spec.Name ? -1 : 1)),
 );
 
+const servicesDropping = (view: ClusterView, volume: string): Readonly<Service>[] =>
+  [...new Set(servicesAffectedBy(view, volume))]
+    .flatMap((id) => view.services.get(id) ?? [])
+    .filter((service) => droppedVolumesOf(view, service).includes(volume));
+
 export const usersOf = (view: ClusterView, volumes: readonly string[]): Readonly<Service>[] =>
-  [...new Set(volumes.flatMap((name) => servicesMounting(view, name)))].filter(followsHomes);
+  [
+    ...new Set(volumes.flatMap((name) => [...servicesMounting(view, name), ...servicesDropping(view, name)])),
+  ].filter(followsHomes);
 
 /**
  * The volumes of the services that ask for a standby, those that other services mount beside them, and so on. Each is
@@ -29,8 +37,11 @@ export const standbyOwners = memoized((view: ClusterView): ReadonlyMap<string, R
   for (const owner of labelledServices(view.services)) {
     const services = new Set([owner]);
     // The loop also visits the services that it adds.
-    for (const { spec } of services)
-      for (const name of fixedVolumesOf(spec.TaskTemplate).keys()) {
+    for (const service of services)
+      for (const name of [
+        ...fixedVolumesOf(service.spec.TaskTemplate).keys(),
+        ...droppedVolumesOf(view, service),
+      ]) {
         if (owners.has(name)) continue;
         owners.set(name, owner);
         if (!volumeHomes.rows(view).get(name)?.isShared)

@@ -93,6 +93,8 @@ export interface Promotion extends ObjectMeta {
   diverged?: { createdByMs: number; volumes: { name: string; keptAs: string }[] } | undefined;
   /** After a handover: what `from` has found of a writer that is no container. */
   lateWriter?: string | undefined;
+  /** After a failover: why the copy may be damaged. */
+  doubt?: string | undefined;
   /** `from` is back, and has renamed the volumes. */
   isSetAside?: true | undefined;
   /** It takes back the previous promotion, after which a service could not start. */

@@ -110,8 +110,9 @@ export class StandbyStore {
       if (!goesOn) await writeState(folder, { ...state, roundId: undefined });
       const hasJournal = state.volumes !== undefined;
       const beganAtMs = performance.now();
+      const description = goesOn ? undefined : describe(folder, signal);
       try {
-        const { input, verdict } = await open(goesOn ? undefined : describe(folder, signal), signal);
+        const { input, verdict } = await open(description, signal);
         const counted = { bytes: 0 };
         const chunks = withinSpace(folder, input, counted);
         // The first round is applied directly: there is no copy to protect yet, and a journal would double the disk
@@ -139,7 +140,7 @@ export class StandbyStore {
         return result;
       } catch (error) {
         await rm(join(folder, 'journal'), { force: true });
-        throw error;
+        throw unreadable.test(String(description?.errored)) ? description!.errored : error;
       }
     });
     this.#receiving.set(id, superseded);
@@ -170,7 +171,11 @@ export class StandbyStore {
     const [folder, changes] = [this.#folderOf(id), this.#changes.get(id) ?? 0];
     const { volumes, hasJournal, isPromoted, outline } = await readState(folder);
     if (changes % 2 === 1 || hasJournal || isPromoted) return null;
-    const isWhole = volumes !== undefined && !(await isDamaged(folder, ofData(outline)));
+    const isWhole =
+      volumes !== undefined &&
+      !(await isDamaged(folder, ofData(outline)).catch((error: unknown) =>
+        unreadable.test(String(error)) ? true : Promise.reject(error),
+      ));
     return changes === (this.#changes.get(id) ?? 0) ? isWhole : null;
   }
 
@@ -411,12 +416,14 @@ async function settle(folder: string, { isFirstTry = false } = {}): Promise<Stat
 
 async function outlineOf(folder: string): Promise<string> {
   const program = spawn(defaultUnpackProgram(), ['outline', folder], { env: {} });
-  const [outline] = await Promise.all([
-    text(program.stdout),
-    finished(program, new AbortController().signal),
-  ]);
+  const outline = text(program.stdout);
+  // A failure also closes the output, and only the program's own message tells the leader of a failed disk.
+  outline.catch(() => undefined);
+  await finished(program, new AbortController().signal);
   return outline;
 }
+
+const unreadable = /input\/output error|bad message|structure needs cleaning/i;
 
 /** A copy from 0.9.0 has no outline until its next round. */
 const isDamaged = async (folder: string, outline: string | undefined): Promise<boolean> =>

@@ -335,6 +335,12 @@ describe('a standby', function () {
     expect(seen).to.deep.equal([true, false, false]);
   });
 
+  it('names the cause if it cannot be listed', async () => {
+    await round();
+    sh('rm -r _data; ln -s _data _data', folder());
+    expect(await failureOf(store.isWhole('one'))).to.match(/symbolic links|Not a directory/);
+  });
+
   it('is reported while each round finds it changed', async () => {
     const seen = [];
     await round();

@@ -24,7 +24,7 @@ import { requireIdle, requireLocal, type TransferDependencies } from './transfer
 import { receiveTree, sendTree, type TreeSender } from './tree-transfer.js';
 
 export interface LiveMoveDependencies extends TransferDependencies {
-  images: Pick<ImageStore, 'pull'>;
+  images: Pick<ImageStore, 'pull' | 'find'>;
   cluster: ClusterAccess;
 }
 
@@ -58,6 +58,9 @@ export function liveMoveRoutes(deps: LiveMoveDependencies): Route[] {
   return [
     ...sourceRoutes(deps),
     fetchRoute(deps),
+    slowRoute('POST', '/:name/has-image', async (_name, request) => {
+      return deps.images.find(validateBody(PullDto, await request.json()).image) !== undefined;
+    }),
     slowRoute('POST', '/:name/image', async (_name, request) => {
       const { image, auth } = validateBody(PullDto, await request.json());
       await deps.images.pull(image, { auth, cluster: deps.cluster, forTask: true, signal: request.signal });

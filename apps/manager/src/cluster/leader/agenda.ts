@@ -243,7 +243,11 @@ export class Agenda {
         for (const id of servicesAffectedBy(view, name)) this.#changed.add(id);
     if (lostVolumes.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { before, after } of volumeLocks.changesIn({ changes }))
-      if (before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join()) this.#noteAll(view);
+      if (
+        before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join() ||
+        before?.sparesWriters !== after?.sparesWriters
+      )
+        this.#noteAll(view);
   }
 
   #noteNetwork(view: ClusterView, network: Readonly<Network> | undefined): void {

@@ -353,6 +353,7 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
         throw new Error('no registry has it');
       };
       release('demo:2');
+      cluster.world.runFor(3_000);
       await cluster.runFor(1);
       cluster.kill('n1');
       await cluster.runFor(60_000);

@@ -32,8 +32,9 @@ import {
 import { ageOf } from './copy-ages.js';
 import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
+import { whyOneCannotRun } from './node-fit.js';
 import { fallbackOf } from './stalled-updates.js';
-import { obstacleOf, sparesMainServices, whyCrowded, whyOneCannotRun } from './standby-nodes.js';
+import { obstacleOf, sparesMainServices, whyCrowded } from './standby-nodes.js';
 import {
   groupsIn,
   isRebooting,
@@ -63,6 +64,12 @@ function whyClusterCannot(view: ClusterView, managersNeeded = managersMin): stri
   return old && whyNoLeases(old);
 }
 
+const servicesToStart = (
+  view: ClusterView,
+  group: VolumeGroup,
+  row: Readonly<Standby>,
+): VolumeGroup['services'] => mainServicesOf(view, group).map((each) => fallbackOf(view, each, row) ?? each);
+
 function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<Standby>): string | undefined {
   const node = row.node && resolveNode(view, row.node);
   const isComplete = group.volumes.every((name) => Object.hasOwn(row.copy?.volumes ?? {}, name));
@@ -73,7 +80,7 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
-  const services = mainServicesOf(view, group).map((each) => fallbackOf(view, each, row) ?? each);
+  const services = servicesToStart(view, group, row);
   const [missing] = missingImagesOf(row, services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
   const unsuitable = whyOneCannotRun(view, services, node);
@@ -87,14 +94,15 @@ export const isDiskFailure = (error: string): boolean =>
   );
 
 /** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
-function whyNoRoom(
-  view: ClusterView,
-  group: VolumeGroup,
-  { failure, node }: Readonly<Standby>,
-): string | undefined {
+function whyNoRoom(view: ClusterView, group: VolumeGroup, row: Readonly<Standby>): string | undefined {
+  const { failure, node } = row;
   if (failure?.isFull)
     return `the disk of node ${node!.hostname} ${isDiskFailure(failure.error) ? 'has failed' : /space|fill/.test(failure.error) ? 'is full' : 'does not take the changes'}`;
-  const crowded = whyCrowded(view, group, resolveNode(view, node!)!);
+  const crowded = whyCrowded(
+    view,
+    { ...group, services: servicesToStart(view, group, row) },
+    resolveNode(view, node!)!,
+  );
   const obstacle = failure?.error.endsWith(sparesMainServices) ? undefined : obstacleOf({ failure });
   return obstacle ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
 }

@@ -20,6 +20,7 @@ import {
   isNode,
   isSameNode,
   leases,
+  operationOn,
   promotions,
   recordedLossOf,
   referenceTo,
@@ -31,22 +32,22 @@ import {
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
-import { planAutomaticRollback } from '../../objects/services/service-changes.js';
+import { planReturnTo } from '../../objects/services/service-changes.js';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 import { awaitedArrivals, isRefusalKept, planArrived, refusalAfter } from './failed-arrivals.js';
 import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
 import { confirmedLeaseOf, judgeFailover, planLeases, whyNotWithoutData } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
+import { whyTooOld } from './node-fit.js';
 import { storePromotion } from './promotion-rules.js';
-import { fallbackOf } from './stalled-updates.js';
+import { fallbackOf, isLeftWaiting } from './stalled-updates.js';
 import {
   fitsMainServices,
   hasSpareNode,
   isInactive,
   obstacleOf,
   takesTasks,
-  whyTooOld,
   whyUnfit,
   whyUnsuitable,
 } from './standby-nodes.js';
@@ -228,9 +229,26 @@ function planRunning(
   }
   const doubt = whyNotWithoutData(view, promotion, nowMs);
   if (doubt !== undefined) return fail(doubt);
-  const fallback =
-    plan.changes.length === 0 ? planFallback({ view, nowMs, newId }, group?.services ?? [], row) : [];
-  if (fallback.length > 0) return void plan.changes.push(...fallback);
+  const rollbacks = (group?.services ?? [])
+    .flatMap((each) => fallbackOf(view, each, row) ?? [])
+    .map((serving) =>
+      planReturnTo(
+        { view, nowMs, newId },
+        serving,
+        'the update could not start, and the standby had to take over',
+      ),
+    );
+  const [refusal] = rollbacks.flatMap(({ refusals }) => refusals);
+  const isUrgent =
+    source.state !== 'usable' ||
+    source.node.status.stopping !== undefined ||
+    promotion.diskFault !== undefined;
+  if (refusal !== undefined && !isUrgent)
+    return fail(`an update can neither start nor be rolled back: ${refusal.message}`);
+  // One service at a time, because each rollback is admitted against the present state.
+  const rollback = rollbacks.find(({ changes }) => changes.length > 0);
+  if (rollback !== undefined)
+    return void plan.changes.push(...(plan.changes.length === 0 ? rollback.changes : []));
   if (cause === 'failover') return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
   if (group === undefined) return fail('no service asks for a standby any longer');
@@ -241,7 +259,6 @@ function planRunning(
     return fail(`that would cut job ${migration.spec.Name} short`);
   if (!(promotion.isReturn ? takesReturn : takesTasks)(node))
     return fail(`node ${promotion.to.hostname} takes no tasks`);
-  const isUrgent = source.node.status.stopping !== undefined || promotion.diskFault !== undefined;
   const unsuitable = whyUnsuitable(view, isUrgent ? mainServicesOf(view, group) : group.services, node);
   if (unsuitable !== undefined)
     return fail(`the services cannot run on ${promotion.to.hostname}: ${unsuitable}`);
@@ -249,17 +266,6 @@ function planRunning(
     awaitsTurn(view, { promotion, node }, groups)
       ? { ...job, kind: 'round', group, dueAtMs: nextRoundAtMs(row, group, nowMs) }
       : { ...job, kind: 'handover', group },
-  );
-}
-
-/** One service at a time, because each rollback is admitted against the present state. */
-function planFallback(input: Input, services: VolumeGroup['services'], row: Readonly<Standby>): Change[] {
-  const reason = 'the update had not started when the standby took over, and cannot run on its node';
-  return (
-    services
-      .filter((service) => fallbackOf(input.view, service, row))
-      .map((service) => planAutomaticRollback(input, service, { reason }).changes)
-      .find((changes) => changes.length > 0) ?? []
   );
 }
 
@@ -355,6 +361,14 @@ function planGroup(
     return;
   }
   const { home: from, node: home } = source;
+  const stranded = group.services.find((each) => isLeftWaiting(view, each, home));
+  // A move may be what the update waits for.
+  if (stranded && plan.changes.length === 0 && !volumes.some((name) => operationOn(view, name))) {
+    plan.changes.push(
+      ...planReturnTo(input, stranded, 'the update could not start, and the earlier task has ended').changes,
+    );
+    if (plan.changes.length > 0) return;
+  }
   const [arrival] = [...promotions.rows(view).all()]
     .filter((each) => each.state === 'done' && overlap(each, group) && isNode(view, each.to, home.id))
     .sort((a, b) => (b.startIndex ?? 0) - (a.startIndex ?? 0));

@@ -25,6 +25,7 @@ import {
   referenceTo,
   replacedVolumesOf,
   resolveNode,
+  standbyOwners,
   standbys,
   volumeDataOf,
   volumeMoves,
@@ -43,6 +44,7 @@ import { arrivalsOf, planFreshStarts } from './failed-arrivals.js';
 import { judgeFailover, leaseToOutlast, whyNotWithoutData } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
+import { fallbackOf } from './stalled-updates.js';
 import { obstacleOf, takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
@@ -101,13 +103,16 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     const note = isPromoted ? `. The last promotion has succeeded, and the home is ${home.hostname}` : '';
     throw refuse(`it has no complete copy yet${note}`);
   }
+  if (row === undefined && home === undefined && standbyOwners(view).has(volume))
+    throw refuse('no task has put data in it yet');
   if (row === undefined)
     throw new EnxameError(
       'not-found',
       `volume ${volume} has no standby. To keep one, add the label ${serviceLabels.standby.intervalMs.name}=1m to its service`,
     );
   const node = resolveNode(view, row.node);
-  if (!isUp(node)) throw refuse(`its node ${row.node.hostname} cannot be reached`);
+  if (!isUp(node))
+    throw refuse(`its node ${row.node.hostname} ${node ? 'cannot be reached' : 'has left the cluster'}`);
   const copied = Object.keys(row.copy.volumes).filter(
     (name) => home && dataNodesOf(view, name).some(({ id }) => id === home.id),
   );
@@ -127,15 +132,22 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
         : whole.reason,
     );
   }
-  const services = usersOf(view, volumes).filter(
-    (each) => group?.services.includes(each) ?? !isFinished(view, each),
-  );
+  // A handover can wait for a standby that suits the update.
+  const versionOf = (each: Readonly<Service>) =>
+    (source.state !== 'usable' && fallbackOf(view, each, row)) || each;
+  const services = usersOf(view, volumes)
+    .flatMap((each) =>
+      group ? group.services.filter(({ id }) => id === each.id) : isFinished(view, each) ? [] : each,
+    )
+    .map(versionOf);
   const obstacle = takesTasks(node)
     ? whyUnsuitable(view, services, node)
     : `it takes no tasks. Run "docker node update --availability active ${row.node.hostname}"`;
   const cannotRun = `the services cannot run on ${row.node.hostname}: ${obstacle}`;
   const request = { id: row.id, volumes, from: source.home, to: referenceTo(node) };
-  const { restarting, waits } = outcomeFor(view, group?.services ?? services, request);
+  const { restarting, waits } = outcomeFor(view, group?.services.map(versionOf) ?? services, request);
+  for (const { spec } of services.filter((each) => fallbackOf(view, each, row)))
+    waits.push(`the update of service ${spec.Name} cannot start, and will be rolled back`);
   const plan = { services: restarting, copiedAtMs: row.copy.atMs };
   const leftBehind = services
     .flatMap((service) => uncopiedDataOf(view, service, source.state === 'usable'))
@@ -169,7 +181,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     warnings: [
       ...[rebootWarning(view, source.home, group)].filter((warning) => warning !== undefined),
       ...leftBehind,
-      ...[stranded, obstacleOf(row)].filter((warning) => warning !== undefined),
+      ...[stranded, obstacleOf(row), corruptionWarning(row)].filter((warning) => warning !== undefined),
       ...waits,
       ...volumes.flatMap((name) => {
         const { backup } = volumeDataOf(view, name);
@@ -186,6 +198,17 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     ],
   };
 }
+
+/** A disk can return wrong data for a while before its file system notices. */
+const corruptionWarning = ({ failure }: Readonly<Standby>): string | undefined =>
+  isHomeCorrupt(failure)
+    ? "the home's file system was found damaged after the last round, so the copy may be damaged too. Check the data, and restore a backup if needed"
+    : undefined;
+
+export const isHomeCorrupt = (failure: Standby['failure']): boolean =>
+  failure !== undefined &&
+  !failure.isFull &&
+  /bad message|structure needs cleaning|EBADMSG|EUCLEAN/i.test(failure.error);
 
 /** Without a quorum, a home announces its reboot only to its standbys' nodes. The leader learns of it when one refuses to take over. */
 export function rebootWarning(
@@ -432,7 +455,13 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
     );
   return [
     ...changes,
-    promotions.patch(promotion, { state: 'done', loss, copyIndex: row.copy.index, diverged }),
+    promotions.patch(promotion, {
+      state: 'done',
+      loss,
+      copyIndex: row.copy.index,
+      diverged,
+      doubt: corruptionWarning(row),
+    }),
   ];
 }
 

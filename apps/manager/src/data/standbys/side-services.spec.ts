@@ -1,7 +1,9 @@
 import type { NodeId, ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
+import { shutDownMessage } from '../../cluster/sessions/node-states.js';
+import { volumeSetsOf } from '../volume-backups/backup-sources.js';
 import { CopyChecker } from './copy-checker.js';
-import { latestPromotionOf } from './promotion-rules.js';
+import { latestPromotionOf, planPromotion } from './promotion-rules.js';
 import { StandbyWorld, takenPort } from './testing/standby-world.js';
 
 describe('a database on n1 with an automatic failover', () => {
@@ -61,6 +63,27 @@ describe('a database on n1 with an automatic failover', () => {
       await cluster.runFor(120_000);
       expect(['n2', 'n3'].map((name) => cluster.machines.get(name)!.copies.size)).to.deep.equal([0, 1]);
     },
+    'a reader that reserves too much': () =>
+      add('greedy', [], '', {
+        TaskTemplate: {
+          ContainerSpec: {
+            Image: 'demo:1',
+            Mounts: [{ Type: 'volume', Source: 'rows', Target: '/rows', ReadOnly: true }],
+          },
+          Resources: { Reservations: { MemoryBytes: 2 ** 50 } },
+        },
+      }),
+    'a failed update of its own to a volume on another node': async () => {
+      await add('other', ['far'], '==n3', {}, false);
+      const { id, spec } = structuredClone(view().serviceByName('db')!);
+      spec.TaskTemplate.ContainerSpec = {
+        Image: 'demo:bad',
+        Mounts: [{ Type: 'volume', Source: 'far', Target: '/rows' }],
+      };
+      cluster.world.updateService(id, spec);
+      await cluster.runFor(60_000);
+      expect(cluster.findings).to.deep.equal([]);
+    },
     'a writer that fits no node': () => add('typo', ['rows'], '==n9', {}, false),
     'a reader whose host port is taken elsewhere': () => {
       return add('reader', ['rows'], '!=n4', {
@@ -102,17 +125,163 @@ describe('a database on n1 with an automatic failover', () => {
     });
   }
 
-  for (const Source of ['rows', 'other'])
-    it(`starts the serving version after a takeover, if an update with volume ${Source} fits no node`, async () => {
-      const { id, spec, revisionId } = structuredClone(view().serviceByName('db')!);
-      spec.TaskTemplate.ContainerSpec!.Mounts![0]!.Source = Source;
-      spec.TaskTemplate.Placement = { Constraints: ['node.hostname==n9'] };
-      cluster.world.updateService(id, spec);
-      await cluster.runFor(60_000);
-      cluster.kill('n1');
+  const mistakes: Record<string, (task: ServiceSpec['TaskTemplate']) => unknown> = {
+    constraint: (task) => (task.Placement = { Constraints: ['node.hostname==n9'] }),
+    reservation: (task) => (task.Resources = { Reservations: { MemoryBytes: 2 ** 50 } }),
+    image: (task) => (task.ContainerSpec!.Image = 'demo:bad'),
+  };
+  const departures: Record<string, () => unknown> = {
+    loss: () => cluster.kill('n1'),
+    drain: () => cluster.setAvailability('n1', 'drain'),
+    promotion: () => cluster.promote(),
+    "loss that follows a drain of the standby's node": async () => {
+      cluster.setAvailability('n2', 'drain');
       await cluster.runFor(90_000);
-      expect([cluster.places, view().services.get(id)!.revisionId]).to.deep.equal([['n2', 'n2'], revisionId]);
+      cluster.kill('n1');
+    },
+  };
+  for (const Source of ['rows', 'other'])
+    for (const [mistake, make] of Object.entries(mistakes))
+      for (const [departure, leave] of Object.entries(departures))
+        it(`runs the serving version after a ${departure}, if an update with volume ${Source} has a wrong ${mistake}`, async () => {
+          const { id, spec, revisionId } = structuredClone(view().serviceByName('db')!);
+          spec.TaskTemplate.ContainerSpec!.Mounts![0]!.Source = Source;
+          spec.Labels!['enxame.standby'] = '2m';
+          make(spec.TaskTemplate);
+          cluster.world.updateService(id, spec);
+          await cluster.runFor(20_000);
+          expect(cluster.findings).to.deep.equal([]);
+          expect(volumeSetsOf(view(), view().services.get(id)!)).to.deep.equal([['rows']]);
+          await leave();
+          await cluster.runFor(90_000);
+          const after = view().services.get(id)!;
+          expect(cluster.home).to.not.equal('n1');
+          expect([cluster.places, after.revisionId, after.spec.Labels]).to.deep.equal([
+            [cluster.home, cluster.home],
+            revisionId,
+            spec.Labels,
+          ]);
+        });
+
+  for (const [departure, leave] of Object.entries(departures))
+    it(`keeps a version that serves but is not proven yet through a ${departure}, with later labels`, async () => {
+      const release = async (Image: string, Labels = {}) => {
+        const { id, spec } = structuredClone(view().serviceByName('db')!);
+        spec.TaskTemplate.ContainerSpec!.Image = Image;
+        cluster.world.updateService(id, {
+          ...spec,
+          Labels: { ...spec.Labels, ...Labels },
+          UpdateConfig: { Monitor: 600e9 },
+        });
+        await cluster.runFor(20_000);
+        return view().services.get(id)!;
+      };
+      const serving = await release('demo:2');
+      const failed = await release('demo:bad', { team: 'shop' });
+      await leave();
+      await cluster.runFor(90_000);
+      const { revisionId, spec } = view().services.get(serving.id)!;
+      expect(cluster.home).to.not.equal('n1');
+      expect([cluster.places, revisionId, spec.Labels]).to.deep.equal([
+        [cluster.home, cluster.home],
+        serving.revisionId,
+        failed.spec.Labels,
+      ]);
     });
+
+  it('keeps added ports and routes in a takeover, and leads moved ones to the serving version', async () => {
+    const release = async (Image: string, site: string, targets: number[]) => {
+      const { id, spec } = structuredClone(view().serviceByName('db')!);
+      spec.TaskTemplate.ContainerSpec!.Image = Image;
+      spec.Labels!['enxame.http'] = site;
+      spec.Labels!['enxame.http.port'] = String(targets[0]);
+      spec.EndpointSpec = {
+        Ports: targets.map((TargetPort, at) => ({ PublishedPort: 5000 + at, TargetPort })),
+      };
+      cluster.world.updateService(id, spec);
+      await cluster.runFor(30_000);
+    };
+    await release('demo:2', 'old.example.com', [80]);
+    await release('demo:bad', 'new.example.com', [8080, 90]);
+    cluster.kill('n1');
+    await cluster.runFor(90_000);
+    const { TaskTemplate, Labels, EndpointSpec } = view().serviceByName('db')!.spec;
+    expect([
+      TaskTemplate.ContainerSpec!.Image,
+      Labels!['enxame.http'],
+      Labels!['enxame.http.port'],
+      EndpointSpec!.Ports!.map(({ TargetPort }) => TargetPort),
+    ]).to.deep.equal(['demo:2', 'new.example.com', '80', [80, 90]]);
+  });
+
+  it('restarts after a crash, although its update fits no node', async () => {
+    const { id, spec } = structuredClone(view().serviceByName('db')!);
+    const [task] = view().tasksOfService(id);
+    mistakes['constraint']!(spec.TaskTemplate);
+    cluster.world.updateService(id, spec);
+    await cluster.runFor(20_000);
+    cluster.world.failTask(task!);
+    await cluster.runFor(20_000);
+    expect(cluster.places).to.deep.equal(['n1', 'n1']);
+  });
+
+  it("gets its image back on the standby's node", async () => {
+    cluster.lacksImages = true;
+    await cluster.runFor(20_000);
+    expect(cluster.lacksImages).to.equal(false);
+  });
+
+  it('moves its standby from a machine that has shut down', async () => {
+    cluster.kill('n2');
+    cluster.world.patchNode('n2' as NodeId, {
+      status: { state: 'down', message: shutDownMessage, address: '' },
+    });
+    await cluster.runFor(30_000);
+    expect(cluster.standby).to.equal('n3');
+  });
+
+  it('doubts the last copy from a home whose file system is damaged', async () => {
+    cluster.disturb = (step) => {
+      if (step === 'before fetch') throw new Error('cannot read from the source node: Bad message');
+    };
+    await cluster.runFor(20_000);
+    cluster.silence('n1');
+    await cluster.runFor(15_000);
+    cluster.kill('n1');
+    expect(planPromotion(view(), 'rows').warnings.join()).to.contain('may be damaged');
+    await cluster.runFor(60_000);
+    expect(latestPromotionOf(view(), 'rows')?.doubt).to.contain('may be damaged');
+  });
+
+  it('gets its rounds while a pull hangs', async () => {
+    cluster.isRegistrySilent = true;
+    cluster.deploy({ 'enxame.standby': '10s' }, ['node.hostname!=n4']);
+    await cluster.runFor(1);
+    cluster.world.runFor(60_000);
+    expect(cluster.findings.join()).to.contain('is late');
+    await cluster.runFor(1);
+    expect(cluster.findings).to.deep.equal([]);
+    cluster.world.runFor(120_000);
+    await cluster.runFor(1);
+    expect(cluster.findings.join()).to.contain('still being pulled');
+  }).timeout(20_000);
+
+  it('stops a reader before the database in a handover', async () => {
+    await add('reader', ['rows'], '!=n4');
+    const seen = new Set<string>();
+    cluster.disturb = () =>
+      void seen.add(
+        [...view().tasks.all()]
+          .flatMap(({ serviceId, nodeId, status }) =>
+            nodeId === 'n1' && status.state === 'running' ? serviceId : [],
+          )
+          .sort()
+          .join(),
+      );
+    cluster.promote();
+    await cluster.runFor(60_000);
+    expect([...seen]).to.deep.equal(['db,reader,web', 'db,web', '']);
+  });
 
   it('runs after a drain, although its update waited for a volume elsewhere', async () => {
     await sides['an update of its own that wants a volume on another node']!();

@@ -1,23 +1,65 @@
-/** While an update cannot start, the earlier version goes on writing, so the standby must protect that one. Pure. */
-import { isJob, type ClusterView, type Service } from '#libs/model';
-import { resolveNode, type Standby } from '#libs/orchestrator';
+/** While an update cannot start, the standby protects the earlier version, and a takeover goes back to it. Pure. */
+import { isTerminal, type ClusterView, type Node, type Service } from '#libs/model';
+import { latestRollout, resolveNode, servingVersionOf, type Standby } from '#libs/orchestrator';
 import { missingImagesOf } from './image-errors.js';
-import { whyOneCannotRun } from './standby-nodes.js';
-import { isStraddling } from './stray-volumes.js';
-import { servingVersionOf } from './volume-groups.js';
+import { whyOneCannotRun } from './node-fit.js';
+import { formerHomesOf, homesOf, isStraddling } from './stray-volumes.js';
 
-/** The version that a takeover starts instead. An update from after the last round may be meant for that takeover. */
+/** An update from after the loss of the home is the user's answer to that loss, and stands. */
+function wayBackOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> | undefined {
+  const serving = servingVersionOf(view, service);
+  const updatedAt = view.revisions.get(service.revisionId)?.version ?? Infinity;
+  const wasLost = (id: string): boolean => {
+    const home = view.nodes.get(id);
+    return home?.status.state === 'down' && home.version < updatedAt;
+  };
+  return serving && !formerHomesOf(view, service).some(wasLost) ? serving : undefined;
+}
+
+/** The version that needs a standby: the earlier one, if the update has failed, wants data elsewhere, or no other node could start it either. */
+export function protectedVersionOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
+  const serving = wayBackOf(view, service);
+  if (serving === undefined) return service;
+  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const homes = formerHomesOf(view, service);
+  const isStalled =
+    latestRollout(view, service).stage === 'paused' ||
+    (homes.length > 0 && homesOf(view, service).some((id) => !homes.includes(id))) ||
+    tasks.some(({ status }) => status.state === 'rejected') ||
+    isStraddling(view, service) ||
+    (tasks.every(({ nodeId }) => nodeId === undefined) &&
+      [...view.nodes.all()].every(
+        (node) => homes.includes(node.id) || whyOneCannotRun(view, [service], node),
+      ));
+  return isStalled ? serving : service;
+}
+
+/** The version that a takeover by this standby starts instead of the wanted one. */
 export function fallbackOf(
   view: ClusterView,
-  service: Readonly<Service>,
+  { id }: Readonly<Service>,
   row: Readonly<Standby>,
 ): Readonly<Service> | undefined {
-  const [serving, node] = [servingVersionOf(view, service), row.node && resolveNode(view, row.node)];
-  const isEarlier = (view.revisions.get(service.revisionId)?.version ?? Infinity) <= (row.copy?.index ?? 0);
-  if (!serving || !node || !isEarlier || isJob(service.spec)) return undefined;
+  const service = view.services.get(id)!;
+  const [serving, node] = [wayBackOf(view, service), row.node && resolveNode(view, row.node)];
+  if (!serving || !node) return undefined;
   const isUnfit =
+    protectedVersionOf(view, service) !== service ||
     missingImagesOf(row, [service]).length > 0 ||
-    isStraddling(view, service) ||
     whyOneCannotRun(view, [service], node);
   return isUnfit && !whyOneCannotRun(view, [serving], node) ? serving : undefined;
+}
+
+/** True if the protected version has lost its last task, as in a reboot, and only an update that cannot start would replace it. */
+export function isLeftWaiting(view: ClusterView, version: Readonly<Service>, home: Readonly<Node>): boolean {
+  const service = view.services.get(version.id)!;
+  if (service.revisionId === version.revisionId) return false;
+  const open = view.tasksOfService(service.id).filter(({ status }) => !isTerminal(status.state));
+  return (
+    open.length > 0 &&
+    open.every(({ revisionId, nodeId }) => revisionId === service.revisionId && nodeId === undefined) &&
+    (isStraddling(view, service) ||
+      [...view.nodes.all()].every((node) => whyOneCannotRun(view, [service], node))) &&
+    !whyOneCannotRun(view, [version], home)
+  );
 }

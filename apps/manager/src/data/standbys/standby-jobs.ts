@@ -1,12 +1,9 @@
 /** Carries out the jobs of `plan-standbys.ts` on the nodes. The agent's `standby-routes.ts` describes a round. */
-import { awaitedReboot } from '#libs/leases';
 import {
   describeError,
   EnxameError,
   errorCodeOf,
   isWanted,
-  promotedAlready,
-  unappliedRound,
   type Change,
   type ClusterStore,
   type CopyAge,
@@ -38,15 +35,25 @@ import { earlierRefusal } from './failed-arrivals.js';
 import { diskLoss, isDiskLoss } from './failed-disks.js';
 import { FailedStops } from './failed-stops.js';
 import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
-import { imageErrorLine, imageOf } from './image-errors.js';
+import { lacksImage, OpenPulls, pullImages, revisionsOf } from './image-pulls.js';
+import { planFailure } from './job-failures.js';
 import { keepDropped, keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
-import { planLateWriter, planPromoted, type Promoted } from './promotion-rules.js';
+import { planPromoted, type Promoted } from './promotion-rules.js';
 import { obstacleOf, sparesMainServices } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
-import { groupsOf, mainServicesOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import {
+  groupsOf,
+  hasReader,
+  hasWriterOn,
+  mainServicesOf,
+  overlap,
+  sourceOf,
+  usersOf,
+  type VolumeGroup,
+} from './volume-groups.js';
 
 export interface JobDependencies {
   store: ClusterStore;
@@ -76,27 +83,28 @@ const divergedCheckMs = 2_000;
 const releaseRetryMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
+const imageLookMs = 10_000;
+/** How long a reader may outlive the writers on a machine that shuts down. */
+const readerGraceMs = 5_000;
 const imageRetryMs = 60_000;
 const silentRetryMs = 10_000;
-const pullMsMax = 600_000;
 /**
  * Extra time for which the source node keeps the hashes of the data that it has sent, so that they survive a short
  * outage of the standby's node.
  */
 const keepMarginMs = 600_000;
 
-const revisionsOf = ({ services }: VolumeGroup): string =>
-  services.map(({ revisionId }) => revisionId).join();
-
 export class StandbyJobs {
   readonly #deps: JobDependencies;
   /** By standby: the revisions whose images were last pulled, and when to look again. */
-  readonly #pulls = new Map<string, { revisions: string; untilMs: number }>();
+  readonly #pulls = new Map<string, { revisions: string; untilMs: number; seenAtMs?: number }>();
+  readonly #openPulls: OpenPulls;
   readonly #endings = new LeaseEndings();
   readonly #stops = new FailedStops(() => this.#deps.steadyClock.nowMs());
 
   constructor(deps: JobDependencies) {
     this.#deps = deps;
+    this.#openPulls = new OpenPulls(deps);
   }
 
   /**
@@ -112,15 +120,35 @@ export class StandbyJobs {
     if (copy === undefined) return false;
     const isNew = ({ revisionId }: VolumeGroup['owner']): boolean =>
       (store.view().revisions.get(revisionId)?.createdAtMs ?? 0) > copy.atMs;
-    return imageError !== undefined || this.#pulls.has(job.standbyId) || job.group.services.some(isNew);
+    return (
+      imageError !== undefined ||
+      this.#pulls.has(job.standbyId) ||
+      this.#openPulls.has(job.standbyId) ||
+      job.group.services.some(isNew)
+    );
+  }
+
+  /** Makes a round's job due for its images, if somebody has removed one from the standby's node. */
+  async watchImages(job: Job): Promise<void> {
+    const [last, nowMs] = [this.#pulls.get(job.standbyId), this.#deps.steadyClock.nowMs()];
+    const row = standbys.rows(this.#deps.store.view()).get(job.standbyId);
+    if (job.kind !== 'round' || !row?.copy || nowMs < (last?.seenAtMs ?? -Infinity) + imageLookMs) return;
+    // A new leader does not know what its predecessor has pulled.
+    if (last === undefined) return void this.#pulls.set(job.standbyId, { revisions: '', untilMs: 0 });
+    last.seenAtMs = nowMs;
+    if (row.imageError === undefined && (await lacksImage(this.#deps, job.group, job.to))) last.untilMs = 0;
   }
 
   /** Stores the job's outcome, also if it is a failure. An aborted job stores nothing more. */
   async run(job: Job, signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#deps;
     try {
       await this.#execute(job, signal);
     } catch (error) {
-      if (!signal.aborted) await this.#write(job, signal, (row) => this.#planFailure(job, row, error));
+      if (!signal.aborted)
+        await this.#write(job, signal, (row) =>
+          planFailure(store.view(), { job, row, nowMs: clock.nowMs() }, error),
+        );
     }
   }
 
@@ -151,41 +179,6 @@ export class StandbyJobs {
     }
   }
 
-  #planFailure({ kind, standbyId, from }: Job, row: Readonly<Standby>, cause: unknown): Change[] {
-    const { store, clock } = this.#deps;
-    const [error, code] = [describeError(cause), errorCodeOf(cause)];
-    const promotion = promotions.rows(store.view()).get(standbyId);
-    const ends = promotion?.state === 'running' && (kind === 'handover' || kind === 'failover');
-    const changes = ends ? [promotions.patch(promotion, { state: 'failed', error })] : [];
-    // Nothing is wrong with the standby, so its next round must not wait when the home is back.
-    if (error.endsWith(awaitedReboot)) return changes;
-    // The node has promoted the copy, but the leader could not record that. Discard the standby, because the tasks may
-    // have written more to the source since.
-    if (error.endsWith(promotedAlready) && (kind === 'round' || kind === 'handover'))
-      return [...changes, discard(row)];
-    // The old node's volumes are gone or in use, and cannot become the copy. The first round then copies everything.
-    if (kind === 'take-over' && code !== 'unavailable')
-      return [standbys.patch(row, { handedOver: undefined }), ...planLateWriter(store.view(), row, error)];
-    // A silent home must not hide what its standby lacks, just when that matters.
-    if (code === 'unavailable' && obstacleOf(row) !== undefined)
-      return [...changes, standbys.patch(row, { failure: { ...row.failure!, atMs: clock.nowMs() } })];
-    const isFull =
-      kind !== 'place' &&
-      (code === 'resource-exhausted' ||
-        error.includes('No space left on device') ||
-        error.includes(unappliedRound) ||
-        isDiskFailure(error));
-    // A home's failing disk must not count against the standby, which is then needed.
-    const isOfHome = error.includes('source node') || error.startsWith(`node ${from?.hostname}: `);
-    const failure = {
-      atMs: clock.nowMs(),
-      error,
-      code,
-      ...(isFull && !isOfHome && { isFull }),
-    };
-    return [...changes, standbys.patch(row, { failure })];
-  }
-
   async #place(job: JobOf<'place'>, signal: AbortSignal): Promise<void> {
     const node = await chooseNode(this.#deps.nodes, this.#deps.store.view(), job, signal);
     await this.#write(job, signal, (row) => [
@@ -208,14 +201,18 @@ export class StandbyJobs {
       await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
     }
     if (this.#hasPulled(job)) return;
-    const imageError = await this.#pullImages(job.group, job.to, signal);
+    const outcome = await this.#openPulls.join(job, signal);
+    if (outcome === undefined) return;
+    const { imageError } = outcome;
     // A node that does not answer has said nothing about its images.
     const isSilent =
       imageError !== undefined && !(await nodes.facts(job.to, job.standbyId, signal).catch(() => undefined));
     if (!isSilent && imageError !== this.#rowOf(job).imageError)
       await this.#write(job, signal, (row) => [standbys.patch(row, { imageError })]);
+    if (this.#openPulls.has(job.standbyId)) return;
     this.#pulls.set(job.standbyId, {
       revisions: revisionsOf(job.group),
+      seenAtMs: this.#deps.steadyClock.nowMs(),
       untilMs: clock.nowMs() + (isSilent ? silentRetryMs : imageError ? imageRetryMs : imageCheckMs),
     });
   }
@@ -299,26 +296,6 @@ export class StandbyJobs {
     };
   }
 
-  /** Returns the standby's `imageError`. */
-  async #pullImages(
-    { services }: VolumeGroup,
-    node: NodeReference,
-    cancelled: AbortSignal,
-  ): Promise<string | undefined> {
-    const { store, nodes } = this.#deps;
-    const signal = AbortSignal.any([cancelled, AbortSignal.timeout(pullMsMax)]);
-    const errors = new Map<string, string>();
-    for (const service of services) {
-      const image = imageOf(service);
-      const body = { image, auth: store.view().revisions.get(service.revisionId)?.registryAuth };
-      await nodes
-        .ask({ node, method: 'POST', path: '/standby/image', body, signal })
-        .catch((error: unknown) => errors.set(image, imageErrorLine(image, describeError(error))));
-      cancelled.throwIfAborted();
-    }
-    return [...errors.values()].join('\n') || undefined;
-  }
-
   /**
    * Promotes the standby without losing data. The tasks are stopped only while the last changes are sent. After a
    * failure at any step, they start again on the old node.
@@ -351,7 +328,7 @@ export class StandbyJobs {
           checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume, group.services);
       const isUrgent = sendsFirst || diskFault !== undefined;
       const services = isUrgent ? mainServicesOf(store.view(), group) : group.services;
-      const imageError = await this.#pullImages({ ...group, services }, to, signal);
+      const imageError = await pullImages(this.#deps, { services, node: to, signal });
       if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
       const obstacle = await findObstacle(nodes, store.view(), job, signal);
       if (obstacle !== undefined && !(isUrgent && obstacle.endsWith(sparesMainServices)))
@@ -360,9 +337,16 @@ export class StandbyJobs {
       if (!isShuttingDown()) await catchUp('thorough');
       if (!sendsFirst) await catchUp();
       // A task may write for minutes before it stops, and the home can be lost meanwhile.
-      await lock.stopTasks([from, to], async () => {
+      let writtenAtMs = steadyClock.nowMs();
+      const keepUp = async (): Promise<void> => {
+        if (hasWriterOn(store.view(), group.volumes, from)) writtenAtMs = steadyClock.nowMs();
+        else if (steadyClock.nowMs() - writtenAtMs > readerGraceMs && (isUrgent || isShuttingDown()))
+          return this.#killUsers(job, group.volumes, signal);
         if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
-      });
+      };
+      // The database must not be down for a reader's grace period.
+      if (!isUrgent && hasReader(group)) await lock.stopTasks([from, to], keepUp, { sparesWriters: true });
+      await lock.stopTasks([from, to], keepUp);
       await this.#stops.attempt(job.standbyId, async () => {
         if (diskFault) await this.#killUsers(job, group.volumes, signal);
         const lastRound = await this.#sendRound(job, 'last', signal);
@@ -529,6 +513,7 @@ export class StandbyJobs {
     // Tell the source node too. Otherwise it would keep its hashes of the sent data until they expire.
     if (source.state === 'usable') await nodes.ask({ ...call, node: source.home }).catch(() => undefined);
     this.#pulls.delete(job.standbyId);
+    this.#openPulls.delete(job.standbyId);
     await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
   }
 

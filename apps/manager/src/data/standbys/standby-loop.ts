@@ -106,6 +106,7 @@ export class StandbyLoop extends LeaderLoop {
       if (!mayGoOn(job, wanted.get(id))) controller.abort();
     void this.#seals.lift(store.view());
     void this.#copies.check();
+    for (const job of jobs) void this.#jobs.watchImages(job);
     const waiting = jobs.filter(({ standbyId }) => !this.#running.has(standbyId));
     for (const job of waiting) if (this.#jobs.isDue(job)) void this.#start(job);
     const later = waiting.flatMap(({ dueAtMs }) => (dueAtMs > nowMs ? dueAtMs : []));

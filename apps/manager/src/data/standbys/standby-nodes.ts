@@ -1,27 +1,17 @@
 /** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
+import { type ClusterView, type Node } from '#libs/model';
 import {
-  features,
-  isTerminal,
-  isWanted,
-  standbysFeature,
-  type ClusterView,
-  type Node,
-  type TaskId,
-} from '#libs/model';
-import {
-  dataMountsOf,
   dataNodesOf,
-  hasTemplatedMounts,
-  hostPathClaimsOf,
   isNode,
   movesWithVolumes,
-  needsSeveralNodes,
   reservationOfGroup,
   resolveNode,
   standbys,
   type Standby,
 } from '#libs/orchestrator';
-import { NodeLoads, whyNodeRefuses } from '#libs/scheduler';
+import { NodeLoads } from '#libs/scheduler';
+import { shutDownMessage } from '../../cluster/sessions/node-states.js';
+import { whyOneCannotRun } from './node-fit.js';
 import { groupsIn, isUp, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
 
 /** A node that reboots is back within this time, and then needs only the changes. */
@@ -29,11 +19,6 @@ export const absenceMsMax = 300_000;
 
 export const takesTasks = (node: Readonly<Node> | undefined): node is Readonly<Node> =>
   isUp(node) && node.spec.Availability === 'active' && node.status.stopping === undefined;
-
-export const whyTooOld = ({ description }: Readonly<Node>): string | undefined =>
-  description.features?.includes(standbysFeature)
-    ? undefined
-    : `it needs Enxame ${features[standbysFeature]} or newer`;
 
 /** Begins the failure of a standby whose node lacks a host port or path. */
 export const cannotStart = 'the services could not start on';
@@ -50,48 +35,6 @@ export const whyUnsuitable = (
   services: VolumeGroup['services'],
   node: Readonly<Node>,
 ): string | undefined => whyOneCannotRun(view, services, node) ?? whyNotTogether(view, services, node);
-
-export function whyOneCannotRun(
-  view: ClusterView,
-  services: VolumeGroup['services'],
-  node: Readonly<Node>,
-): string | undefined {
-  if (node.status.startFault) return 'it cannot start containers';
-  const ready: Node = {
-    ...node,
-    spec: { ...node.spec, Availability: 'active' },
-    status: {
-      state: 'ready',
-      message: '',
-      address: '',
-      ...(node.status.linkKey && { linkKey: node.status.linkKey }),
-    },
-  };
-  for (const { id: serviceId, revisionId, spec } of services) {
-    // A service that needs several nodes already has tasks elsewhere, and does not move with the volumes.
-    if (needsSeveralNodes(spec)) continue;
-    if (hasTemplatedMounts(spec.TaskTemplate))
-      return `service ${spec.Name} also has a mount with a template in its name, which cannot have a standby`;
-    // A task of the service that is already there makes way, with its host ports and reservations.
-    const own = view
-      .tasksOfService(serviceId)
-      .find(({ nodeId, status }) => nodeId === node.id && !isTerminal(status.state));
-    const refusal = whyNodeRefuses(view, { serviceId, revisionId, ...(own && { id: own.id }) }, ready);
-    // Ignore `enxame.near`, because the service that it names may move to this node too.
-    if (refusal !== undefined && refusal.filter !== 'near') return `${refusal.reason} (service ${spec.Name})`;
-    // A service without tasks keeps its ties.
-    const next = { id: '' as TaskId, serviceId, revisionId, slot: 1 };
-    const disk = dataMountsOf(view, next).find(({ key }) => key.startsWith('device:/dev/'));
-    if (disk !== undefined)
-      return `service ${spec.Name} also has a volume on the disk ${disk.key.slice('device:'.length, -1)}, which is not copied`;
-    const claim = [next, ...view.tasksOfService(serviceId).filter(isWanted)]
-      .flatMap((task) => hostPathClaimsOf(view, task))
-      .find((each) => each.isOwn && !isNode(view, each.node, node.id));
-    if (claim !== undefined)
-      return `it lacks the host path ${claim.path}, to which service ${spec.Name} writes`;
-  }
-  return whyTooOld(node);
-}
 
 /** The scheduler judges one task at a time, but all replicas of a group go to the same node. */
 function whyNotTogether(
@@ -147,6 +90,8 @@ export function whyUnfit(
   const node = reference && resolveNode(view, reference);
   if (node === undefined) return 'it has left the cluster';
   if (node.id === home.id) return 'it is now the home of the volume';
+  if (node.status.stopping === 'poweroff' || node.status.message === shutDownMessage)
+    return 'it is switched off';
   // A former home has no copy that could be promoted yet, so it is awaited only if it reboots.
   const atMs = (copy ?? (node.status.stopping === 'reboot' ? handedOver : undefined))?.atMs ?? -Infinity;
   if (node.status.state === 'down' && nowMs > atMs + group.intervalMs + absenceMsMax) return 'it is down';

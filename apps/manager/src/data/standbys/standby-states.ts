@@ -34,10 +34,11 @@ import {
   managersMin,
 } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
+import { whyTooOld } from './node-fit.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { rebootWarning } from './promotion-rules.js';
 import { splitOf } from './split-groups.js';
-import { isInactive, takesTasks, whyTooOld } from './standby-nodes.js';
+import { isInactive, takesTasks } from './standby-nodes.js';
 import { activation, whyStranded } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
 import {

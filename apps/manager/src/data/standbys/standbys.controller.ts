@@ -6,6 +6,7 @@ import {
   operationOn,
   resolveNode,
   standbys,
+  updateRules,
 } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -228,6 +229,15 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
       ),
     lateWriter: promotion.lateWriter,
     divergedVolumes: diverged?.volumes.map(({ keptAs }) => keptAs) ?? [],
+    monitorMs:
+      Math.ceil(
+        Math.max(
+          0,
+          ...services
+            .filter(({ id }) => view.tasksOfService(id).some(isWanted))
+            .map(({ spec }) => updateRules(spec.UpdateConfig).monitorMs),
+        ),
+      ) || undefined,
     waitingTasks: [...waitingTasks, ...abandonedTasks(view, services)],
     runningTasks: services
       .flatMap(({ id }) => view.tasksOfService(id))

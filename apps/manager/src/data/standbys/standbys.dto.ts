@@ -89,4 +89,9 @@ export class PromotionDto {
   waitingTasks!: WaitingTaskDto[];
   @Field(['string'], { optional: true, description: 'The IDs of the tasks that run on the volumes' })
   runningTasks?: string[];
+  @Field('integer', {
+    optional: true,
+    description: 'How long they must run, which is the longest monitor time of their services',
+  })
+  monitorMs?: number;
 }

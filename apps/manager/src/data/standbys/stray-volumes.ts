@@ -7,6 +7,7 @@ import {
   dataNodesOf,
   fixedVolumesOf,
   hasStandbyOrLease,
+  servingVersionOf,
   stableVersion,
   volumeHomes,
 } from '#libs/orchestrator';
@@ -27,7 +28,13 @@ export const isStraddling = (view: ClusterView, { id, spec, revisionId }: Readon
 
 /** Where the service's earlier version has its data. */
 export const formerHomesOf = (view: ClusterView, service: Readonly<Service>): string[] =>
-  nodesOf(view, namesIn(view, stableVersion(view, service)?.spec ?? service.previousSpec));
+  nodesOf(
+    view,
+    namesIn(
+      view,
+      (servingVersionOf(view, service) ?? stableVersion(view, service))?.spec ?? service.previousSpec,
+    ),
+  );
 
 /** The nodes of the group that `owner` asks for. */
 export function homesOf(view: ClusterView, owner: Readonly<Service>): string[] {

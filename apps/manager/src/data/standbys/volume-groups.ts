@@ -6,7 +6,6 @@ import {
   memoized,
   serviceLabels,
   settingsOf,
-  taskStateOrder,
   wantedReplicas,
   type ClusterView,
   type Node,
@@ -14,10 +13,11 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import {
+  dataMountsOf,
   dataNodesOf,
   distinctNodes,
+  droppedVolumesOf,
   fixedVolumesOf,
-  hasStandbyOrLease,
   hasTasksToStop,
   heldServices,
   isLostVolume,
@@ -33,6 +33,7 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 import { sharedVolumesOf } from '../volume-backups/backup-sources.js';
+import { protectedVersionOf } from './stalled-updates.js';
 import { formerHomesOf, homesOf, isStraddling, strayVolumesOf } from './stray-volumes.js';
 
 export { labelledServices, usersOf };
@@ -41,7 +42,7 @@ export { labelledServices, usersOf };
 export interface VolumeGroup {
   /** Sorted. Only those that have held data. */
   volumes: string[];
-  /** Those that need a node. */
+  /** Those that need a node, in the versions that would run there. */
   services: Readonly<Service>[];
   /** The service with the shortest interval, whose settings count. */
   owner: Readonly<Service>;
@@ -59,39 +60,6 @@ export const forbidsFailover = (spec: ServiceSpec): boolean =>
 export function localVolumeNames(view: ClusterView, service: Readonly<Service>): string[] {
   const shared = sharedVolumesOf(view, service);
   return [...fixedVolumesOf(service.spec.TaskTemplate).keys()].filter((name) => !shared.includes(name));
-}
-
-/** The proven version, if no task of the later one has started and could have changed the data. */
-export function servingVersionOf(
-  view: ClusterView,
-  service: Readonly<Service>,
-): Readonly<Service> | undefined {
-  const stable = stableVersion(view, service);
-  if (stable === undefined || stable.revisionId === service.revisionId) return undefined;
-  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
-  const isUnstarted = tasks.every(
-    ({ nodeId, status }) =>
-      nodeId === undefined ||
-      status.state === 'rejected' ||
-      taskStateOrder[status.state] <= taskStateOrder.preparing,
-  );
-  return tasks.length > 0 && isUnstarted ? { ...service, ...stable } : undefined;
-}
-
-/** A volume that an update drops keeps its copy for as long as the earlier version uses it. */
-function droppedVolumesOf(view: ClusterView, service: Readonly<Service>, homes: readonly string[]): string[] {
-  const stable = wantedReplicas(service) ? stableVersion(view, service) : undefined;
-  if (stable === undefined || stable.revisionId === service.revisionId || isScheduled(view, service))
-    return [];
-  const hasOldTask = view
-    .tasksOfService(service.id)
-    .some(({ revisionId, status }) => revisionId === stable.revisionId && status.state === 'running');
-  if (!hasOldTask && !servingVersionOf(view, service)) return [];
-  return localVolumeNames(view, { ...service, ...stable }).filter(
-    (name) =>
-      hasStandbyOrLease(view, name) &&
-      (homes.length === 0 || dataNodesOf(view, name).every(({ id }) => homes.includes(id))),
-  );
 }
 
 /** True for a job, or a service used as one, that has ended and will not run again by itself. */
@@ -123,6 +91,20 @@ export function mainServicesOf(
   return askers.some((service) => main.includes(service)) ? main : [...new Set([...askers, ...main])];
 }
 
+export const hasReader = ({ services, volumes }: VolumeGroup): boolean =>
+  services.some(({ spec }) => !volumes.some((name) => fixedVolumesOf(spec.TaskTemplate).get(name)));
+
+export const hasWriterOn = (view: ClusterView, volumes: readonly string[], { id }: NodeReference): boolean =>
+  view
+    .tasksOfNode(id)
+    .some(
+      (task) =>
+        !isTerminal(task.status.state) &&
+        dataMountsOf(view, task).some(
+          ({ isWritable, localVolume = '' }) => isWritable && volumes.includes(localVolume),
+        ),
+    );
+
 export function groupsOf(view: ClusterView): VolumeGroup[] {
   const groups: VolumeGroup[] = [];
   const seen = new Set<Readonly<Service>>();
@@ -131,7 +113,11 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
   const owners = labelledServices(view.services);
   for (const owner of new Set([...owners.filter((each) => !isHomeless(each)), ...owners])) {
     if (seen.has(owner)) continue;
-    const [users, names, homes] = [new Set([owner]), new Set<string>(), homesOf(view, owner)];
+    const [users, names, homes] = [
+      new Set([owner]),
+      new Set<string>(),
+      homesOf(view, protectedVersionOf(view, owner)),
+    ];
     const services: Readonly<Service>[] = [];
     for (const service of users) {
       const stray = strayVolumesOf(view, service, homes);
@@ -143,14 +129,24 @@ export function groupsOf(view: ClusterView): VolumeGroup[] {
         seen.add(service);
         services.push(service);
       }
-      const own = localVolumeNames(view, service).filter((name) => !stray.includes(name));
-      own.push(...droppedVolumesOf(view, service, homes));
+      const own = localVolumeNames(view, protectedVersionOf(view, service)).filter(
+        (name) => !stray.includes(name),
+      );
+      for (const name of droppedVolumesOf(view, service))
+        if (homes.length === 0 || dataNodesOf(view, name).every(({ id }) => homes.includes(id)))
+          own.push(name);
       for (const name of own) names.add(name);
-      for (const other of usersOf(view, own)) users.add(other);
+      for (const other of usersOf(view, own)) {
+        const version = protectedVersionOf(view, other);
+        if (version === other || localVolumeNames(view, version).some((name) => own.includes(name)))
+          users.add(other);
+      }
     }
     const volumes = [...names].filter((name) => dataNodesOf(view, name).length > 0).sort();
     if (groups.some((group) => overlap(group, { volumes }))) continue;
-    const members = services.filter((service) => !isFinished(view, service));
+    const members = services
+      .filter((service) => !isFinished(view, service))
+      .map((service) => protectedVersionOf(view, service));
     const { maxPauseMs } = settingsOf(owner.spec).backup;
     const limits = services
       .map(({ spec }) => settingsOf(spec).standby)

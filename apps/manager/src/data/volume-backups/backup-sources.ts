@@ -25,6 +25,7 @@ import {
   isPerNode,
   lostVolumes,
   resolveNode,
+  runningVersionOf,
   servicesMounting,
   volumeHomes,
   volumeLocations,
@@ -36,7 +37,8 @@ export { dataNodesOf };
 export const refusal = (message: string): EnxameError => new EnxameError('conflict', message);
 
 /** The named local volumes of each replica, writable ones first. Replicas with the same volumes share a set. */
-export function volumeSetsOf(view: ClusterView, service: Readonly<Service>): string[][] {
+export function volumeSetsOf(view: ClusterView, wanted: Readonly<Service>): string[][] {
+  const service = runningVersionOf(view, wanted);
   const { spec, revisionId } = service;
   const slots = hasTemplatedMounts(spec.TaskTemplate) ? slotsWithData(view, service) : [];
   const shared = sharedVolumesOf(view, service);

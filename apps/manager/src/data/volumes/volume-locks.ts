@@ -91,7 +91,11 @@ export interface HeldLock {
    * Stops the tasks of all locked volumes, on these nodes and their stand-ins, until the lock is released. Calls
    * `meanwhile` again and again while it waits for them.
    */
-  stopTasks(nodes: readonly NodeReference[], meanwhile?: () => Promise<void>): Promise<void>;
+  stopTasks(
+    nodes: readonly NodeReference[],
+    meanwhile?: () => Promise<void>,
+    options?: Pick<VolumeLock, 'sparesWriters'>,
+  ): Promise<void>;
   /** Stores the changes, unless the lock has been lost. */
   finish(plan: () => Change[]): Promise<void>;
 }
@@ -174,17 +178,20 @@ export class VolumeLocks {
       // Another manager may have started a move just before the rows were stored.
       const moved = volumes.find((name) => operationOn(this.store.view(), name) === 'move');
       if (moved !== undefined && operation !== 'move') throw busy({ volume: moved, operation: 'move' });
-      const write = (fields: Pick<VolumeLock, 'stopsTasksOn'>, plan = (): Change[] => []): Promise<void> =>
+      const write = (
+        fields: Pick<VolumeLock, 'stopsTasksOn' | 'sparesWriters'>,
+        plan = (): Change[] => [],
+      ): Promise<void> =>
         proposeInSequence(this.store, () => {
           if (own().length < volumes.length)
             throw new EnxameError('conflict', 'the volumes are no longer locked');
           return [...own().map((row) => volumeLocks.patch(row, fields)), ...plan()];
         });
-      const stopTasks: HeldLock['stopTasks'] = async (nodes, meanwhile) => {
+      const stopTasks: HeldLock['stopTasks'] = async (nodes, meanwhile, { sparesWriters } = {}) => {
         const locations = volumes.flatMap((name) => locationsOfVolume(this.store.view(), name));
         const standIns = locations.flatMap(({ standIn }) => standIn ?? []);
         const stopsTasksOn = [...new Set([...nodes, ...standIns].map(({ id }) => id))];
-        await write({ stopsTasksOn });
+        await write({ stopsTasksOn, sparesWriters });
         while (volumes.some((name) => this.#hasTasksToStop(name, stopsTasksOn))) {
           await meanwhile?.();
           await sleep(pollMs, undefined, { signal });

@@ -90,7 +90,11 @@ export interface UpdateOptions {
   isWithStack?: boolean;
 }
 
-type Intent = Partial<UpdateOptions> & Pick<SpecChange, 'rollback'>;
+type Intent = Partial<UpdateOptions> &
+  Pick<SpecChange, 'rollback'> & {
+    /** For a rollback: the revision to reuse instead of the previous one. */
+    returnsTo?: RevisionId;
+  };
 
 export function planCreate(
   context: WriteContext,
@@ -153,6 +157,23 @@ export function planAutomaticRollback(
   return writeSpec({ ...context, access: rootAccess(), author: 'enxame' }, service, spec, {
     rollback: { ...failure, isAutomatic: true },
   });
+}
+
+/** Plans the leader's return to a version whose tasks may still run. They are kept. */
+export function planReturnTo(
+  context: Omit<WriteContext, 'access' | 'author'>,
+  { id, spec, revisionId }: Readonly<Service>,
+  reason: string,
+): ServiceWrite {
+  return writeSpec(
+    { ...context, access: rootAccess(), author: 'enxame' },
+    context.view.services.get(id)!,
+    spec,
+    {
+      rollback: { reason, isAutomatic: true },
+      returnsTo: revisionId,
+    },
+  );
 }
 
 /** Starts a rollout that checks the service as it is. It writes no spec, so a job does not run again. */
@@ -237,13 +258,13 @@ function chooseRevision(
   context: WriteContext,
   service: Readonly<Service>,
   spec: ServiceSpec,
-  { auth, isAuthFromPrevious, rollback }: Intent,
+  { auth, isAuthFromPrevious, rollback, returnsTo }: Intent,
 ): { id: RevisionId; changes: Change[]; warnings: string[] } {
   const { revisionId, previousRevisionId } = service;
   const sources = [isAuthFromPrevious ? undefined : revisionId, previousRevisionId];
   const login = auth ? { auth, warnings: [] } : inheritedLogin(context.view, spec.TaskTemplate, sources);
   const warnings = rollback ? [] : login.warnings;
-  const previous = rollback && context.view.revisions.get(previousRevisionId ?? '');
+  const previous = rollback && context.view.revisions.get(returnsTo ?? previousRevisionId ?? '');
   const known = [
     ...(previous ? [previous] : []),
     { id: revisionId, taskTemplate: service.spec.TaskTemplate },

@@ -94,7 +94,7 @@ function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>)
       },
     ];
   const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
-  const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.${rest}`;
+  const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.${after.doubt ? ` But ${after.doubt}.` : ''}${rest}`;
   return [{ volume, message, alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }];
 }
 

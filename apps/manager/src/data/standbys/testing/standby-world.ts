@@ -10,6 +10,7 @@ import {
   supportedFeatures,
   type Change,
   type ClusterStore,
+  type ClusterView,
   type DivergedItem,
   type NodeId,
   type ServiceSpec,
@@ -69,7 +70,12 @@ export class StandbyWorld {
   readonly #jobs: StandbyJobs;
   #running: { job: Job; controller: AbortController; isOrphan?: true } | undefined;
   #removed: { writes: readonly number[] } | undefined;
+  /** The planner is pure, and most steps of a job change nothing. */
+  #planned: { view: ClusterView; nowMs: number; jobs: Job[] } | undefined;
   pauseMs = 20;
+  isRegistrySilent = false;
+  /** Until the next pull. */
+  lacksImages = false;
   /** How far the leader's clock is from the true time. */
   clockErrorMs = 0;
   readonly #clock = { nowMs: () => this.world.nowMs + this.clockErrorMs };
@@ -96,7 +102,9 @@ export class StandbyWorld {
       copy: () => Promise.reject(new Error('these services have no anonymous volumes')),
       addressOf: () => ({ host: '', port: 0 }),
       ask: ({ node, path, body, signal }) =>
-        this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
+        this.isRegistrySilent && path.endsWith('/image')
+          ? new Promise(() => undefined)
+          : this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
       facts: (node, name, signal) =>
         this.#call(node, 'facts', signal, () => {
           const { volumes, freeBytes, containers = [] } = this.machines.get(node.id)!;
@@ -273,6 +281,7 @@ export class StandbyWorld {
   async runFor(ms: number): Promise<void> {
     const { world } = this;
     for (const untilMs = world.nowMs + ms; world.nowMs < untilMs; ) {
+      if (this.lacksImages) for (const each of this.#plan()) await this.#jobs.watchImages(each);
       const due = this.#plan().filter((each) => this.#jobs.isDue(each));
       // This world runs one job at a time, and the end of a lease waits for the others.
       const job = due.find(({ kind }) => kind !== 'end-lease') ?? due[0];
@@ -289,6 +298,12 @@ export class StandbyWorld {
 
   #plan(): Job[] {
     const { world } = this;
+    if (
+      this.#planned?.view === world.view &&
+      this.#planned.nowMs === this.#clock.nowMs() &&
+      this.#ages.corrections(world.view).length === 0
+    )
+      return this.#planned.jobs;
     for (let pass = 0; pass < 20; pass++) {
       const corrections = this.#ages.corrections(world.view);
       if (corrections.length > 0) this.commit(corrections);
@@ -297,7 +312,8 @@ export class StandbyWorld {
         nowMs: this.#clock.nowMs(),
         newId: world.newId,
       });
-      if (changes.length === 0) return jobs;
+      if (changes.length === 0)
+        return (this.#planned = { view: world.view, nowMs: this.#clock.nowMs(), jobs }).jobs;
       this.commit(changes);
     }
     this.#violations.push(new Error('the planner never comes to rest'));
@@ -398,6 +414,8 @@ export class StandbyWorld {
   }
 
   #answer(node: NodeReference, path: string, body: unknown): unknown {
+    if (path.endsWith('/has-image')) return !this.lacksImages;
+    if (path.endsWith('/image')) this.lacksImages = false;
     const [, id = '', , step = 'discard', query] = path.split(/[/?]/);
     if (id === 'standby' || step === 'directories') return null;
     if (

@@ -1,0 +1,122 @@
+/** Brings the services' images to a standby's node. */
+import { describeError, type ClusterStore } from '#libs/model';
+import type { NodeReference } from '#libs/orchestrator';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Clock } from '../../timing/clock.js';
+import type { NodeVolumes } from '../volumes/node-volumes.js';
+import { imageErrorLine, imageOf } from './image-errors.js';
+import type { VolumeGroup } from './volume-groups.js';
+
+interface Dependencies {
+  store: Pick<ClusterStore, 'view'>;
+  nodes: Pick<NodeVolumes, 'ask'>;
+  steadyClock: Clock;
+}
+
+const pullMsMax = 600_000;
+const answerMs = 10_000;
+const turnMs = 1_000;
+/** After this time, an image that is still being pulled counts as missing. */
+const patienceMs = 120_000;
+
+export const revisionsOf = ({ services }: VolumeGroup): string =>
+  services.map(({ revisionId }) => revisionId).join();
+
+const linesOf = (missing: ReadonlyMap<string, string>): string | undefined =>
+  Array.from(missing, ([image, error]) => imageErrorLine(image, error)).join('\n') || undefined;
+
+/** Returns the standby's `imageError`. Meanwhile, `missing` has a reason for each image that is not there. */
+export async function pullImages(
+  { store, nodes }: Dependencies,
+  {
+    services,
+    node,
+    signal: cancelled,
+  }: Pick<VolumeGroup, 'services'> & { node: NodeReference; signal: AbortSignal },
+  missing = new Map<string, string>(),
+): Promise<string | undefined> {
+  const signal = AbortSignal.any([cancelled, AbortSignal.timeout(pullMsMax)]);
+  for (const service of services) {
+    const image = imageOf(service);
+    const body = { image, auth: store.view().revisions.get(service.revisionId)?.registryAuth };
+    missing.set(image, 'it is still being pulled');
+    await nodes.ask({ node, method: 'POST', path: '/standby/image', body, signal }).then(
+      () => missing.delete(image),
+      (error: unknown) => missing.set(image, describeError(error)),
+    );
+    cancelled.throwIfAborted();
+  }
+  return linesOf(missing);
+}
+
+/** Asks no registry. False if the node does not answer, or is too old to. */
+export async function lacksImage(
+  { nodes }: Dependencies,
+  { services }: VolumeGroup,
+  node: NodeReference,
+): Promise<boolean> {
+  const call = { node, method: 'POST', path: '/standby/has-image', signal: AbortSignal.timeout(answerMs) };
+  for (const image of new Set(services.map(imageOf)))
+    if ((await nodes.ask<boolean>({ ...call, body: { image } }).catch(() => true)) === false) return true;
+  return false;
+}
+
+interface OpenPull {
+  revisions: string;
+  beganAtMs: number;
+  missing: Map<string, string>;
+  controller: AbortController;
+  ended: Promise<boolean>;
+}
+
+/** A slow pull outlives the job that began it, so that the standby's rounds go on. */
+export class OpenPulls {
+  readonly #deps: Dependencies;
+  /** By standby. */
+  readonly #open = new Map<string, OpenPull>();
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  has(standbyId: string): boolean {
+    return this.#open.has(standbyId);
+  }
+
+  delete(standbyId: string): void {
+    this.#open.get(standbyId)?.controller.abort();
+    this.#open.delete(standbyId);
+  }
+
+  /** Waits a moment for the pull. Undefined if there is nothing to record yet. */
+  async join(
+    { standbyId, group, to }: { standbyId: string; group: VolumeGroup; to: NodeReference },
+    signal: AbortSignal,
+  ): Promise<{ imageError: string | undefined } | undefined> {
+    if (this.#open.get(standbyId)?.revisions !== revisionsOf(group)) {
+      this.delete(standbyId);
+      this.#open.set(standbyId, this.#begin(group, to));
+    }
+    const { ended, missing, beganAtMs } = this.#open.get(standbyId)!;
+    const hasEnded = await Promise.race([ended, sleep(turnMs, false, { signal, ref: false })]);
+    if (hasEnded) this.#open.delete(standbyId);
+    return hasEnded || this.#deps.steadyClock.nowMs() - beganAtMs > patienceMs
+      ? { imageError: linesOf(missing) }
+      : undefined;
+  }
+
+  #begin(group: VolumeGroup, node: NodeReference): OpenPull {
+    const [missing, controller] = [new Map<string, string>(), new AbortController()];
+    const ended = pullImages(this.#deps, { ...group, node, signal: controller.signal }, missing).then(
+      () => true,
+      () => false,
+    );
+    return {
+      revisions: revisionsOf(group),
+      beganAtMs: this.#deps.steadyClock.nowMs(),
+      missing,
+      controller,
+      ended,
+    };
+  }
+}

@@ -1,0 +1,115 @@
+/** While an update has not started, the earlier version goes on writing, so its data needs the protection. Pure. */
+import {
+  isJob,
+  serviceLabels,
+  taskStateOrder,
+  wantedReplicas,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
+import { isScheduled } from '../cron/labels.js';
+import { specOfRevision } from '../rollouts/history.js';
+import { latestRollout } from '../rollouts/lookup.js';
+import { movesPorts } from '../rollouts/moved-ports.js';
+import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
+import { hasStandbyOrLease } from './standbys.js';
+import { homeOf, isNode } from './tables.js';
+
+/** Labels and ports apply at once, and stay. Only where they lead belongs to a version, whose program listens there. */
+function withTargetsOf(earlier: ServiceSpec, present: ServiceSpec): ServiceSpec {
+  if (!movesPorts(earlier, present)) return present;
+  const spec = structuredClone(present);
+  for (const published of spec.EndpointSpec?.Ports ?? []) {
+    const same = earlier.EndpointSpec?.Ports?.find(
+      (each) => each.PublishedPort === published.PublishedPort && each.Protocol === published.Protocol,
+    );
+    if (published.PublishedPort && same?.TargetPort) published.TargetPort = same.TargetPort;
+  }
+  for (const [name, text] of Object.entries(earlier.Labels ?? {}))
+    if (
+      spec.Labels?.[name] !== undefined &&
+      spec.Labels[name] !== text &&
+      movesPorts(present, { ...present, Labels: { ...present.Labels, [name]: text } })
+    )
+      spec.Labels[name] = text;
+  const { sites, port } = serviceLabels.http;
+  if (sites.isSetOn(earlier) && !port.isSetOn(earlier)) delete spec.Labels?.[port.name];
+  return spec;
+}
+
+/** A task on a former home that was lost still has the state that it last reported, so it does not count. */
+const tasksAtHome = (view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] =>
+  view.tasksOfService(id).filter((task) =>
+    dataMountsOf(view, task).every(({ localVolume = '' }) => {
+      const home = homeOf(view, localVolume)?.node;
+      return home === undefined || isNode(view, home, task.nodeId);
+    }),
+  );
+
+const runs = (view: ClusterView, service: Readonly<Service>): boolean =>
+  tasksAtHome(view, service).some(
+    ({ revisionId, status }) => revisionId === service.revisionId && status.state === 'running',
+  );
+
+/** The version that ran last before an open or failed update. It need not be proven: one before it may not fit the data. */
+function earlierVersionOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> | undefined {
+  const { spec } = service;
+  if (
+    isJob(spec) ||
+    !wantedReplicas(service) ||
+    latestRollout(view, service).state === 'succeeded' ||
+    isScheduled(view, service)
+  )
+    return undefined;
+  const started = tasksAtHome(view, service).filter(
+    ({ revisionId, runningAtMs, status }) =>
+      revisionId !== service.revisionId &&
+      (status.state === 'running' || status.state === 'failed' || (runningAtMs ?? status.upMs) !== undefined),
+  );
+  const running = started.filter(({ status }) => status.state === 'running');
+  // Clocks can be wrong and old rows can change, so both orders must agree.
+  const [byClock, byLog] = (['createdAtMs', 'version'] as const).map(
+    (key) => (running.length > 0 ? running : started).toSorted((a, b) => b[key] - a[key])[0]?.revisionId,
+  );
+  const revision = byClock === byLog ? view.revisions.get(byLog ?? '') : undefined;
+  if (revision === undefined) return undefined;
+  const base = withTargetsOf(specOfRevision(view, service, revision.id), spec);
+  return { ...service, revisionId: revision.id, spec: { ...base, TaskTemplate: revision.taskTemplate } };
+}
+
+/** The earlier version, if it still runs beside a failed update, or no later task has started and could have changed the data. */
+export function servingVersionOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+): Readonly<Service> | undefined {
+  const earlier = earlierVersionOf(view, service);
+  if (earlier === undefined) return undefined;
+  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const isUnstarted = tasks.every(
+    ({ nodeId, status }) =>
+      nodeId === undefined ||
+      status.state === 'rejected' ||
+      taskStateOrder[status.state] <= taskStateOrder.preparing,
+  );
+  const hasOutlasted =
+    latestRollout(view, service).stage === 'paused' && runs(view, earlier) && !runs(view, service);
+  return hasOutlasted || (tasks.length > 0 && isUnstarted) ? earlier : undefined;
+}
+
+/** The version whose volumes are being written to. */
+export function runningVersionOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
+  const serving = servingVersionOf(view, service);
+  return serving && runs(view, serving) ? serving : service;
+}
+
+/** A volume that an update drops keeps its standby for as long as the earlier version uses it. */
+export function droppedVolumesOf(view: ClusterView, service: Readonly<Service>): string[] {
+  const earlier = earlierVersionOf(view, service);
+  if (earlier === undefined || !(runs(view, earlier) || servingVersionOf(view, service))) return [];
+  const mounted = fixedVolumesOf(service.spec.TaskTemplate);
+  return [...fixedVolumesOf(earlier.spec.TaskTemplate).keys()].filter(
+    (name) => !mounted.has(name) && hasStandbyOrLease(view, name),
+  );
+}
