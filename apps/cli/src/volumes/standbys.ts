@@ -158,6 +158,7 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
         ),
         needsUser: task?.needsUser === true,
         runningTasks,
+        failedTasks: promotion.failedTasks,
         monitorMs: promotion.monitorMs,
         hasTasks: runningTasks?.length !== 0,
       },

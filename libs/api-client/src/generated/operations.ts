@@ -979,6 +979,8 @@ export interface Promotion {
   waitingTasks: Array<WaitingTask>;
   /** The IDs of the tasks that run on the volumes */
   runningTasks?: Array<string>;
+  /** The tasks that have crashed on the new home, each with its error */
+  failedTasks?: Array<string>;
   /** How long they must run, which is the longest monitor time of their services */
   monitorMs?: number;
 }

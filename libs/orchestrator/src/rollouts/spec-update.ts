@@ -222,6 +222,22 @@ function previousFields(
   };
 }
 
+/** The previous version would not see what was written there, so no rollback may skip the current one, proven or not. */
+function servesWithNewMount(view: ClusterView, service: Readonly<Service>): boolean {
+  const { id, revisionId, spec, previousSpec = spec } = service;
+  const placesOf = ({ TaskTemplate }: Service['spec']): string[] =>
+    (TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Source, Target, ReadOnly, VolumeOptions }) =>
+      Source && !ReadOnly ? JSON.stringify([Source, VolumeOptions?.Subpath ?? '', Target]) : [],
+    );
+  const earlier = placesOf(previousSpec);
+  if (latestOf(service).state !== 'running' || placesOf(spec).every((place) => earlier.includes(place)))
+    return false;
+  const running = view
+    .tasksOfService(id)
+    .filter(({ status, desiredState }) => status.state === 'running' && desiredState === 'running');
+  return running.length > 0 && running.every((task) => task.revisionId === revisionId);
+}
+
 function isPreviousBetter(
   view: ClusterView,
   service: Readonly<Service>,
@@ -229,6 +245,7 @@ function isPreviousBetter(
 ): boolean {
   const { id, revisionId, previousRevisionId, stableRevisionId } = service;
   if (previousRevisionId === revisionId) return false;
+  if (nextRevisionId !== revisionId && servesWithNewMount(view, service)) return false;
   if (stableRevisionId !== undefined) return stableRevisionId === previousRevisionId;
   // No version was ever proven. Keep the spec that preceded an unfinished or failed update.
   const { state, kind } = latestOf(service);

@@ -7,6 +7,7 @@ import {
   type Draft,
   type NodeId,
   type ObjectMeta,
+  type ServiceId,
   type Task,
 } from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
@@ -38,8 +39,8 @@ export interface VolumeLock extends ObjectMeta {
   renewals: number;
   /** No task may use the volume on these nodes, and no new task with the volume is placed. */
   stopsTasksOn?: NodeId[];
-  /** For now, only tasks that write to no locked volume are stopped. */
-  sparesWriters?: boolean | undefined;
+  /** The services whose tasks run on for now. */
+  spares?: ServiceId[] | undefined;
 }
 
 export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock`, isStatus: true });
@@ -103,11 +104,9 @@ export function lockHolding(
 ): Readonly<VolumeLock> | undefined {
   const locks = volumeLocks.rows(view);
   if (locks.size === 0) return undefined;
-  const mounts = dataMountsOf(view, task);
-  if (mounts.some(({ isWritable, localVolume = '' }) => isWritable && locks.get(localVolume)?.sparesWriters))
-    return undefined;
-  return mounts
+  return dataMountsOf(view, task)
     .filter(({ localVolume }) => volume === undefined || localVolume === volume)
     .map(({ localVolume }) => locks.get(localVolume ?? ''))
+    .filter((lock) => !lock?.spares?.includes(task.serviceId))
     .find((lock) => lock?.stopsTasksOn?.some((id) => task.nodeId === undefined || id === task.nodeId));
 }

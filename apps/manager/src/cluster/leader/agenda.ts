@@ -245,7 +245,7 @@ export class Agenda {
     for (const { before, after } of volumeLocks.changesIn({ changes }))
       if (
         before?.stopsTasksOn?.join() !== after?.stopsTasksOn?.join() ||
-        before?.sparesWriters !== after?.sparesWriters
+        before?.spares?.join() !== after?.spares?.join()
       )
         this.#noteAll(view);
   }

@@ -12,8 +12,6 @@ import {
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 
-export const shutDownMessage = 'the machine has shut down';
-
 /** Facts that a node reports when its session begins. */
 export interface NodeRegistration {
   description: NodeDescription;
@@ -167,7 +165,7 @@ function observedStatus(
     stopping !== undefined &&
     (observation?.left || (!observation?.connected && node.status.state === 'down'))
   )
-    return status('down', isExpectedBack ? 'the machine is rebooting' : shutDownMessage);
+    return status('down', isExpectedBack ? 'the machine is rebooting' : 'the machine has shut down');
   if (observation?.left) return status('down', 'the node has left the cluster');
   if (observation?.connected) {
     if (stopping !== undefined) return status('ready', 'the machine is shutting down');

@@ -460,7 +460,10 @@ describe('the automatic failover of a database on n1', () => {
 
   const obstacles: Record<string, [change: () => void, finding: string]> = {
     'the label is removed': [() => cluster.deploy({ 'enxame.standby': '10s' }), ''],
-    "the standby's node is down": [() => cluster.kill('n2'), 'node n2 is down'],
+    "the standby's node is down, like all others": [
+      () => ['n2', 'n3', 'n4'].forEach((node) => cluster.kill(node)),
+      'node n2 is down',
+    ],
     "the standby's node is paused, like all others": [
       () => ['n2', 'n3', 'n4'].forEach((node) => cluster.setAvailability(node, 'pause')),
       'is on n2, where the services cannot run: it takes no tasks',

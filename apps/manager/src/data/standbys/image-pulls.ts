@@ -3,7 +3,7 @@ import { describeError, type ClusterStore } from '#libs/model';
 import type { NodeReference } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../timing/clock.js';
-import type { NodeVolumes } from '../volumes/node-volumes.js';
+import { NodeSilence, type NodeVolumes } from '../volumes/node-volumes.js';
 import { imageErrorLine, imageOf } from './image-errors.js';
 import type { VolumeGroup } from './volume-groups.js';
 
@@ -25,7 +25,7 @@ export const revisionsOf = ({ services }: VolumeGroup): string =>
 const linesOf = (missing: ReadonlyMap<string, string>): string | undefined =>
   Array.from(missing, ([image, error]) => imageErrorLine(image, error)).join('\n') || undefined;
 
-/** Returns the standby's `imageError`. Meanwhile, `missing` has a reason for each image that is not there. */
+/** Returns the standby's `imageError`, or throws if the node is silent. Meanwhile, `missing` has a reason for each image that is not there. */
 export async function pullImages(
   { store, nodes }: Dependencies,
   {
@@ -42,7 +42,10 @@ export async function pullImages(
     missing.set(image, 'it is still being pulled');
     await nodes.ask({ node, method: 'POST', path: '/standby/image', body, signal }).then(
       () => missing.delete(image),
-      (error: unknown) => missing.set(image, describeError(error)),
+      (error: unknown) => {
+        if (error instanceof NodeSilence && !signal.aborted) throw error;
+        missing.set(image, describeError(error));
+      },
     );
     cancelled.throwIfAborted();
   }
@@ -66,7 +69,7 @@ interface OpenPull {
   beganAtMs: number;
   missing: Map<string, string>;
   controller: AbortController;
-  ended: Promise<boolean>;
+  ended: Promise<'answered' | 'silent'>;
 }
 
 /** A slow pull outlives the job that began it, so that the standby's rounds go on. */
@@ -92,15 +95,16 @@ export class OpenPulls {
   async join(
     { standbyId, group, to }: { standbyId: string; group: VolumeGroup; to: NodeReference },
     signal: AbortSignal,
-  ): Promise<{ imageError: string | undefined } | undefined> {
+  ): Promise<{ imageError?: string | undefined; isSilent?: true } | undefined> {
     if (this.#open.get(standbyId)?.revisions !== revisionsOf(group)) {
       this.delete(standbyId);
       this.#open.set(standbyId, this.#begin(group, to));
     }
     const { ended, missing, beganAtMs } = this.#open.get(standbyId)!;
-    const hasEnded = await Promise.race([ended, sleep(turnMs, false, { signal, ref: false })]);
-    if (hasEnded) this.#open.delete(standbyId);
-    return hasEnded || this.#deps.steadyClock.nowMs() - beganAtMs > patienceMs
+    const end = await Promise.race([ended, sleep(turnMs, undefined, { signal, ref: false })]);
+    if (end) this.#open.delete(standbyId);
+    if (end === 'silent') return { isSilent: true };
+    return end || this.#deps.steadyClock.nowMs() - beganAtMs > patienceMs
       ? { imageError: linesOf(missing) }
       : undefined;
   }
@@ -108,8 +112,8 @@ export class OpenPulls {
   #begin(group: VolumeGroup, node: NodeReference): OpenPull {
     const [missing, controller] = [new Map<string, string>(), new AbortController()];
     const ended = pullImages(this.#deps, { ...group, node, signal: controller.signal }, missing).then(
-      () => true,
-      () => false,
+      () => 'answered' as const,
+      () => 'silent' as const,
     );
     return {
       revisions: revisionsOf(group),

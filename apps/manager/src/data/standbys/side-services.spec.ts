@@ -1,9 +1,11 @@
 import type { NodeId, ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
-import { shutDownMessage } from '../../cluster/sessions/node-states.js';
 import { volumeSetsOf } from '../volume-backups/backup-sources.js';
+import { failure } from '../volumes/node-volumes.js';
 import { CopyChecker } from './copy-checker.js';
 import { latestPromotionOf, planPromotion } from './promotion-rules.js';
+import { sharedStandbyRule } from './standby-rule.js';
+import { hasWriterOn } from './stop-order.js';
 import { StandbyWorld, takenPort } from './testing/standby-world.js';
 
 describe('a database on n1 with an automatic failover', () => {
@@ -231,11 +233,8 @@ describe('a database on n1 with an automatic failover', () => {
     expect(cluster.lacksImages).to.equal(false);
   });
 
-  it('moves its standby from a machine that has shut down', async () => {
+  it('moves its standby at once from a node that is lost', async () => {
     cluster.kill('n2');
-    cluster.world.patchNode('n2' as NodeId, {
-      status: { state: 'down', message: shutDownMessage, address: '' },
-    });
     await cluster.runFor(30_000);
     expect(cluster.standby).to.equal('n3');
   });
@@ -253,6 +252,73 @@ describe('a database on n1 with an automatic failover', () => {
     expect(latestPromotionOf(view(), 'rows')?.doubt).to.contain('may be damaged');
   });
 
+  for (const kept of [[], [{ Type: 'volume' as const, Source: 'rows', Target: '/old' }]])
+    it(`is not rolled back past an unproven version that writes to a new volume, beside ${kept.length} old`, () => {
+      for (const Image of ['demo:2', 'demo:bad']) {
+        const { id, spec } = structuredClone(view().serviceByName('db')!);
+        spec.TaskTemplate.ContainerSpec = {
+          Image,
+          Mounts: [{ Type: 'volume', Source: 'next', Target: '/rows' }, ...kept],
+        };
+        cluster.world.updateService(id, { ...spec, UpdateConfig: { Monitor: 600e9 } });
+        cluster.world.runFor(20_000);
+      }
+      expect(view().serviceByName('db')!.previousSpec!.TaskTemplate.ContainerSpec!.Image).to.equal('demo:2');
+    });
+
+  it('lets a reader with data of its own finish in a shutdown', async () => {
+    await add('reader', ['rows'], '!=n4');
+    for (const name of ['db', 'web']) cluster.world.removeService(view().serviceByName(name)!.id);
+    cluster.world.runFor(5_000);
+    const isSpared = () => hasWriterOn(view(), ['rows'], { id: 'n1' as NodeId, hostname: 'n1' });
+    expect(isSpared()).to.equal(false);
+    const { id, status } = view().tasksOfService(view().serviceByName('reader')!.id)[0]!;
+    cluster.world.commit([
+      {
+        op: 'patch',
+        table: 'tasks',
+        id,
+        fields: { status: { ...status, container: { ...status.container!, hasAnonymousVolumes: true } } },
+      },
+    ]);
+    expect(isSpared()).to.equal(true);
+  });
+
+  it('warns of another writer with a long grace period', () => {
+    const { spec } = structuredClone(view().serviceByName('web')!);
+    const warnings = () => [...sharedStandbyRule({ view: view(), spec } as never)].join();
+    expect(warnings()).to.equal('');
+    spec.TaskTemplate.ContainerSpec!.StopGracePeriod = 120e9;
+    expect(warnings()).to.contain('db stays down until service web has stopped, which may take 2m');
+  });
+
+  for (const [mistake, make] of Object.entries(mistakes))
+    it(`runs after a promotion, if an update with a wrong ${mistake} was forced again after the loss`, async () => {
+      const { id, spec } = structuredClone(view().serviceByName('db')!);
+      spec.Labels!['enxame.failover'] = 'manual';
+      make(spec.TaskTemplate);
+      cluster.world.updateService(id, spec);
+      await cluster.runFor(20_000);
+      cluster.kill('n1');
+      cluster.world.updateService(id, { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: 1 } });
+      await cluster.runFor(20_000);
+      cluster.promote({ acceptsLoss: true, isOldNodeOff: true });
+      await cluster.runFor(30_000);
+      expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    });
+
+  it('fails over although a request for its image has timed out', async () => {
+    cluster.disturb = (step) => {
+      if (step === 'before image')
+        throw failure({ id: 'n2' as NodeId, hostname: 'n2' }, new Error('no response'));
+    };
+    cluster.deploy({ 'enxame.standby': '10s', 'enxame.failover': 'auto' }, ['node.hostname!=n4']);
+    await cluster.runFor(30_000);
+    cluster.kill('n1');
+    await cluster.runFor(90_000);
+    expect(cluster.home).to.equal('n2');
+  });
+
   it('gets its rounds while a pull hangs', async () => {
     cluster.isRegistrySilent = true;
     cluster.deploy({ 'enxame.standby': '10s' }, ['node.hostname!=n4']);
@@ -266,8 +332,12 @@ describe('a database on n1 with an automatic failover', () => {
     expect(cluster.findings.join()).to.contain('still being pulled');
   }).timeout(20_000);
 
-  it('stops a reader before the database in a handover', async () => {
+  it('stops after the other services in a handover', async () => {
     await add('reader', ['rows'], '!=n4');
+    const { id, spec } = structuredClone(view().serviceByName('reader')!);
+    spec.TaskTemplate.ContainerSpec!.StopGracePeriod = 90e9;
+    cluster.world.updateService(id, spec);
+    await cluster.runFor(20_000);
     const seen = new Set<string>();
     cluster.disturb = () =>
       void seen.add(
@@ -280,7 +350,7 @@ describe('a database on n1 with an automatic failover', () => {
       );
     cluster.promote();
     await cluster.runFor(60_000);
-    expect([...seen]).to.deep.equal(['db,reader,web', 'db,web', '']);
+    expect([...seen]).to.deep.equal(['db,reader,web', 'db,web', 'db', '']);
   });
 
   it('runs after a drain, although its update waited for a volume elsewhere', async () => {

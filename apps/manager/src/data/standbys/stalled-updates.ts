@@ -1,26 +1,55 @@
 /** While an update cannot start, the standby protects the earlier version, and a takeover goes back to it. Pure. */
-import { isTerminal, type ClusterView, type Node, type Service } from '#libs/model';
-import { latestRollout, resolveNode, servingVersionOf, type Standby } from '#libs/orchestrator';
+import {
+  isTerminal,
+  shownTaskSpec,
+  type ClusterView,
+  type Node,
+  type Revision,
+  type Service,
+} from '#libs/model';
+import { canonical, latestRollout, resolveNode, servingVersionOf, type Standby } from '#libs/orchestrator';
 import { missingImagesOf } from './image-errors.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { formerHomesOf, homesOf, isStraddling } from './stray-volumes.js';
 
-/** An update from after the loss of the home is the user's answer to that loss, and stands. */
+/** The wanted revision, and those since the serving one that it only repeats with `--force`. */
+function attemptsOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  serving: Readonly<Service>,
+): Readonly<Revision>[] {
+  const keyOf = (template: Revision['taskTemplate']): string =>
+    canonical({ ...shownTaskSpec(template), ForceUpdate: 0 });
+  const since = view.revisions.get(serving.revisionId)!.version;
+  return view
+    .revisionsOfService(service.id)
+    .filter(
+      ({ id, version, taskTemplate }) =>
+        id === service.revisionId ||
+        (version > since && keyOf(taskTemplate) === keyOf(service.spec.TaskTemplate)),
+    );
+}
+
+/** An update from after the loss of the home is the user's answer to that loss, and stands. `--force` only tries again. */
 function wayBackOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> | undefined {
   const serving = servingVersionOf(view, service);
+  if (serving === undefined) return undefined;
+  if ((service.spec.TaskTemplate.ForceUpdate ?? 0) > (serving.spec.TaskTemplate.ForceUpdate ?? 0))
+    return serving;
   const updatedAt = view.revisions.get(service.revisionId)?.version ?? Infinity;
   const wasLost = (id: string): boolean => {
     const home = view.nodes.get(id);
     return home?.status.state === 'down' && home.version < updatedAt;
   };
-  return serving && !formerHomesOf(view, service).some(wasLost) ? serving : undefined;
+  return formerHomesOf(view, service).some(wasLost) ? undefined : serving;
 }
 
 /** The version that needs a standby: the earlier one, if the update has failed, wants data elsewhere, or no other node could start it either. */
 export function protectedVersionOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
   const serving = wayBackOf(view, service);
   if (serving === undefined) return service;
-  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const attempts = attemptsOf(view, service, serving).map(({ id }) => id);
+  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => attempts.includes(revisionId));
   const homes = formerHomesOf(view, service);
   const isStalled =
     latestRollout(view, service).stage === 'paused' ||

@@ -44,16 +44,8 @@ import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, type Promoted } from './promotion-rules.js';
 import { obstacleOf, sparesMainServices } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
-import {
-  groupsOf,
-  hasReader,
-  hasWriterOn,
-  mainServicesOf,
-  overlap,
-  sourceOf,
-  usersOf,
-  type VolumeGroup,
-} from './volume-groups.js';
+import { hasWriterOn, sparedByStep } from './stop-order.js';
+import { groupsOf, mainServicesOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
 export interface JobDependencies {
   store: ClusterStore;
@@ -206,7 +198,9 @@ export class StandbyJobs {
     const { imageError } = outcome;
     // A node that does not answer has said nothing about its images.
     const isSilent =
-      imageError !== undefined && !(await nodes.facts(job.to, job.standbyId, signal).catch(() => undefined));
+      outcome.isSilent ||
+      (imageError !== undefined &&
+        !(await nodes.facts(job.to, job.standbyId, signal).catch(() => undefined)));
     if (!isSilent && imageError !== this.#rowOf(job).imageError)
       await this.#write(job, signal, (row) => [standbys.patch(row, { imageError })]);
     if (this.#openPulls.has(job.standbyId)) return;
@@ -344,8 +338,8 @@ export class StandbyJobs {
           return this.#killUsers(job, group.volumes, signal);
         if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
       };
-      // The database must not be down for a reader's grace period.
-      if (!isUrgent && hasReader(group)) await lock.stopTasks([from, to], keepUp, { sparesWriters: true });
+      for (const spares of isUrgent ? [] : sparedByStep(group))
+        await lock.stopTasks([from, to], keepUp, { spares });
       await lock.stopTasks([from, to], keepUp);
       await this.#stops.attempt(job.standbyId, async () => {
         if (diskFault) await this.#killUsers(job, group.volumes, signal);

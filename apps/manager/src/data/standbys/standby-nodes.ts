@@ -10,7 +10,6 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
-import { shutDownMessage } from '../../cluster/sessions/node-states.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { groupsIn, isUp, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
 
@@ -90,8 +89,13 @@ export function whyUnfit(
   const node = reference && resolveNode(view, reference);
   if (node === undefined) return 'it has left the cluster';
   if (node.id === home.id) return 'it is now the home of the volume';
-  if (node.status.stopping === 'poweroff' || node.status.message === shutDownMessage)
-    return 'it is switched off';
+  // If the node is back before the new copy is whole, it keeps the standby.
+  const isGone =
+    node.status.stopping === 'poweroff' ||
+    (node.status.state === 'down' && node.status.stopping === undefined);
+  const isSpare = (each: Readonly<Node>): boolean =>
+    each.id !== home.id && takesTasks(each) && !whyUnsuitable(view, mainServicesOf(view, group), each);
+  if (isGone && [...view.nodes.all()].some(isSpare)) return 'it is down';
   // A former home has no copy that could be promoted yet, so it is awaited only if it reboots.
   const atMs = (copy ?? (node.status.stopping === 'reboot' ? handedOver : undefined))?.atMs ?? -Infinity;
   if (node.status.state === 'down' && nowMs > atMs + group.intervalMs + absenceMsMax) return 'it is down';

@@ -21,6 +21,7 @@ import {
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, slowFailoverMs, whyNoLeases } from './failover-rules.js';
+import { graceMsOf, hasWritableMount } from './stop-order.js';
 import {
   forbidsFailover,
   groupsOf,
@@ -31,6 +32,8 @@ import {
 } from './volume-groups.js';
 
 const label = serviceLabels.standby.intervalMs;
+/** Longer than a failover takes. */
+const longGraceMs = 40_000;
 const asks = (spec: ServiceSpec): boolean => settingsOf(spec).standby.intervalMs !== undefined;
 
 export function* standbyRule({ view, spec, before }: RuleInput): Objections {
@@ -111,11 +114,18 @@ function groupWith({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): ServiceSpe
   return [spec, ...[...others].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))];
 }
 
-/** Services that share volumes have one standby, so this warns if one of them asks for none. */
+/** Services that share volumes have one standby, so this warns if one of them asks for none, or may hold up the others. */
 export function* sharedStandbyRule({ view, spec }: RuleInput): Objections {
   if (!label.isSetOn(spec) && labelledServices(view.services).length === 0) return;
   if (isPerNode(spec)) return;
   const group = groupWith({ view, spec });
+  for (const slow of group.filter((each) => graceMsOf(each) > longGraceMs)) {
+    const held = group.find((each) => each !== slow && asks(each));
+    const known = view.serviceByName(slow.Name);
+    const maySave = hasWritableMount(slow.TaskTemplate) || (known && usesAnonymousVolumes(view, known.id));
+    if (held !== undefined && maySave && [slow, held].includes(spec))
+      yield `if its machine shuts down, ${held.Name} stays down until service ${slow.Name} has stopped, which may take ${formatDuration(graceMsOf(slow))}. Make sure that it exits on its stop signal, or shorten its grace period`;
+  }
   const [asker, off] = [group.find(asks), group.find((each) => label.isSetOn(each) && !asks(each))];
   if (asker !== undefined && off !== undefined)
     yield `${label.name}=off has no effect on service ${off.Name}, because it shares a standby with ${asker.Name}. Its volumes are still copied, and it moves with them`;

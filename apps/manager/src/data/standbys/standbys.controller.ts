@@ -238,6 +238,15 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
             .map(({ spec }) => updateRules(spec.UpdateConfig).monitorMs),
         ),
       ) || undefined,
+    failedTasks: services.flatMap(({ id, spec }) =>
+      view
+        .tasksOfService(id)
+        .filter(
+          ({ nodeId, status, version }) =>
+            nodeId === to.id && status.state === 'failed' && version > (promotion.startIndex ?? Infinity),
+        )
+        .map((task) => `task ${taskNameOf(spec.Name, task)} failed: ${task.status.error}`),
+    ),
     waitingTasks: [...waitingTasks, ...abandonedTasks(view, services)],
     runningTasks: services
       .flatMap(({ id }) => view.tasksOfService(id))

@@ -89,6 +89,11 @@ export class PromotionDto {
   waitingTasks!: WaitingTaskDto[];
   @Field(['string'], { optional: true, description: 'The IDs of the tasks that run on the volumes' })
   runningTasks?: string[];
+  @Field(['string'], {
+    optional: true,
+    description: 'The tasks that have crashed on the new home, each with its error',
+  })
+  failedTasks?: string[];
   @Field('integer', {
     optional: true,
     description: 'How long they must run, which is the longest monitor time of their services',

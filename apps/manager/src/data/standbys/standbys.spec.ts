@@ -447,6 +447,8 @@ describe('the standby of a database on n1', () => {
   });
 
   it('waits for a node that reboots, and replaces one that stays down', async () => {
+    const { id, status } = cluster.world.view.nodes.get('n2')!;
+    cluster.world.patchNode(id, { status: { ...status, stopping: 'reboot' } });
     cluster.kill('n2');
     await cluster.runFor(200_000);
     expect([cluster.standby, cluster.findings.join()]).to.deep.equal([

@@ -13,7 +13,6 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import {
-  dataMountsOf,
   dataNodesOf,
   distinctNodes,
   droppedVolumesOf,
@@ -90,20 +89,6 @@ export function mainServicesOf(
   const askers = services.filter((service) => standbyIntervalOf(service) < Infinity);
   return askers.some((service) => main.includes(service)) ? main : [...new Set([...askers, ...main])];
 }
-
-export const hasReader = ({ services, volumes }: VolumeGroup): boolean =>
-  services.some(({ spec }) => !volumes.some((name) => fixedVolumesOf(spec.TaskTemplate).get(name)));
-
-export const hasWriterOn = (view: ClusterView, volumes: readonly string[], { id }: NodeReference): boolean =>
-  view
-    .tasksOfNode(id)
-    .some(
-      (task) =>
-        !isTerminal(task.status.state) &&
-        dataMountsOf(view, task).some(
-          ({ isWritable, localVolume = '' }) => isWritable && volumes.includes(localVolume),
-        ),
-    );
 
 export function groupsOf(view: ClusterView): VolumeGroup[] {
   const groups: VolumeGroup[] = [];

@@ -187,6 +187,9 @@ export class NodeVolumes {
 /** An error that a node has reported, as opposed to a failure to reach the node. */
 class NodeRefusal extends EnxameError {}
 
+/** The node has given no answer, so nothing is known about what was asked. */
+export class NodeSilence extends EnxameError {}
+
 /** These codes are not passed on, because the client would conclude that its own token or manager is at fault. */
 const codesOfCaller: readonly unknown[] = ['unauthorized', 'forbidden', 'not-manager'];
 
@@ -199,10 +202,10 @@ export function refusalOf(message: string, code: unknown): Error {
 export function failure({ hostname }: NodeReference, error: unknown): EnxameError {
   const reason = typeof error === 'string' ? error : describeError(error);
   const words = reason === 'aborted' ? 'the connection was lost' : reason;
-  return new EnxameError(
-    error instanceof NodeRefusal ? error.code : 'unavailable',
-    `node ${hostname}: ${words}`,
-  );
+  const message = `node ${hostname}: ${words}`;
+  return error instanceof NodeRefusal
+    ? new EnxameError(error.code, message)
+    : new NodeSilence('unavailable', message);
 }
 
 /** Returns the first non-empty line. A node that fails early sends it while the request is still being written. */

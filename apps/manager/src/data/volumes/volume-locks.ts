@@ -94,7 +94,7 @@ export interface HeldLock {
   stopTasks(
     nodes: readonly NodeReference[],
     meanwhile?: () => Promise<void>,
-    options?: Pick<VolumeLock, 'sparesWriters'>,
+    options?: Pick<VolumeLock, 'spares'>,
   ): Promise<void>;
   /** Stores the changes, unless the lock has been lost. */
   finish(plan: () => Change[]): Promise<void>;
@@ -179,7 +179,7 @@ export class VolumeLocks {
       const moved = volumes.find((name) => operationOn(this.store.view(), name) === 'move');
       if (moved !== undefined && operation !== 'move') throw busy({ volume: moved, operation: 'move' });
       const write = (
-        fields: Pick<VolumeLock, 'stopsTasksOn' | 'sparesWriters'>,
+        fields: Pick<VolumeLock, 'stopsTasksOn' | 'spares'>,
         plan = (): Change[] => [],
       ): Promise<void> =>
         proposeInSequence(this.store, () => {
@@ -187,11 +187,11 @@ export class VolumeLocks {
             throw new EnxameError('conflict', 'the volumes are no longer locked');
           return [...own().map((row) => volumeLocks.patch(row, fields)), ...plan()];
         });
-      const stopTasks: HeldLock['stopTasks'] = async (nodes, meanwhile, { sparesWriters } = {}) => {
+      const stopTasks: HeldLock['stopTasks'] = async (nodes, meanwhile, { spares } = {}) => {
         const locations = volumes.flatMap((name) => locationsOfVolume(this.store.view(), name));
         const standIns = locations.flatMap(({ standIn }) => standIn ?? []);
         const stopsTasksOn = [...new Set([...nodes, ...standIns].map(({ id }) => id))];
-        await write({ stopsTasksOn, sparesWriters });
+        await write({ stopsTasksOn, spares });
         while (volumes.some((name) => this.#hasTasksToStop(name, stopsTasksOn))) {
           await meanwhile?.();
           await sleep(pollMs, undefined, { signal });
