@@ -27,8 +27,9 @@ export function planFailure(
   // Nothing is wrong with the standby, so its next round must not wait when the home is back.
   if (error.endsWith(awaitedReboot)) return changes;
   // The node has promoted the copy, but the leader could not record that. Discard the standby, because the tasks may
-  // have written more to the source since.
-  if (error.endsWith(promotedAlready) && (kind === 'round' || kind === 'handover'))
+  // have written more to the source since. A home that shuts down has no time for another, and a failover can use this one.
+  const isLeaving = view.nodes.get(from?.id ?? '')?.status.stopping !== undefined;
+  if (error.endsWith(promotedAlready) && !isLeaving && (kind === 'round' || kind === 'handover'))
     return [...changes, discard(row)];
   // The old node's volumes are gone or in use, and cannot become the copy. The first round then copies everything.
   if (kind === 'take-over' && code !== 'unavailable')

@@ -1,4 +1,5 @@
 import type { NodeId, ServiceSpec } from '#libs/model';
+import { standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { volumeSetsOf } from '../volume-backups/backup-sources.js';
 import { failure } from '../volumes/node-volumes.js';
@@ -317,6 +318,24 @@ describe('a database on n1 with an automatic failover', () => {
     cluster.kill('n1');
     await cluster.runFor(90_000);
     expect(cluster.home).to.equal('n2');
+  });
+
+  it("fails over if the leader is lost in the last step of a shutdown's handover", async () => {
+    cluster.disturb = (step) => {
+      if (step !== 'after promote') return;
+      cluster.loseLeader();
+      cluster.disturb = () => undefined;
+    };
+    cluster.world.patchNode('n1' as NodeId, {
+      status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
+    });
+    const rows = () => Array.from(standbys.rows(view()).all(), ({ id }) => id);
+    const before = rows();
+    await cluster.runFor(60_000);
+    expect([cluster.home, rows()]).to.deep.equal(['n1', before]);
+    cluster.kill('n1');
+    await cluster.runFor(90_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
   });
 
   it('gets its rounds while a pull hangs', async () => {
