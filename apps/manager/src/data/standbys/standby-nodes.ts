@@ -93,9 +93,7 @@ export function whyUnfit(
   const isGone =
     node.status.stopping === 'poweroff' ||
     (node.status.state === 'down' && node.status.stopping === undefined);
-  const isSpare = (each: Readonly<Node>): boolean =>
-    each.id !== home.id && takesTasks(each) && !whyUnsuitable(view, mainServicesOf(view, group), each);
-  if (isGone && [...view.nodes.all()].some(isSpare)) return 'it is down';
+  if (isGone && hasSpareNode(view, mainServicesOf(view, group), home)) return 'it is down';
   // A former home has no copy that could be promoted yet, so it is awaited only if it reboots.
   const atMs = (copy ?? (node.status.stopping === 'reboot' ? handedOver : undefined))?.atMs ?? -Infinity;
   if (node.status.state === 'down' && nowMs > atMs + group.intervalMs + absenceMsMax) return 'it is down';
