@@ -2,14 +2,14 @@
  * A version becomes stable when its rollout succeeds, but its deployment judges it for longer and by more rules. If the
  * deployment then finds fault with it, the version before it becomes the stable one again. Pure.
  */
-import type { ClusterView, Service } from '#libs/model';
+import type { ClusterView, Service, ServiceSpec } from '#libs/model';
 import { latestRollout, refutation, refutationOf, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { doubtAbout } from './final-verdict.js';
 import { servedBefore } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
-import { isSameSpec } from './stack-content.js';
+import { differencesOf, isSameSpec, runsOnce } from './stack-content.js';
 import type { Transaction } from './transaction.js';
 
 /** Why the step's service does not serve its clients, if that is what the deployment holds against it. */
@@ -59,6 +59,22 @@ export function isUnreleased(view: ClusterView, stack: string, service: Readonly
     refutationOf(view, service) !== undefined ||
     history.slice(at + 1).some(({ steps }) => steps.some((step) => step.objectId === id && step.hasWritten))
   );
+}
+
+/** True if an unsuccessful deployment's new image runs in one service, and another still has the image that it was to replace. */
+export function isHalfReleased(view: ClusterView, stack: string): boolean {
+  const history = historyOf(view, stack);
+  const [released, latest] = [history.findLast(({ state }) => state === 'succeeded'), history.at(-1)];
+  if (released === undefined || latest?.kind !== 'deploy') return false;
+  const isSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
+    !differencesOf(view, a, b).some(({ field }) => field === 'image');
+  const sides = latest.content.services.flatMap(({ spec }) => {
+    const live = view.serviceByName(spec.Name)?.spec;
+    const old = released.content.services.find((each) => each.spec.Name === spec.Name)?.spec;
+    if (!live || !old || runsOnce(view, spec) || isSameImage(old, spec)) return [];
+    return isSameImage(live, spec) ? 'new' : isSameImage(live, old) ? 'old' : [];
+  });
+  return new Set(sides).size > 1;
 }
 
 /** True if the deployment repeats an unsuccessful one, whose changes are still live. */

@@ -226,15 +226,20 @@ describe('a release whose back end goes live before its site', () => {
       expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ number: 3, state: 'failed' });
     });
 
-  it('is not recorded as a success because a service was scaled after its failure', () => {
-    start('manual');
-    expect(play(release(2, 'manual'), 'run 140')).to.contain('Deployment 2 of shop failed');
-    const { id, spec } = stage.world.view.serviceByName('shop_api')!;
-    stage.world.updateService(id, { ...spec, Mode: { Replicated: { Replicas: 4 } } });
-    play('run 30', `${release(2, 'manual')} on-failure=rollback`, 'run 180');
-    expect(historyOf(stage.world.view, 'shop').map(({ kind }) => kind)).to.not.include('existing');
-    expect(play('show')).to.contain('api: demo:1 running');
-  });
+  for (const change of ['replicas', 'limits'])
+    it(`is not recorded as a success because ${change} were changed after its failure`, () => {
+      start('manual');
+      expect(play(release(2, 'manual'), 'run 140')).to.contain('Deployment 2 of shop failed');
+      const { id, spec } = stage.world.view.serviceByName('shop_api')!;
+      const TaskTemplate = { ...spec.TaskTemplate, Resources: { Limits: { Pids: 500 } } };
+      stage.world.updateService(id, {
+        ...spec,
+        ...(change === 'limits' ? { TaskTemplate } : { Mode: { Replicated: { Replicas: 4 } } }),
+      });
+      play('run 30', `${release(2, 'manual')} on-failure=rollback`, 'run 180');
+      expect(historyOf(stage.world.view, 'shop').map(({ kind }) => kind)).to.not.include('existing');
+      expect(play('show')).to.contain('api: demo:1 running');
+    });
 
   it('goes on if a service that waits for its turn gets a label', () => {
     start('manual');

@@ -38,7 +38,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
-import { isUnreleased } from './failed-versions.js';
+import { isHalfReleased, isUnreleased } from './failed-versions.js';
 import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
@@ -242,7 +242,10 @@ function recordExisting(
   const tested = restored.filter(
     (service) => isSettled && isOnTrial(service) && stableVersion(view, service),
   );
-  if (!restored.every((service) => tested.includes(service) || isUp(view, service)))
+  if (
+    isHalfReleased(view, stack) ||
+    !restored.every((service) => tested.includes(service) || isUp(view, service))
+  )
     return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];
   const content = withRunningImages(view, withLateCompletions(view, contentOf(view, stack)));
   const proven = content.services.map((each) =>
