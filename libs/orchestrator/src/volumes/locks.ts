@@ -12,6 +12,7 @@ import {
 } from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
 import { protectionFeature } from './backup-records.js';
+import type { StandbyCopy } from './standbys.js';
 import { isActiveMove, volumeMoves, type VolumeMove } from './tables.js';
 
 export const transfersFeature = 'volume-transfers';
@@ -41,6 +42,10 @@ export interface VolumeLock extends ObjectMeta {
   stopsTasksOn?: NodeId[];
   /** The services whose tasks run on for now. */
   spares?: ServiceId[] | undefined;
+  /** A request with the same key takes the lock over as it is, so that the tasks stay stopped. */
+  resumeKey?: string | undefined;
+  /** Set once a handover has sent everything. It is true only for as long as this lock keeps the tasks stopped. */
+  lastRound?: StandbyCopy;
 }
 
 export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock`, isStatus: true });

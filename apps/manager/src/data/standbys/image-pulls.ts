@@ -17,7 +17,7 @@ const pullMsMax = 600_000;
 const answerMs = 10_000;
 const turnMs = 1_000;
 /** After this time, an image that is still being pulled counts as missing. */
-const patienceMs = 120_000;
+const patienceMs = 30_000;
 
 export const revisionsOf = ({ services }: VolumeGroup): string =>
   services.map(({ revisionId }) => revisionId).join();

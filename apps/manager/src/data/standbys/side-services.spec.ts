@@ -345,10 +345,7 @@ describe('a database on n1 with an automatic failover', () => {
     cluster.world.runFor(60_000);
     expect(cluster.findings.join()).to.contain('is late');
     await cluster.runFor(1);
-    expect(cluster.findings).to.deep.equal([]);
-    cluster.world.runFor(120_000);
-    await cluster.runFor(1);
-    expect(cluster.findings.join()).to.contain('still being pulled');
+    expect(cluster.findings.join()).to.contain('still being pulled').and.not.contain('is late');
   }).timeout(20_000);
 
   it('stops after the other services in a handover', async () => {

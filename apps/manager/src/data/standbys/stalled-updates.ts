@@ -34,14 +34,17 @@ function attemptsOf(
 function wayBackOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> | undefined {
   const serving = servingVersionOf(view, service);
   if (serving === undefined) return undefined;
-  if ((service.spec.TaskTemplate.ForceUpdate ?? 0) > (serving.spec.TaskTemplate.ForceUpdate ?? 0))
-    return serving;
+  const [former, wanted] = [formerHomesOf(view, service), homesOf(view, service)];
+  const isForced =
+    (service.spec.TaskTemplate.ForceUpdate ?? 0) > (serving.spec.TaskTemplate.ForceUpdate ?? 0);
+  const leavesHome = wanted.length > 0 && !wanted.some((id) => former.includes(id));
+  if (isForced && !leavesHome) return serving;
   const updatedAt = view.revisions.get(service.revisionId)?.version ?? Infinity;
   const wasLost = (id: string): boolean => {
     const home = view.nodes.get(id);
     return home?.status.state === 'down' && home.version < updatedAt;
   };
-  return formerHomesOf(view, service).some(wasLost) ? undefined : serving;
+  return former.some(wasLost) ? undefined : serving;
 }
 
 /** The version that needs a standby: the earlier one, if the update has failed, wants data elsewhere, or no other node could start it either. */

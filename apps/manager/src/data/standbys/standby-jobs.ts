@@ -25,17 +25,17 @@ import {
 } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import type { Clock } from '../../timing/clock.js';
-import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
-import type { HeldLock, VolumeLocks } from '../volumes/volume-locks.js';
-import { disownAnonymousVolumes, sendAnonymousVolumes } from './anonymous-volumes.js';
+import type { HeldLock, LockRequest, VolumeLocks } from '../volumes/volume-locks.js';
+import { disownAnonymousVolumes } from './anonymous-volumes.js';
 import { chooseNode } from './choose-node.js';
 import { latestBackupAtMs, type CopyAges } from './copy-ages.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import { diskLoss, isDiskLoss } from './failed-disks.js';
 import { FailedStops } from './failed-stops.js';
 import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
-import { lacksImage, OpenPulls, pullImages, revisionsOf } from './image-pulls.js';
+import { handOver, resumptionOf, type Round, type RoundKind } from './handover.js';
+import { lacksImage, OpenPulls, revisionsOf } from './image-pulls.js';
 import { planFailure } from './job-failures.js';
 import { keepDropped, keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
@@ -44,8 +44,7 @@ import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, type Promoted } from './promotion-rules.js';
 import { obstacleOf, sparesMainServices } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
-import { hasWriterOn, sparedByStep } from './stop-order.js';
-import { groupsOf, mainServicesOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
 export interface JobDependencies {
   store: ClusterStore;
@@ -63,10 +62,7 @@ export interface JobDependencies {
 }
 
 type JobOf<Kind> = Extract<Job, { kind: Kind }>;
-type Round = Extract<Job, { group: unknown; to: unknown }>;
 type NodeJob = Extract<Job, { from?: undefined; to: unknown }>;
-/** In a `thorough` round, both nodes read all files. The `last` one follows the stop of the tasks. */
-type RoundKind = 'usual' | 'thorough' | 'last';
 
 const pollMs = 50;
 const leaseCheckMs = 5_000;
@@ -76,8 +72,6 @@ const releaseRetryMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
 const imageLookMs = 10_000;
-/** How long a reader may outlive the writers on a machine that shuts down. */
-const readerGraceMs = 5_000;
 const imageRetryMs = 60_000;
 const silentRetryMs = 10_000;
 /**
@@ -290,64 +284,24 @@ export class StandbyJobs {
     };
   }
 
-  /**
-   * Promotes the standby without losing data. The tasks are stopped only while the last changes are sent. After a
-   * failure at any step, they start again on the old node.
-   */
   #handOver(job: Round, cancelled: AbortSignal): Promise<void> {
-    const { store, nodes, steadyClock } = this.#deps;
-    const { group, from, to } = job;
-    return this.#hold(group.volumes, cancelled, async (lock) => {
-      const { signal } = lock;
-      let sentAtMs = 0;
-      const catchUp = async (kind: RoundKind = 'usual'): Promise<void> => {
-        const copy = await this.#sendRound(job, kind, signal);
-        await this.#write(job, signal, (row) => [standbys.patch(row, { copy })]);
-        sentAtMs = steadyClock.nowMs();
-      };
-      const isShuttingDown = (): boolean => store.view().nodes.get(from.id)?.status.stopping !== undefined;
-      // Even if the handover is refused, this copy may be all that is left of a machine that shuts down.
-      const sendsFirst = isShuttingDown();
-      const { cause, isReturn, diskFault } = promotions.rows(store.view()).get(job.standbyId) ?? {};
-      if (sendsFirst) await catchUp();
-      else if (
-        cause === 'drain' ||
-        isReturn ||
-        (group.maxLossMs !== undefined && this.#rowOf(job).copy?.readOnlyVolume)
-      )
-        this.#stops.requireTurn(job.standbyId);
-      // On a failed disk the services are down already, so other containers are killed rather than waited for.
-      for (const node of diskFault ? [to] : [from, to])
-        for (const name of group.volumes)
-          checkOnlyTasksUse(node, (await nodes.facts(node, name, signal)).volume, group.services);
-      const isUrgent = sendsFirst || diskFault !== undefined;
-      const services = isUrgent ? mainServicesOf(store.view(), group) : group.services;
-      const imageError = await pullImages(this.#deps, { services, node: to, signal });
-      if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
-      const obstacle = await findObstacle(nodes, store.view(), job, signal);
-      if (obstacle !== undefined && !(isUrgent && obstacle.endsWith(sparesMainServices)))
-        throw new EnxameError('conflict', obstacle);
-      // The original is overwritten afterwards, so the copy must be proven equal. A shutdown leaves no time for that.
-      if (!isShuttingDown()) await catchUp('thorough');
-      if (!sendsFirst) await catchUp();
-      // A task may write for minutes before it stops, and the home can be lost meanwhile.
-      let writtenAtMs = steadyClock.nowMs();
-      const keepUp = async (): Promise<void> => {
-        if (hasWriterOn(store.view(), group.volumes, from)) writtenAtMs = steadyClock.nowMs();
-        else if (steadyClock.nowMs() - writtenAtMs > readerGraceMs && (isUrgent || isShuttingDown()))
-          return this.#killUsers(job, group.volumes, signal);
-        if (steadyClock.nowMs() - sentAtMs >= stretchedIntervalMs(this.#rowOf(job), group)) await catchUp();
-      };
-      for (const spares of isUrgent ? [] : sparedByStep(group))
-        await lock.stopTasks([from, to], keepUp, { spares });
-      await lock.stopTasks([from, to], keepUp);
-      await this.#stops.attempt(job.standbyId, async () => {
-        if (diskFault) await this.#killUsers(job, group.volumes, signal);
-        const lastRound = await this.#sendRound(job, 'last', signal);
-        await sendAnonymousVolumes(nodes, store.view(), job, signal);
-        await this.#promote(job, lock, group.volumes, { lastRound });
-      });
-    });
+    const { volumes } = job.group;
+    const resume = resumptionOf(this.#deps.store, job);
+    return this.#hold({ volumes, signal: cancelled, resume }, (lock) =>
+      handOver(
+        {
+          ...this.#deps,
+          stops: this.#stops,
+          row: () => this.#rowOf(job),
+          sendRound: (kind) => this.#sendRound(job, kind, lock.signal),
+          storeCopy: (copy) => this.#write(job, lock.signal, (row) => [standbys.patch(row, { copy })]),
+          killUsers: () => this.#killUsers(job, volumes, lock.signal),
+          promote: (lastRound) => this.#promote(job, lock, volumes, { lastRound }),
+        },
+        job,
+        lock,
+      ),
+    );
   }
 
   async #failOver(job: JobOf<'failover'>, cancelled: AbortSignal): Promise<void> {
@@ -364,7 +318,7 @@ export class StandbyJobs {
           .tasksOfService(id)
           .some((task) => isLeaving(task.id)),
       );
-    return this.#hold(volumes, cancelled, async (lock) => {
+    return this.#hold({ volumes, signal: cancelled }, async (lock) => {
       // The copy would age during the tasks' grace period. An older node cannot kill them, and stops them as usual.
       await lock.stopTasks([job.from, job.to], async () => {
         if (promotion.isDataMissing) await this.#killUsers(job, volumes, lock.signal);
@@ -439,11 +393,10 @@ export class StandbyJobs {
   }
 
   #hold(
-    volumes: readonly string[],
-    signal: AbortSignal,
+    request: Pick<LockRequest, 'volumes' | 'signal' | 'resume'>,
     work: (lock: HeldLock) => Promise<void>,
   ): Promise<void> {
-    return this.#deps.locks.hold({ volumes, operation: 'promotion', signal, waitsForBackup: true }, work);
+    return this.#deps.locks.hold({ ...request, operation: 'promotion', waitsForBackup: true }, work);
   }
 
   async #promote(

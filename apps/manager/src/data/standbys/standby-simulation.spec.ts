@@ -40,6 +40,7 @@ async function simulate(seed: number): Promise<number> {
     promote,
     () => (cluster.kill(cluster.home), promote()),
   ];
+  cluster.isSuccessorQuick = seed % 2 === 0;
   cluster.deploy();
   world.runFor(5_000);
   cluster.commit([]);

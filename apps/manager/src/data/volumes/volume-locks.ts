@@ -56,6 +56,8 @@ const abandonedAfterMs = 30_000;
 const makesWayMs = 2_000;
 /** Longer than the time between two renewals of a lease. */
 const releaseWaitMs = 10_000;
+/** Enough for the nodes to connect to a new leader. */
+const resumeWaitMs = 5_000;
 const pollMs = 100;
 
 export interface LockRequest {
@@ -66,6 +68,8 @@ export interface LockRequest {
   waitsForBackup?: boolean;
   /** Set for an operation that has its own row in the queue. */
   turnId?: string;
+  /** For work that another holder can continue. If that is expected after an abort, the lock stays for a moment. */
+  resume?: { key: string; isExpected(): boolean } | undefined;
 }
 
 export interface Swap {
@@ -82,6 +86,9 @@ export interface Swap {
 export interface HeldLock {
   /** Also aborts when the lock is lost, or must make way for a failover. */
   signal: AbortSignal;
+  /** How far an earlier holder has got. */
+  inherited: Pick<VolumeLock, 'stopsTasksOn' | 'spares' | 'lastRound'>;
+  record(progress: Pick<VolumeLock, 'lastRound'>): Promise<void>;
   /**
    * Stops the volume's tasks, makes the staged directory the volume, and records that the volume is on that node. Earlier files there
    * are kept as `replacedVolume`. The tasks start again when the lock is released.
@@ -146,7 +153,8 @@ export class VolumeLocks {
     const change = async (plan: (row: Readonly<VolumeLock>) => Change): Promise<void> => {
       if (own().length > 0) await proposeInSequence(this.store, () => own().map(plan)).catch(() => undefined);
     };
-    await this.#takeInTurn({ ...request, volumes }, holderId);
+    if (!(request.resume && (await this.#takeOver(volumes, request.resume.key, holderId))))
+      await this.#takeInTurn({ ...request, volumes }, holderId);
     const lost = new AbortController();
     const signal = AbortSignal.any([request.signal, lost.signal]);
     const check = (): void => {
@@ -178,10 +186,7 @@ export class VolumeLocks {
       // Another manager may have started a move just before the rows were stored.
       const moved = volumes.find((name) => operationOn(this.store.view(), name) === 'move');
       if (moved !== undefined && operation !== 'move') throw busy({ volume: moved, operation: 'move' });
-      const write = (
-        fields: Pick<VolumeLock, 'stopsTasksOn' | 'spares'>,
-        plan = (): Change[] => [],
-      ): Promise<void> =>
+      const write = (fields: HeldLock['inherited'], plan = (): Change[] => []): Promise<void> =>
         proposeInSequence(this.store, () => {
           if (own().length < volumes.length)
             throw new EnxameError('conflict', 'the volumes are no longer locked');
@@ -198,13 +203,17 @@ export class VolumeLocks {
         }
       };
       const swapIn = (swap: Swap): ReturnType<HeldLock['swapIn']> => this.#swapIn(swap, signal);
-      return await work({ signal, swapIn, stopTasks, finish: (plan) => write({}, plan) });
+      const finish: HeldLock['finish'] = (plan) => write({}, plan);
+      return await work({ signal, inherited: own()[0] ?? {}, record: write, swapIn, stopTasks, finish });
     } catch (error) {
       throw lost.signal.aborted ? lost.signal.reason : error;
     } finally {
       clearInterval(renewal);
       unwatch();
-      await change(({ id, version }) => volumeLocks.delete(id, version));
+      const release = (): Promise<void> => change(({ id, version }) => volumeLocks.delete(id, version));
+      if (request.signal.aborted && own()[0]?.stopsTasksOn && request.resume?.isExpected())
+        setTimeout(() => void release(), resumeWaitMs).unref();
+      else await release();
     }
   }
 
@@ -219,8 +228,17 @@ export class VolumeLocks {
     while (isLeased() && performance.now() < untilMs) await sleep(pollMs, undefined, { signal });
   }
 
+  async #takeOver(volumes: readonly string[], key: string, holderId: string): Promise<boolean> {
+    const rows = [...volumeLocks.rows(this.store.view()).all()].filter(({ resumeKey }) => resumeKey === key);
+    if (rows.length !== volumes.length || !rows.every(({ id }) => volumes.includes(id))) return false;
+    return this.store.propose(rows.map((row) => volumeLocks.patch(row, { holderId }))).then(
+      () => true,
+      () => false,
+    );
+  }
+
   async #takeInTurn(request: LockRequest, holderId: string): Promise<void> {
-    const { volumes, operation, signal, turnId = holderId } = request;
+    const { volumes, operation, signal, resume, turnId = holderId } = request;
     const [old] = managersWithout(this.store.view(), transfersFeature);
     if (old !== undefined)
       throw new EnxameError(
@@ -234,7 +252,8 @@ export class VolumeLocks {
       for (;;) {
         const other = ahead();
         if (other === undefined) {
-          const locks = volumes.map((id) => volumeLocks.put({ id, operation, holderId, renewals: 0 }));
+          const fields = { operation, holderId, renewals: 0, ...(resume && { resumeKey: resume.key }) };
+          const locks = volumes.map((id) => volumeLocks.put({ id, ...fields }));
           try {
             return void (await this.store.propose([...locks, ...leaveQueue()]));
           } catch (error) {
@@ -387,9 +406,10 @@ export class AbandonedLocks extends LeaderLoop {
       const isInTheWay =
         'holderId' in row &&
         (this.#orphans.includes(row.holderId) || promotionBefore(view, { operation, volumes: [id] }));
+      const waitMs = 'resumeKey' in row ? resumeWaitMs : makesWayMs;
       const atMs = Math.min(
         known.get(`${id} ${version}`) ?? Infinity,
-        nowMs + (isInTheWay ? makesWayMs : abandonedAfterMs),
+        nowMs + (isInTheWay ? waitMs : abandonedAfterMs),
       );
       this.#expiries.set(`${id} ${version}`, atMs);
       if (atMs <= nowMs) changes.push(table.delete(id, version));

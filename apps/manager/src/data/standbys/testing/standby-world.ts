@@ -30,6 +30,7 @@ import type { NodeVolumes } from '../../volumes/node-volumes.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
 import { CopyAges } from '../copy-ages.js';
 import { divergedVolumes } from '../diverged-items.js';
+import { resumeKeyOf } from '../handover.js';
 import { remainingMsOf } from '../lease-endings.js';
 import { answerRenewal } from '../lease-renewals.js';
 import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
@@ -73,6 +74,8 @@ export class StandbyWorld {
   /** The planner is pure, and most steps of a job change nothing. */
   #planned: { view: ClusterView; nowMs: number; jobs: Job[] } | undefined;
   pauseMs = 20;
+  /** True if the next job begins before the lock of an aborted handover expires. */
+  isSuccessorQuick = false;
   isRegistrySilent = false;
   /** Until the next pull. */
   lacksImages = false;
@@ -285,15 +288,23 @@ export class StandbyWorld {
       const due = this.#plan().filter((each) => this.#jobs.isDue(each));
       // This world runs one job at a time, and the end of a lease waits for the others.
       const job = due.find(({ kind }) => kind !== 'end-lease') ?? due[0];
-      if (job === undefined) this.#pass(5_000);
+      const key = job?.kind === 'handover' && resumeKeyOf(world.view, job.standbyId);
+      if ([...volumeLocks.rows(world.view).all()].some(({ resumeKey }) => resumeKey && resumeKey !== key))
+        this.#expireLocks();
+      else if (job === undefined) this.#pass(5_000);
       else {
         this.#running = { job, controller: new AbortController() };
         await this.#jobs.run(job, this.#running.controller.signal).catch(() => undefined);
         this.#running = undefined;
-        this.commit(Array.from(volumeLocks.rows(world.view).all(), ({ id }) => volumeLocks.delete(id)));
+        if (key && this.isSuccessorQuick) this.commit([]);
+        else this.#expireLocks();
       }
       if (this.#violations.length > 0) throw this.#violations[0];
     }
+  }
+
+  #expireLocks(): void {
+    this.commit(Array.from(volumeLocks.rows(this.world.view).all(), ({ id }) => volumeLocks.delete(id)));
   }
 
   #plan(): Job[] {
