@@ -1,10 +1,18 @@
 /** Compares task templates, to decide whether a running task needs to be replaced. */
-import { shownTaskSpec, type ClusterView, type RevisionId, type Task, type TaskSpec } from '#libs/model';
+import {
+  memoized,
+  shownTaskSpec,
+  type ClusterView,
+  type RevisionId,
+  type Task,
+  type TaskSpec,
+} from '#libs/model';
+
+/** By revision, and filled on demand. */
+const textsOf = memoized((): { whole?: string; unconstrained?: string } => ({}));
 
 export class TemplateComparison {
   readonly #view: ClusterView;
-  readonly #texts = new Map<RevisionId, string>();
-  readonly #textsWithoutConstraints = new Map<RevisionId, string>();
 
   constructor(view: ClusterView) {
     this.#view = view;
@@ -35,17 +43,13 @@ export class TemplateComparison {
   }
 
   #text(id: RevisionId, withoutConstraints: boolean): string {
-    const texts = withoutConstraints ? this.#textsWithoutConstraints : this.#texts;
-    const known = texts.get(id);
-    if (known !== undefined) return known;
-    const template = this.#view.revisions.get(id)?.taskTemplate;
+    const revision = this.#view.revisions.get(id);
     // A missing revision equals only itself.
-    const text =
-      template === undefined
-        ? id
-        : canonical(shownTaskSpec(withoutConstraints ? unconstrained(template) : template));
-    texts.set(id, text);
-    return text;
+    if (revision === undefined) return id;
+    const [texts, template] = [textsOf(revision), revision.taskTemplate];
+    return withoutConstraints
+      ? (texts.unconstrained ??= canonical(shownTaskSpec(unconstrained(template))))
+      : (texts.whole ??= canonical(shownTaskSpec(template)));
   }
 }
 

@@ -53,8 +53,13 @@ type OtherMaps = { [name: `${typeof otherPrefix}${string}`]: OrderedMap<Readonly
 type TableMaps = CoreMaps & OtherMaps;
 
 export function mapNameOf(table: TableName): keyof TableMaps {
-  return isCoreTable(table) ? table : `${otherPrefix}${table}`;
+  let name = mapNames.get(table);
+  if (name === undefined) mapNames.set(table, (name = isCoreTable(table) ? table : `${otherPrefix}${table}`));
+  return name;
 }
+
+/** Every read needs a name, and a new string would have to be hashed each time. */
+const mapNames = new Map<TableName, keyof TableMaps>();
 
 const noRows = OrderedMap.empty<never>();
 

@@ -7,6 +7,7 @@ import {
   isJob,
   isWanted,
   managersWithout,
+  memoized,
   wantedReplicas,
   type ClusterView,
   type Rollout,
@@ -82,7 +83,7 @@ export function withRollouts(view: ClusterView, service: Readonly<Service>): Rea
 }
 
 /** Version 0.8.0 has no `servedPorts`. It lists them in the message of the update, which a retry or a rollback may follow. */
-function withServedPorts(service: Readonly<Service>): Readonly<Service> {
+const withServedPorts = memoized((service: Readonly<Service>): Readonly<Service> => {
   const listOf = (rollout?: Rollout) => /^the old tasks served (.*)/.exec(rollout?.message ?? '')?.[1];
   const [before, latest] = [service.rollouts!.at(-2), service.rollouts!.at(-1)!];
   const list = listOf(latest) ?? (before?.state === 'succeeded' ? undefined : listOf(before));
@@ -91,7 +92,7 @@ function withServedPorts(service: Readonly<Service>): Readonly<Service> {
   const message = listOf(latest) ? undefined : latest.message;
   const servedPorts = { ...listed, ...latest.servedPorts };
   return { ...service, rollouts: service.rollouts!.with(-1, { ...latest, message, servedPorts }) };
-}
+});
 
 /** Without an `UpdateStatus`, infers the state from the current tasks, as versions before 0.7.0 did. */
 function guessedState(view: ClusterView, service: Readonly<Service>, isNew: boolean): Rollout['state'] {

@@ -228,10 +228,11 @@ function possibleNodesOf(view: ClusterView, volume: string): NodeReference[] {
 /** Empty if the cluster has not seen data in the volume. More than one node means that the volume is split. */
 export function dataNodesOf(view: ClusterView, volume: string): NodeReference[] {
   const home = homeOf(view, volume);
+  if (home?.hasData) return distinctNodes(view, home.node ? [home.node] : []);
   const all = locationsOfVolume(view, volume);
   const users = servicesMounting(view, volume).flatMap(({ spec }) => (isPerNode(spec) ? [] : spec.Name));
   const current = all.filter(({ service }) => users.includes(service));
-  const rows = home?.hasData ? [home] : current.length > 0 ? current : all;
+  const rows = current.length > 0 ? current : all;
   return distinctNodes(
     view,
     rows.flatMap(({ node }) => node ?? []),

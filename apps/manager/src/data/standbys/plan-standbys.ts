@@ -51,7 +51,7 @@ import {
   whyUnfit,
   whyUnsuitable,
 } from './standby-nodes.js';
-import { groupsOf, isUp, mainServicesOf, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, isUp, mainServicesOf, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
 export type Job = { standbyId: string; dueAtMs: number } & (
@@ -131,7 +131,7 @@ export function planStandbys(input: Input): StandbyPlan {
   const { view } = input;
   const plan: StandbyPlan = { changes: [], jobs: [] };
   if (managersWithout(view, standbysFeature).length > 0) return plan;
-  const groups = groupsOf(view);
+  const groups = groupsIn(view);
   const left = new Set(standbys.rows(view).all());
   const take = (matches: (row: Readonly<Standby>) => boolean): Readonly<Standby>[] =>
     [...left].filter((row) => matches(row) && left.delete(row));

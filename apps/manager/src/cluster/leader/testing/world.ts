@@ -46,6 +46,7 @@ export class World {
   entrancesOf: LoopInput['entrancesOf'];
   #agenda: Agenda;
   #rebalancing: RebalancePlan = { changes: [] };
+  #checked: { view: ClusterView; atMs: number } | undefined;
   #ids = 0;
   #term: Term | undefined;
   /** How far the leader's clock is ahead of `nowMs`. */
@@ -124,10 +125,15 @@ export class World {
 
   /**
    * Plans both the agenda's services and all services, and checks that the plans are equal. The check is skipped if
-   * passes are limited.
+   * passes are limited, or if it would repeat the last one.
    */
   #plan(scope: Scope): PassPlan {
-    if (this.tasksPerPassMax < Infinity) {
+    const isChecked =
+      scope.services.length === 0 &&
+      this.#checked?.view === this.view &&
+      this.#checked.atMs === this.leaderMs;
+    this.#checked = { view: this.view, atMs: this.leaderMs };
+    if (this.tasksPerPassMax < Infinity || isChecked) {
       const part = this.#planScope(scope);
       this.#agenda.planned(scope, part);
       return part;
