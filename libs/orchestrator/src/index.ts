@@ -5,6 +5,7 @@ export { rebalancePatienceMs } from './moves.js';
 export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput, RolloutHold, Term } from './planning.js';
 export { exitsOnPurpose, updateRules } from './policy.js';
+export { loopLifeMsOf } from './rollouts/earlier-crashes.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWorker, takesRequests } from './takes-requests.js';

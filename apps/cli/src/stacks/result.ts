@@ -189,9 +189,14 @@ export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): 
     (each) => each.kind === 'undo' && each.steps.some((step) => step.kind === 'volume'),
   );
   if (served === 0 || hasData) return [];
-  if (served === restores && undo.notes.some((note) => note.includes('The data stays migrated')))
+  const originOf = (of: number | undefined): number | undefined => {
+    const target = earlier.find((each) => each.number === of)?.restores;
+    return target === undefined ? of : originOf(target);
+  };
+  const isSameVersion = originOf(served) === originOf(restores);
+  if (isSameVersion && undo.notes.some((note) => note.includes('The data stays migrated')))
     return ['If this version does not fit the migrated data, deploy one that does.'];
-  return served === restores
+  return isSameVersion
     ? [
         `To try another version from "enxame stack history ${stack}", run: enxame stack undo ${stack} --to NUMBER`,
       ]

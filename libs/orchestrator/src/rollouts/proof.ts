@@ -4,6 +4,7 @@ import { exitsOnPurpose } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { isWorker, takesRequests } from '../takes-requests.js';
 import { endedByItself, isDisplaced, isLive, isUnplaceable } from '../task-predicates.js';
+import { crashLoopLifeMsMax, loopLifeMsOf } from './earlier-crashes.js';
 import { crashCause, latestOf, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
 
@@ -27,8 +28,6 @@ export interface Evidence {
  * up.
  */
 const triesMax = 3;
-/** A task that ran for longer than this before it crashed is not in a crash loop. */
-const crashLoopLifeMsMax = 150_000;
 /** A crash loop shows in two ended tasks and their successor, until that has run for this long. */
 export const crashLoop = { tasks: 3, proofMsMax: 2 * crashLoopLifeMsMax };
 
@@ -37,8 +36,10 @@ export function gatherEvidence(board: ServiceBoard): Evidence {
   const isReplacing = latestOf(board.service).stage === 'replacing';
   const judge = board.isJob ? judgeJobSlot : isReplacing ? judgeReplacedSlot : judgeWatchedSlot;
   const evidence: Evidence = { proven: 0, waiting: 0, failed: [], hasFailed: false };
+  const followsCrash = latestOf(board.service).cause === crashCause;
+  const earlierLifeMs = followsCrash ? loopLifeMsOf(board.input.view, board.service) : 0;
   for (const slot of board.sortedSlots()) {
-    const verdict = judge(board, slot, proofMsOf(rules));
+    const verdict = judge(board, slot, proofMsOf(rules), earlierLifeMs);
     if (typeof verdict === 'object') evidence.failed.push(verdict);
     else if (verdict !== 'empty') evidence[verdict]++;
   }
@@ -100,7 +101,12 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
   return wanted.length > 0 && wanted.every(isSurplus) ? 'empty' : judgeUnproven(board, slot);
 }
 
-function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): SlotVerdict {
+function judgeWatchedSlot(
+  board: ServiceBoard,
+  slot: Slot,
+  proofMs: number,
+  earlierLifeMs: number,
+): SlotVerdict {
   const ended = slot.tasks.filter((task) => endedByItself(task) && board.isCurrent(task));
   const last = ended.at(-1);
   if (exitsOnPurpose(board.template) && hasCompleted(board, last)) return 'proven';
@@ -108,7 +114,7 @@ function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Slo
   if (hasWorked && isWorker(board.input.view, board.service)) return 'proven';
   // In a crash loop, the current task must run twice as long as the previous one did.
   const isLooping = ended.length >= (latestOf(board.service).cause === crashCause ? 1 : 2);
-  const lifeMs = (isLooping && lifetimeMsOf(last!)) || 0;
+  const lifeMs = (isLooping && lifetimeMsOf(last!)) || earlierLifeMs;
   const neededMs = lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
   const wanted = wantedTasks(board, slot);
   if (hasProvenTask(board, wanted, neededMs)) return 'proven';

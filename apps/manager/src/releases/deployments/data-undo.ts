@@ -162,7 +162,7 @@ export function snapshotOffer(
   ];
   return migration === undefined
     ? `To bring the data back too, run: ${command}`
-    : `The snapshot that --with-data would restore already has ${migration}.`;
+    : `The snapshot that --with-data would restore already has ${migration}. If that did no harm, run: ${command}`;
 }
 
 const historyUpTo = (view: ClusterView, { stack, number }: Readonly<Deployment>) =>

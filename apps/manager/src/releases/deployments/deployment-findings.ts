@@ -9,6 +9,7 @@ import { historyOf, isUndoneJob, latestDeployments, type Deployment } from './de
 import { failureOf } from './describe-deployment.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { isSameContent, isSameSpec, servicesOf } from './stack-content.js';
+import { originOf } from './undo-order.js';
 
 /** An undo that stops its services for a moment is no problem. */
 const stalledMs = 15_000;
@@ -114,13 +115,26 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
     ({ number, data }) => data?.action === 'restore' && (number === row.number || data.state === 'done'),
   );
   // If the version that an undo restored has failed itself, repeating that undo cannot help.
-  const failedTarget = steps.some(({ hasWritten }) => hasWritten) ? restores : undefined;
+  const hasTried =
+    steps.some(({ hasWritten }) => hasWritten) ||
+    (!isWithData && steps.every(({ action }) => action === 'keep'));
+  const failedTarget = hasTried ? restores : undefined;
+  // An even older version fits the migrated data no better.
+  if (
+    failedTarget !== undefined &&
+    !isWithData &&
+    row.notes.some((note) => note.includes('The data stays migrated'))
+  )
+    return hasOwnSnapshot(view, stack, failedTarget)
+      ? [`${finishCommand(row)}   # to bring its data back too`]
+      : [];
   const failedContent = history.find(({ number }) => number === failedTarget)?.content;
   if (isWithData && !failedContent) return [`${finishCommand(row)}   # to try again`];
-  const other = history.findLast(
-    ({ state, content }) =>
-      state === 'succeeded' && !(failedContent && isSameContent(view, content, failedContent)),
-  );
+  const isFailedVersion = ({ number, content }: Readonly<Deployment>): boolean =>
+    failedContent !== undefined &&
+    (originOf(history, number) === originOf(history, failedTarget!) ||
+      isSameContent(view, content, failedContent));
+  const other = history.findLast((each) => each.state === 'succeeded' && !isFailedVersion(each));
   if (other === undefined || (isWithData && !hasOwnSnapshot(view, stack, other.number))) return [];
   const options = `${failedContent ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
   return [`enxame stack undo ${stack}${options}   # to return to the last version that succeeded`];

@@ -20,6 +20,7 @@ import {
   isHalted,
   isScheduled,
   latestRollout,
+  loopLifeMsOf,
   mayRunUnseen,
   nodesMeantFor,
   refutationOf,
@@ -219,7 +220,7 @@ function portWaitOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
 
 /** After crashes, the rollout asks a task's node for a longer uptime than the service's settings do. */
 function crashWaitOf(view: ClusterView, service: Readonly<Service>): string {
-  if (!hasCrashedSince(view, service, 0)) return '';
+  if (!hasCrashedSince(view, service, 0) && loopLifeMsOf(view, service) === 0) return '';
   const { monitorMs, delayMs } = rolloutRules(service);
   const awaited = liveTasks(view, service).flatMap(({ reportAfterMs = [], status }) =>
     reportAfterMs.filter((ms) => ms > Math.max(monitorMs, delayMs, status.upMs ?? 0)),

@@ -12,9 +12,11 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import {
+  crashCause,
   findRollout,
   isHalted,
   latestRollout,
+  loopLifeMsOf,
   stableVersion,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
@@ -314,7 +316,12 @@ export function reopened(transaction: Transaction, step: Step): Step | undefined
     if (step.keepsSites || rolloutId === step.rolloutId) return undefined;
     return { ...step, state: 'running', text: 'checking', rolloutId, isOverridden: true };
   }
-  const doubt = doubtAbout(view, service, step.doneAtIndex ?? Infinity);
+  const hasLooped =
+    rollout.state === 'succeeded' &&
+    rollout.cause !== crashCause &&
+    step.hasWritten &&
+    loopLifeMsOf(view, service) > 0;
+  const doubt = hasLooped ? 'crashed' : doubtAbout(view, service, step.doneAtIndex ?? Infinity);
   if (doubt === undefined) return undefined;
   return attempt(
     transaction,
