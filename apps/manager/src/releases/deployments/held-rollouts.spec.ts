@@ -438,4 +438,11 @@ describe('a release of a site with visitors', () => {
       finish();
       expect([state(), countOf(1), stage.visitors!.failed]).to.deep.equal(['succeeded', 5, 0]);
     });
+
+  it('keeps an old task until the first new one has outlived the monitor time', () => {
+    release('web:V,site,replicas=2,one-by-one', new Visitors(100, () => 'ok'));
+    stage.run('run 5');
+    expect([countOf(1), countOf(2)]).to.deep.equal([2, 1]);
+    expect([finish(), state()]).to.deep.equal([2, 'succeeded']);
+  });
 });

@@ -108,7 +108,8 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
   ) {
     // The end of a hold only shows that the fault is no longer certain, so the trial goes on.
     const isOnTrial =
-      (step.text.endsWith(trialNote) || (wasHeld && !isUndo)) && !isTrialOver(evidence, tasks, ageMs);
+      (step.text.endsWith(trialNote) || (wasHeld && !isUndo)) &&
+      !isTrialOver(evidence, tasks, { ageMs, monitorMs: rolloutRules(service).monitorMs });
     return { step: released, sinceMs, isOnTrial };
   }
   const isExposed = fault !== 'hangs' && tasks.current > tasks.older;
@@ -142,10 +143,12 @@ function isCalm(batches: readonly Batch[], nowMs: number): boolean {
 function isTrialOver(
   { batches, olderServe, isBypassed }: Evidence,
   { older }: Tasks,
-  ageMs: number,
+  { ageMs, monitorMs }: Record<'ageMs' | 'monitorMs', number>,
 ): boolean {
   // If the old tasks fail too, as after a migration, new ones that work cannot come soon enough.
   if (olderServe === false && hasSuccess(batches) && serves(batches)) return true;
+  // Good answers say nothing about a crash that is yet to come, and that must find old tasks still serving.
+  if (older > 0 && ageMs < Math.min(monitorMs, trialsMs.usual)) return false;
   const [good, bad] = [successesIn(batches), total(batches, 'errors') + total(batches, 'stuck')];
   if (good >= (bad > 0 ? calm.requests : countMin) && bad <= shares.problem * good) return true;
   // With no old task left to keep, the deployment's last check judges these requests.
