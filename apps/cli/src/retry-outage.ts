@@ -7,8 +7,8 @@ import { UserError } from './user-error.js';
 const outageMsMax = 60_000;
 
 /** Retries a read while the manager restarts or the leader changes. */
-export function retryDuringOutage<T>(read: () => Promise<T>): Promise<T> {
-  return retry(read, (error) => !(error instanceof ApiError && error.status < 500));
+export function retryDuringOutage<T>(read: () => Promise<T>, advice?: string): Promise<T> {
+  return retry(read, (error) => !(error instanceof ApiError && error.status < 500), advice);
 }
 
 /**
@@ -26,7 +26,11 @@ function isRestart(error: unknown): boolean {
   return ['ECONNRESET', 'ECONNREFUSED', 'EPIPE', 'ENOENT'].includes(code) || isRestart(cause);
 }
 
-async function retry<T>(read: () => Promise<T>, isOutage: (error: unknown) => boolean): Promise<T> {
+async function retry<T>(
+  read: () => Promise<T>,
+  isOutage: (error: unknown) => boolean,
+  advice = 'Run the same command again to continue',
+): Promise<T> {
   const untilMs = performance.now() + outageMsMax;
   for (;;) {
     try {
@@ -34,7 +38,7 @@ async function retry<T>(read: () => Promise<T>, isOutage: (error: unknown) => bo
     } catch (cause) {
       if (!isOutage(cause)) throw cause;
       if (performance.now() > untilMs)
-        throw new UserError(`${describeError(cause)}. Run the same command again to continue`, { cause });
+        throw new UserError(`${describeError(cause).replace(/\.$/, '')}. ${advice}`, { cause });
       await sleep(1_000);
     }
   }

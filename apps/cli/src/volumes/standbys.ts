@@ -102,7 +102,10 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: needsOldNodeOff };
   const read = async () => {
     await sleep(pollMs);
-    return retryDuringOutage(() => client.call('getVolumePromotion', { params }));
+    return retryDuringOutage(
+      () => client.call('getVolumePromotion', { params }),
+      'The promotion may have succeeded. Look at the home in "enxame volume ls" before you try again',
+    );
   };
   let promotion = await client.call('promoteVolume', { params, body });
   console.log('The promotion continues if you interrupt this command.');

@@ -5,6 +5,7 @@
 import { standbysFeature, type ClusterView, type NodeId, type Task } from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
 import { hostPathClaimsOf } from './host-paths.js';
+import { lockHolding } from './locks.js';
 import { isPerNode } from './pins.js';
 import { standbyOwners } from './standby-groups.js';
 import { promotions, standbys } from './standbys.js';
@@ -45,6 +46,17 @@ function volumesHandedOver(view: ClusterView, task: Readonly<Task>, nodeId: Node
 export const awaitsHandover = (view: ClusterView, task: Readonly<Task>): boolean =>
   view.nodes.get(task.nodeId ?? '')?.status.stopping === undefined &&
   volumesHandedOver(view, task, task.nodeId).length > 0;
+
+/** Not for a failover, whose old tasks may run on, and must be out of every node's reach first. */
+export function stopsForHandover(view: ClusterView, task: Readonly<Task>): boolean {
+  const lock = lockHolding(view, task);
+  return (
+    lock?.operation === 'promotion' &&
+    [...promotions.rows(view).all()].some(
+      ({ state, cause, volumes }) => state === 'running' && cause !== 'failover' && volumes.includes(lock.id),
+    )
+  );
+}
 
 const isDrained = (view: ClusterView, nodeId: NodeId | undefined): boolean =>
   view.nodes.get(nodeId ?? '')?.spec.Availability === 'drain';

@@ -21,7 +21,7 @@ export * from './dump-volume.js';
 export * from './volume-data.js';
 export * from './stack-snapshots.js';
 export * from './standbys.js';
-export { awaitsHandover, handoverNoteOf } from './handovers.js';
+export { awaitsHandover, handoverNoteOf, stopsForHandover } from './handovers.js';
 export * from './replaced-volumes.js';
 export { taskErrorOf } from './standby-advice.js';
 export * from './abandoned-leases.js';

@@ -18,7 +18,7 @@ import {
   type Task,
   type TaskId,
 } from '#libs/model';
-import { isFailingOverFrom } from '#libs/orchestrator';
+import { isFailingOverFrom, stopsForHandover } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import {
@@ -333,6 +333,7 @@ export class Dispatcher {
           (this.#feeds.get(id)?.acknowledged ?? 0) < generation &&
           (mayBalanceTo(view.nodes.get(id)) || isRestarting(id)),
         isRestarting,
+        isUrgent: task !== undefined && stopsForHandover(view, task),
         requestsTo: (id: TaskId) => this.#requestsTo(id, view),
         found: new Map(),
       };

@@ -140,4 +140,16 @@ describe('removal gate', () => {
       expect(mustLeaveFirst({ status: { state }, desiredState } as Task)).to.equal(expected);
     });
   }
+
+  it('waits only a second for a silent node if the stop is urgent', () => {
+    const [urgent, id] = [new RemovalGate({ waitMsMax: () => 15_000 }), 'db' as TaskId];
+    const silent = {
+      all: () => ['a' as NodeId],
+      isBehind: () => true,
+      isRestarting: () => true,
+      isUrgent: true,
+    };
+    urgent.exclude(id, { generation: 1, nowMs: 0 });
+    expect([999, 1_000].map((nowMs) => urgent.check(id, silent, nowMs).open)).to.deep.equal([false, true]);
+  });
 });

@@ -14,6 +14,8 @@
 import type { NodeId, Task, TaskId } from '#libs/model';
 import { announcedRestartGraceMs } from './node-states.js';
 
+const urgentWaitMs = 1_000;
+
 export interface GateNodes {
   /** Every node that may have the task in its balancer. */
   all(): Iterable<NodeId>;
@@ -21,6 +23,8 @@ export interface GateNodes {
   isBehind(nodeId: NodeId, generation: number): boolean;
   /** True if the node's agent is expected back. The node keeps sending connections to the task meanwhile. */
   isRestarting?(nodeId: NodeId): boolean;
+  /** True if no task can serve until this one has stopped, so that a silent node would prolong an outage. */
+  isUrgent?: boolean;
   /** A node whose gateway still has a request in flight to the task, and how long the task may wait for it. */
   requestsTo?(taskId: TaskId): { nodeId: NodeId; graceMs: number } | undefined;
   /**
@@ -112,7 +116,9 @@ export class RemovalGate {
     // Restart the wait while the agent restarts, but only up to a limit: it may keep restarting and never acknowledge.
     if (waitingFor !== undefined && nodes.isRestarting?.(waitingFor))
       excluded.restartAtMs = Math.min(nowMs, excluded.atMs + announcedRestartGraceMs);
-    const untilMs = (excluded.restartAtMs ?? excluded.atMs) + this.#waitMsMax();
+    const untilMs = nodes.isUrgent
+      ? excluded.atMs + urgentWaitMs
+      : (excluded.restartAtMs ?? excluded.atMs) + this.#waitMsMax();
     if (waitingFor !== undefined && nowMs < untilMs) {
       this.#wait(taskId, excluded, waitingFor);
       return { open: false, waitingFor, untilMs };

@@ -1,17 +1,35 @@
 /** Tells a home which handovers its shutdown must wait for. With an automatic failover, its leases say that too. */
-import { standbysFeature, type HandoverItem } from '#libs/model';
-import { dataNodesOf, promotions, resolveNode, standbys } from '#libs/orchestrator';
+import { isWanted, standbysFeature, type ClusterView, type HandoverItem } from '#libs/model';
+import { dataNodesOf, promotions, resolveNode, standbys, type Promotion } from '#libs/orchestrator';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
-import { obstacleOf, takesTasks } from './standby-nodes.js';
+import { obstacleOf, sparesMainServices, takesTasks } from './standby-nodes.js';
+import { groupsIn, mainServicesOf, overlap } from './volume-groups.js';
+
+/** A manager may take the quorum with it, and the services would then get no traffic on their new home. */
+function isArriving(view: ClusterView, promotion: Readonly<Promotion>): boolean {
+  const { state, from, arrivals = {} } = promotion;
+  const former = view.nodes.get(from.id);
+  if (state !== 'done' || !former?.manager || former.status.stopping === undefined) return false;
+  return groupsIn(view)
+    .filter((group) => overlap(group, promotion))
+    .flatMap((group) => mainServicesOf(view, group))
+    .some(({ id }) => id in arrivals && view.tasksOfService(id).some(isWanted));
+}
 
 export const dueHandovers: ItemKind = {
   kind: 'volume-standbys/handover',
-  ids: (view) => Array.from(standbys.rows(view).all(), ({ id }) => id),
+  ids: (view) => [
+    ...new Set([...standbys.rows(view).all(), ...promotions.rows(view).all()].map(({ id }) => id)),
+  ],
   build(view, id): HandoverItem | undefined {
+    const promotion = promotions.rows(view).get(id);
+    if (promotion !== undefined && isArriving(view, promotion))
+      return { kind: 'volume-standbys/handover', id, nodeId: promotion.from.id, volumes: promotion.volumes };
     const row = standbys.rows(view).get(id);
-    if (!row?.copy || !row.node || row.isDiscarded || obstacleOf(row)) return undefined;
+    const isBlocked = row && obstacleOf(row)?.endsWith(sparesMainServices) === false;
+    if (!row?.copy || !row.node || row.isDiscarded || isBlocked) return undefined;
     const home = view.nodes.get(dataNodesOf(view, row.volumes[0]!)[0]?.id ?? '');
-    const isDue = home?.spec.Availability === 'drain' || promotions.rows(view).get(id)?.state === 'running';
+    const isDue = home?.spec.Availability === 'drain' || promotion?.state === 'running';
     return home && isDue && takesTasks(resolveNode(view, row.node))
       ? { kind: 'volume-standbys/handover', id, nodeId: home.id, volumes: row.volumes }
       : undefined;

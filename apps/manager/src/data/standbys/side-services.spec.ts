@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import { volumeSetsOf } from '../volume-backups/backup-sources.js';
 import { failure } from '../volumes/node-volumes.js';
 import { CopyChecker } from './copy-checker.js';
+import { dueHandovers } from './handover-items.js';
 import { latestPromotionOf, planPromotion } from './promotion-rules.js';
 import { sharedStandbyRule } from './standby-rule.js';
 import { hasWriterOn } from './stop-order.js';
@@ -392,5 +393,19 @@ describe('a database on n1 with an automatic failover', () => {
     cluster.kill('n1');
     await check(true);
     expect(cluster.findings.join()).not.to.contain('removed files');
+  });
+
+  it('keeps its home in the quorum during a shutdown, until it runs on the new one', async () => {
+    const waits = new Set<boolean>();
+    const isAwaited = (): boolean =>
+      [...dueHandovers.ids(view())].some((id) => dueHandovers.build(view(), id));
+    cluster.world.checkers.push(() => {
+      if (cluster.home === 'n2' && cluster.places.join() !== 'n2,n2') waits.add(isAwaited());
+    });
+    cluster.world.patchNode('n1' as NodeId, {
+      status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
+    });
+    await cluster.runFor(40_000);
+    expect([[...waits], cluster.places, isAwaited()]).to.deep.equal([[true], ['n2', 'n2'], false]);
   });
 });
