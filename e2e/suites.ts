@@ -26,8 +26,8 @@ export interface Suite {
 const checks = ['lint', 'promises', 'script-types', 'dashboard-types', 'format', 'c-format'];
 
 const quick = [
-  ['system-libs', 'e2e-main'],
-  [...checks, 'unit-manager', 'leader-simulations', 'simulation', 'unit-others'],
+  ['system-libs', 'e2e-main', 'simulation', 'unit-others'],
+  [...checks, 'unit-manager', 'leader-simulations'],
   ['system-network', 'system-apps', 'unit-sessions'],
 ];
 

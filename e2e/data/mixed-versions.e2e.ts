@@ -4,9 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { enxameMain, eventually, run, TestCluster, type CommandResult } from '../harness/cluster.js';
-import { earlierVersion, install, ownTree } from '../harness/earlier-version.js';
+import { earlierVersion, install, lastWithoutFeatures, ownTree } from '../harness/earlier-version.js';
 
-const lastWithoutFeatures = '20668e0d';
 const restartMsMax = 90_000;
 
 describe(`a cluster with managers of ${lastWithoutFeatures}`, function () {

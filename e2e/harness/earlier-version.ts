@@ -7,6 +7,9 @@ import { fileURLToPath } from 'node:url';
 export const ownTree = fileURLToPath(new URL('../../..', import.meta.url));
 
 export const previousRelease = { version: '0.9.0', commit: 'c4cb9a76' };
+export const firstVersion = 'e70ca73';
+export const lastWithoutFeatures = '20668e0d';
+export const lastWithoutRecords = 'f585d491';
 
 /** The files of an installation. The programs find them relative to their own path. */
 const installed = [

@@ -5,9 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rolloutReaches } from '../harness/canary-rollouts.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
-import { earlierVersion, install, ownTree } from '../harness/earlier-version.js';
+import { earlierVersion, install, lastWithoutRecords, ownTree } from '../harness/earlier-version.js';
 
-const lastWithoutRecords = 'f585d491';
 const restartMsMax = 90_000;
 
 describe(`canaries that began on ${lastWithoutRecords}`, function () {

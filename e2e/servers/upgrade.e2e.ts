@@ -8,11 +8,16 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { eventually, readProcessFile, run, TestCluster, type ApiNode } from '../harness/cluster.js';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
-import { earlierVersion, install, ownTree, previousRelease } from '../harness/earlier-version.js';
+import {
+  earlierVersion,
+  firstVersion,
+  install,
+  ownTree,
+  previousRelease,
+} from '../harness/earlier-version.js';
 import { LoadClient } from '../harness/load.js';
 
 const port = 18_490;
-const firstVersion = 'e70ca73';
 const buildMsMax = 600_000;
 /** Long enough for a machine that is busy with other tests. */
 const restartMsMax = 90_000;
