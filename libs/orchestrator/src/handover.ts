@@ -12,6 +12,7 @@ import { isPastRestartDelay } from './start-gates.js';
 import { isWriter } from './task-data.js';
 import { isLive, isUnplaceable } from './task-predicates.js';
 import { ownTime } from './term.js';
+import { isStoppedForData } from './volumes/task-volumes.js';
 
 /** After this time a task leaves a drained node even if its successor has not started. SwarmKit waits equally long. */
 export const movePatienceMs = 60_000;
@@ -108,7 +109,7 @@ function mayStop(
 
 /**
  * True if the successor may get a node soon: a node is reconnecting, or has just returned and the scheduler has not
- * considered it yet. Always false if the old task's machine is shutting down.
+ * considered it yet. Always false if the old task's machine is shutting down, or if the successor waits for its data.
  */
 function maySoonBePlaced(
   { input }: ServiceBoard,
@@ -117,6 +118,7 @@ function maySoonBePlaced(
 ): boolean {
   const { view, fitsInPlaceOf } = input;
   if (view.nodes.get(outgoing.nodeId ?? '')?.status.stopping !== undefined) return false;
+  if (isStoppedForData(view, outgoing)) return false;
   return [...view.nodes.all()].some(({ id, spec, status, version }) => {
     if (id === outgoing.nodeId || spec.Availability !== 'active' || status.stopping !== undefined)
       return false;

@@ -168,7 +168,7 @@ export function guardedVolumesOf(view: ClusterView, task: Readonly<Task>): Guard
  */
 export function mustFollowVolume(view: ClusterView, task: Readonly<Task>): boolean {
   if (!isAssigned(task)) return false;
-  if ((moveHolding(view, task) ?? lockHolding(view, task) ?? holdOn(view, task)) !== undefined) return true;
+  if (isStoppedForData(view, task)) return true;
   const { volumeFault: fault } = task.status;
   if (fault !== undefined) {
     const guard = guardedVolumesOf(view, task).find(({ name }) => name === fault.volume);
@@ -191,3 +191,7 @@ export function dataWarningOf(view: ClusterView, task: Readonly<Task>): string |
   }
   return undefined;
 }
+
+/** True while an operation on its data keeps the task, and any successor, from running. */
+export const isStoppedForData = (view: ClusterView, task: Readonly<Task>): boolean =>
+  (moveHolding(view, task) ?? lockHolding(view, task) ?? holdOn(view, task)) !== undefined;

@@ -408,4 +408,12 @@ describe('a database on n1 with an automatic failover', () => {
     await cluster.runFor(40_000);
     expect([[...waits], cluster.places, isAwaited()]).to.deep.equal([[true], ['n2', 'n2'], false]);
   });
+
+  for (const state of ['unknown', 'disconnected'] as const)
+    it(`is handed over without a wait while the third node is ${state}`, async () => {
+      cluster.world.patchNode('n3' as NodeId, { status: { ...view().nodes.get('n3')!.status, state } });
+      cluster.promote();
+      await cluster.runFor(20_000);
+      expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    });
 });
