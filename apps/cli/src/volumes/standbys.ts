@@ -148,7 +148,7 @@ export async function promoteVolume(name: string, { yes }: { yes: boolean }): Pr
   for (; ; promotion = await read()) {
     if (promotion.to !== to)
       throw new UserError(
-        `the volumes are moving on to ${promotion.to}, before all tasks have run steadily on ${to}`,
+        `the volumes are moving on to ${promotion.to}, before all tasks have run steadily on ${to}${promotion.refusal ? `: ${printable(promotion.refusal)}` : ''}`,
       );
     const waiting = promotion.waitingTasks.toSorted(
       (a, b) => Number(b.needsUser ?? 0) - Number(a.needsUser ?? 0),

@@ -1,6 +1,7 @@
 /** The standby copies on the volumes screen, and their promotion. */
 import type { Operations } from '#libs/api-client';
 import { formatSpan } from '#libs/model';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
@@ -124,24 +125,53 @@ async function reviewPromotion(name: string): Promise<Question> {
   };
 }
 
-function stateOf({ state, waitsFor, waitingTasks }: Promotion): State {
+function stateOf(promotion: Promotion, isSteady: boolean): State {
+  const { state, waitsFor, waitingTasks, runningTasks, failedTasks, lateWriter, isChecking } = promotion;
   if (state === 'failed') return { tone: 'bad', text: 'Failed' };
   if (state === 'running')
     return { tone: 'busy', text: waitsFor ? `Waiting for a ${waitsFor}` : 'Promoting' };
-  if (waitingTasks.length === 0) return { tone: 'good', text: 'Promoted' };
+  if (lateWriter) return { tone: 'bad', text: 'Promoted, but writes may be missing' };
+  if (failedTasks?.length) return { tone: 'bad', text: 'Promoted, but a task has failed' };
+  if (waitingTasks.length === 0)
+    return isSteady && !isChecking
+      ? { tone: 'good', text: runningTasks?.length === 0 ? 'Promoted, with no task to try' : 'Promoted' }
+      : { tone: 'busy', text: 'Watching the tasks' };
   return {
     tone: waitingTasks.some(({ needsUser }) => needsUser) ? 'bad' : 'busy',
     text: 'Promoted, but not running yet',
   };
 }
 
+/** True once the same tasks have run on the new home for their monitor time. */
+function useIsSteady({ state, runningTasks = [], monitorMs = 0 }: Promotion, isCurrent: boolean): boolean {
+  const key = [isCurrent, state, ...runningTasks].join();
+  const [steadyKey, setSteadyKey] = useState<string>();
+  useEffect(() => {
+    const timer = setTimeout(() => setSteadyKey(key), monitorMs);
+    return () => clearTimeout(timer);
+  }, [key, monitorMs]);
+  return isCurrent && steadyKey === key;
+}
+
 function Progress({ name, started }: { name: string; started: Promotion }) {
   const live = useLive('getVolumePromotion', { params: { name } }, { everySeconds: 1 });
-  const promotion = live.data ?? started;
+  // The API shows a volume's latest promotion, which may be the one that takes this one back.
+  // What an earlier dialog has left in the cache does not count.
+  const cached = useRef(live.data).current;
+  const latest = live.data && live.data !== cached ? live.data : started;
+  const hasMovedOn = latest.to !== started.to;
+  const own = useRef(started);
+  if (!hasMovedOn) own.current = latest;
+  const promotion = own.current;
+  const isSteady = useIsSteady(promotion, !live.error);
   const { state, error, from, lostSeconds, divergedVolumes, waitingTasks } = promotion;
   return (
     <div class="progress" role="status">
-      <Badge {...stateOf(promotion)} />
+      {hasMovedOn ? (
+        <Badge tone="bad" text={`Did not stay on ${started.to}`} />
+      ) : (
+        <Badge {...stateOf(promotion, isSteady)} />
+      )}
       {lostSeconds !== undefined && <p>At most {lostSeconds} seconds of writes were lost.</p>}
       {divergedVolumes.length > 0 && (
         <p>
@@ -151,10 +181,15 @@ function Progress({ name, started }: { name: string; started: Promotion }) {
       <Warnings
         of={[
           error,
+          hasMovedOn &&
+            `the volumes ${latest.state === 'done' ? 'have moved' : 'are to move'} on to ${latest.to}`,
+          (hasMovedOn && latest.refusal) || promotion.failedTasks?.[0],
           promotion.lateWriter &&
             `on ${from}, ${promotion.lateWriter}. Whatever that writes stays in the old copy`,
           live.error && `cannot read the progress: ${live.error.message}`,
-          ...waitingTasks.map((task) => state === 'done' && task.needsUser === true && task.error),
+          ...waitingTasks.map(
+            (task) => !hasMovedOn && state === 'done' && task.needsUser === true && task.error,
+          ),
         ]}
       />
     </div>

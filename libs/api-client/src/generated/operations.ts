@@ -965,6 +965,8 @@ export interface Promotion {
   /** The tasks that must exit first */
   stoppingTasks?: Array<string>;
   error?: string;
+  /** Set if the volumes leave `from` because a service could not start there */
+  refusal?: string;
   /** The writes after this time were lost. Omitted if none were */
   lostSince?: string;
   /** At most this many seconds of writes were lost */

@@ -114,4 +114,18 @@ describe('a node that cannot start the services of a promoted standby', () => {
     const { to, waitingTasks } = presentPromotion(cluster.world.view, 'rows');
     expect([to, waitingTasks.map(({ needsUser }) => needsUser)]).to.deep.equal(['n2', [true, true]]);
   });
+
+  it('is fit again once the port that was taken is free', async () => {
+    await start(['n2']);
+    cluster.world.agents.rejection = 'failed to bind host port for 0.0.0.0:5432/tcp';
+    cluster.setAvailability('n3', 'pause');
+    cluster.disturb = (step) => void (step === 'after promote' && cluster.nodesWithoutPorts.add('n2'));
+    cluster.promote();
+    await cluster.runFor(120_000);
+    expect(presentPromotion(cluster.world.view, 'rows').refusal).to.contain('failed to bind');
+    expect(cluster.findings.join()).to.contain('the port is in use');
+    cluster.nodesWithoutPorts.clear();
+    await cluster.runFor(30_000);
+    expect([cluster.home, cluster.standby, cluster.findings]).to.deep.equal(['n1', 'n2', []]);
+  });
 });

@@ -1,6 +1,6 @@
 /**
  * No check foresees every mount or setting that a node refuses. So if a service that worked cannot start on its new
- * home, the volumes leave again, and that node is unfit for their standby from then on. Pure.
+ * home, the volumes leave again, and that node is unfit for their standby until the cause is known to be gone. Pure.
  */
 import {
   failedAtStart,
@@ -25,6 +25,7 @@ import {
 } from '#libs/orchestrator';
 import { hash } from 'node:crypto';
 import { cannotStart, sparesMainServices } from './standby-nodes.js';
+import { hostPathsOf } from './start-obstacles.js';
 import { groupsIn, labelledServices, mainServicesOf, overlap, usersOf } from './volume-groups.js';
 
 const trialMs = 3_600_000;
@@ -166,14 +167,29 @@ export function isRefusalKept(view: ClusterView, row: Readonly<Promotion>): bool
   );
 }
 
-/** The obstacle of a standby on a node that has refused one of its services. */
+/** True if `findObstacle` tests for the cause, and so notices when it is gone. */
+function isTestable(view: ClusterView, { serviceId, error }: NonNullable<Promotion['refusal']>): boolean {
+  const paths = hostPathsOf(view.services.get(serviceId)!.spec);
+  return (
+    error.includes('failed to bind host port') ||
+    (/does not exist|no such file/i.test(error) &&
+      paths.some((path) => error.split(/[\s:"'()]+/).includes(path)))
+  );
+}
+
+/** The obstacle of a standby on a node that has refused one of its services. `isTested`: the caller runs `findObstacle` too. */
 export function earlierRefusal(
   view: ClusterView,
   volumes: readonly string[],
   node: NodeReference,
+  { isTested = true } = {},
 ): string | undefined {
   const row = [...promotions.rows(view).all()].find(
-    (each) => isRefusalKept(view, each) && overlap(each, { volumes }) && isSameNode(view, each.from, node),
+    (each) =>
+      isRefusalKept(view, each) &&
+      overlap(each, { volumes }) &&
+      isSameNode(view, each.from, node) &&
+      !(isTested && isTestable(view, each.refusal!)),
   );
   const isMain = groupsIn(view).some((group) =>
     mainServicesOf(view, group).some(({ id }) => id === row?.refusal!.serviceId),

@@ -263,7 +263,7 @@ const repeatMs = 600_000;
 /** A user whose command was cut would otherwise move the volumes a second time. */
 export function repeatWarnings(view: ClusterView, volume: string, nowMs: number): string[] {
   const last = latestPromotionOf(view, volume);
-  if (last?.state !== 'done') return [];
+  if (last?.state !== 'done' || last.isReturn || dataNodesOf(view, volume)[0]?.id !== last.to.id) return [];
   const ageMs = Math.max(0, nowMs - (last.loss?.untilMs ?? last.updatedAtMs));
   return ageMs > repeatMs
     ? []

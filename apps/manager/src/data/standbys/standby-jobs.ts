@@ -437,7 +437,7 @@ export class StandbyJobs {
     const path = `/${job.standbyId}/standby/take-over`;
     await this.#deps.nodes.ask({ node: job.to, method: 'POST', path, body: { volumes }, signal });
     const failure = this.#obstacle(
-      earlierRefusal(this.#deps.store.view(), Object.keys(copy.volumes), job.to),
+      earlierRefusal(this.#deps.store.view(), Object.keys(copy.volumes), job.to, { isTested: false }),
     );
     await this.#write(job, signal, (row) => [standbys.patch(row, { copy, handedOver: undefined, failure })]);
   }

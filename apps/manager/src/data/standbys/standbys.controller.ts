@@ -220,6 +220,7 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
     waitsFor: state === 'running' ? ahead : undefined,
     stoppingTasks: state === 'running' ? stoppingTasksOf(view, volumes) : undefined,
     error,
+    refusal: promotion.refusal?.error,
     ...(loss && { lostSince: new Date(loss.sinceMs).toISOString(), lostSeconds: lostSecondsOf(loss) }),
     isChecking:
       state === 'done' &&

@@ -68,6 +68,11 @@ export class PromotionDto {
   @Field('string', { optional: true }) error?: string;
   @Field('string', {
     optional: true,
+    description: 'Set if the volumes leave `from` because a service could not start there',
+  })
+  refusal?: string;
+  @Field('string', {
+    optional: true,
     description: 'The writes after this time were lost. Omitted if none were',
   })
   lostSince?: string;

@@ -62,15 +62,7 @@ export async function firstObstacle(
     const isLocal = Type === 'volume' && (driver || 'local') === 'local';
     return name && isLocal && !JSON.stringify(options).includes('{{') ? { name, options } : [];
   });
-  // The node maps templates and Docker's own socket and directories to other paths.
-  const paths = mounts.flatMap(({ Type, Source = '', BindOptions }) =>
-    Type === 'bind' &&
-    !BindOptions?.CreateMountpoint &&
-    !/\{\{|^\/var\/lib\/docker(\/|$)|\/docker\.sock$/.test(Source)
-      ? Source
-      : [],
-  );
-  paths.push(...specs.flatMap(devicesOf));
+  const paths = specs.flatMap(hostPathsOf);
   const ports = specs
     .flatMap(({ EndpointSpec }) => EndpointSpec?.Ports ?? [])
     .flatMap(({ PublishMode, PublishedPort: port, Protocol: protocol = 'tcp' }) =>
@@ -98,6 +90,20 @@ export async function firstObstacle(
       return `${cannotStart} ${to.hostname}: the host path ${odd} is a file on one node and a directory on the other`;
   }
   return obstacle ? `${cannotStart} ${to.hostname}: ${obstacle}` : undefined;
+}
+
+/** The paths that must exist on a node of the service. */
+export function hostPathsOf(spec: ServiceSpec): string[] {
+  // The node maps templates and Docker's own socket and directories to other paths.
+  const paths = (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(
+    ({ Type, Source = '', BindOptions }) =>
+      Type === 'bind' &&
+      !BindOptions?.CreateMountpoint &&
+      !/\{\{|^\/var\/lib\/docker(\/|$)|\/docker\.sock$/.test(Source)
+        ? Source
+        : [],
+  );
+  return [...paths, ...devicesOf(spec)];
 }
 
 /** The host's devices that the tasks use, and the directories that their volumes bind. */

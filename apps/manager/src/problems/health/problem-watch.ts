@@ -208,7 +208,7 @@ export class ProblemWatch extends LeaderLoop {
       // Leaders before 0.6.0 do not have the route.
       if (isEnxameError(error) && error.code === 'not-found') return { findings: [], restarts: [] };
       const found = problem(
-        `Cannot ask the leader about failing requests and crashes: ${describeError(error)}`,
+        `Cannot ask the leader about failing requests, crashes, standbys and backups: ${describeError(error)}`,
         'docker node ls',
       );
       return { findings: [toObservation(about('leader', theCluster, found))], restarts: [] };

@@ -47,6 +47,7 @@ export class Agents {
   readonly spoiled = new Map<string, Behaviour>();
   /** Nodes that reject every task. */
   readonly refusing = new Set<string>();
+  rejection = 'No such image';
   readonly #times: AgentTimes;
   readonly #steps = new Map<TaskId, Step>();
   readonly #dead = new Set<NodeId>();
@@ -117,7 +118,7 @@ export class Agents {
     for (const [taskId, step] of this.#steps) {
       if (step.atMs > nowMs) continue;
       const wasLost = step.to === 'failed' && this.#lost.has(taskId);
-      const error = step.to === 'rejected' ? 'No such image' : wasLost ? machineRestarted : undefined;
+      const error = step.to === 'rejected' ? this.rejection : wasLost ? machineRestarted : undefined;
       const upMs = this.#lost.has(taskId) ? undefined : this.upMsOf(taskId, nowMs);
       reports.push({ taskId, state: step.to, error, upMs });
       this.#steps.delete(taskId);
