@@ -257,7 +257,13 @@ export class Manager {
     });
     const loops = [
       leaderLoops,
-      new GroupReconciler({ raft: this.#raft, store: leaderStore, clock, log }),
+      new GroupReconciler({
+        raft: this.#raft,
+        store: leaderStore,
+        hearing: () => this.#sessions.hearing(),
+        clock,
+        log,
+      }),
       new RotationReconciler({ store: leaderStore, random, clock, log }),
     ];
     this.#reconcilers = [...loops.map(({ reconciler }) => reconciler), ...this.#sessions.reconcilers];

@@ -1,23 +1,28 @@
 /** On the leader: reconciles the Raft group with the nodes' roles, and records the managers' reachability. */
 import { throttled, type Log } from '#libs/log';
 import type { AppliedChange, Change, ClusterStore, Reachability } from '#libs/model';
-import type { RaftNode } from '#libs/raft';
+import type { MemberId, RaftNode } from '#libs/raft';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
+import { isDeaf, type Hearing } from './deaf-leader.js';
 import { nextGroupStep, release, type GroupStep } from './plan-group.js';
 
 export interface GroupReconcilerDependencies {
   raft: Pick<RaftNode, 'status' | 'members' | 'changeMembership' | 'transferLeadership'>;
   store: ClusterStore;
+  hearing?(): Hearing;
   clock: Clock;
   log: Log;
 }
 
 const lookIntervalMs = 250;
+/** If the cause is elsewhere, the managers must not pass the leadership round all the time. */
+const handOverRestMs = 60_000;
 const retryMs = { first: 1_000, max: 1_000 };
 
 export class GroupReconciler extends LeaderLoop {
   readonly #options: GroupReconcilerDependencies;
+  #handedOverAtMs = -Infinity;
 
   constructor(options: GroupReconcilerDependencies) {
     super({
@@ -34,6 +39,8 @@ export class GroupReconciler extends LeaderLoop {
   }
 
   protected async run(): Promise<void> {
+    const successor = this.#successorIfDeaf();
+    if (successor !== undefined) return this.#handOver(successor);
     await this.#noteManagers();
     for (let step = this.#next(); step !== undefined && this.reconciler.isOn; step = this.#next()) {
       this.#options.log('info', 'changing the set of managers', { step });
@@ -44,6 +51,27 @@ export class GroupReconciler extends LeaderLoop {
   protected override isIdle(): boolean {
     const { raft, store } = this.#options;
     return raft.members().length === 1 && store.view().managers().length === 1;
+  }
+
+  #successorIfDeaf(): MemberId | undefined {
+    const { raft, store, clock, hearing } = this.#options;
+    if (!hearing || Math.abs(clock.nowMs() - this.#handedOverAtMs) < handOverRestMs) return undefined;
+    const { id, peers } = raft.status();
+    const voters = raft.members().flatMap((member) => (member.kind === 'voter' ? member.id : []));
+    const self = store
+      .view()
+      .managers()
+      .find(({ manager }) => manager?.raftId === id);
+    // With two managers, the other one's silence says nothing about this one.
+    if (voters.length < 3 || !isDeaf(hearing(), self?.id)) return undefined;
+    return peers.find((peer) => peer.id !== id && peer.reachable && voters.includes(peer.id))?.id;
+  }
+
+  #handOver(successor: MemberId): Promise<void> {
+    const { raft, clock, log } = this.#options;
+    this.#handedOverAtMs = clock.nowMs();
+    log('warn', 'no other node connects to this leader, perhaps because of a firewall; handing over');
+    return raft.transferLeadership(successor);
   }
 
   #next(): GroupStep | undefined {

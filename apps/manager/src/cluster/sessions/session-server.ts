@@ -29,6 +29,7 @@ import {
 } from '#libs/rpc';
 import type { Telemetry } from '#libs/telemetry';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
+import type { Hearing } from '../group/deaf-leader.js';
 import type { Leaders } from '../group/leaders.js';
 import { certifiedCaller } from '../membership/certificate-service.js';
 import type { Membership } from '../membership/membership.js';
@@ -106,6 +107,9 @@ export class SessionServer {
   #timer: NodeJS.Timeout | undefined;
   #unsubscribe: (() => void)[] = [];
   #lastCheckMs = 0;
+  #startedAtMs = 0;
+  /** It outlasts a node's session, until the next term. */
+  readonly #heardAtMs = new Map<NodeId, number>();
   #answer: { periodMs: number; message: ReadyMessage } | undefined;
 
   constructor(options: SessionServerOptions) {
@@ -131,6 +135,15 @@ export class SessionServer {
       log,
       onUnknown: (nodeId, taskId) => this.#forget(nodeId, taskId),
     });
+  }
+
+  hearing(): Hearing {
+    const nowMs = this.#options.clock.nowMs();
+    return {
+      periodMs: this.heartbeatPeriodMs(),
+      ledMs: nowMs - this.#startedAtMs,
+      silences: Array.from(this.#heardAtMs, ([id, atMs]) => [id, nowMs - atMs]),
+    };
   }
 
   get reconcilers(): Reconciler[] {
@@ -164,7 +177,8 @@ export class SessionServer {
     const { clock, store } = this.#options;
     await this.#dispatcher.start(term, lost);
     if (lost.aborted) return;
-    this.#lastCheckMs = clock.nowMs();
+    this.#lastCheckMs = this.#startedAtMs = clock.nowMs();
+    this.#heardAtMs.clear();
     this.#nodes.start();
     this.#statuses.start();
     this.#attachments.start();
@@ -181,7 +195,11 @@ export class SessionServer {
       changes.some(({ table }) => table === 'clusters') ||
       nodes.some(({ before, after }) => isRotating || isManager(before) || isManager(after));
     if (nodes.length === 0 && !concernsAll) return;
-    for (const { id, after } of nodes) if (after === undefined) this.#endRemoved(id);
+    for (const { id, after } of nodes)
+      if (after === undefined) {
+        this.#endRemoved(id);
+        this.#heardAtMs.delete(id);
+      }
     if (concernsAll) this.#directiveSender.sendAll();
     else for (const { id } of nodes) this.#directiveSender.send(id);
     this.#dispatcher.checkGates();
@@ -469,7 +487,8 @@ export class SessionServer {
     this.#lastCheckMs = nowMs;
     // If this process itself was stalled, heartbeats may be waiting unread, so do not time out any node yet.
     if (lateMs > this.heartbeatPeriodMs()) return;
-    for (const live of this.#sessions.values()) {
+    for (const [id, live] of this.#sessions) {
+      this.#heardAtMs.set(id, live.lastHeardMs);
       // Use the period that was last sent to this node, which may not know the current one yet.
       if (nowMs - live.lastHeardMs < missedPeriodsMax * live.periodMs) continue;
       live.stream.end(new EnxameError('unavailable', 'heartbeat failure'));
