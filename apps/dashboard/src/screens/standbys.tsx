@@ -142,12 +142,15 @@ function stateOf(promotion: Promotion, isSteady: boolean): State {
   };
 }
 
+/** How long the manager takes to say that the new home no longer answers. */
+const lossNoticeMs = 4_000;
+
 /** True once the same tasks have run on the new home for their monitor time. */
 function useIsSteady({ state, runningTasks = [], monitorMs = 0 }: Promotion, isCurrent: boolean): boolean {
   const key = [isCurrent, state, ...runningTasks].join();
   const [steadyKey, setSteadyKey] = useState<string>();
   useEffect(() => {
-    const timer = setTimeout(() => setSteadyKey(key), monitorMs);
+    const timer = setTimeout(() => setSteadyKey(key), monitorMs + lossNoticeMs);
     return () => clearTimeout(timer);
   }, [key, monitorMs]);
   return isCurrent && steadyKey === key;

@@ -1,6 +1,6 @@
 import { shownTaskSpec, type TaskSpec } from '#libs/model';
 import { expect } from 'chai';
-import { presentPromotion } from './standbys.controller.js';
+import { presentPromotion, StandbysController } from './standbys.controller.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('a node that cannot start the services of a promoted standby', () => {
@@ -127,5 +127,21 @@ describe('a node that cannot start the services of a promoted standby', () => {
     cluster.nodesWithoutPorts.clear();
     await cluster.runFor(30_000);
     expect([cluster.home, cluster.standby, cluster.findings]).to.deep.equal(['n1', 'n2', []]);
+  });
+
+  it('is not believed about its tasks while it does not answer', async () => {
+    await start([]);
+    cluster.promote();
+    await cluster.runFor(30_000);
+    const read = (facts: () => Promise<object>) =>
+      new StandbysController(
+        { view: () => cluster.world.view } as never,
+        {} as never,
+        { facts } as never,
+        {} as never,
+      ).getVolumePromotion('rows');
+    expect((await read(() => Promise.resolve({}))).runningTasks).to.have.length(2);
+    const { runningTasks, waitingTasks } = await read(() => Promise.reject(new Error('no answer')));
+    expect([runningTasks, waitingTasks[0]!.error]).to.deep.equal([[], 'node n2 does not answer']);
   });
 });

@@ -194,8 +194,12 @@ export function earlierRefusal(
   const isMain = groupsIn(view).some((group) =>
     mainServicesOf(view, group).some(({ id }) => id === row?.refusal!.serviceId),
   );
+  const advice =
+    row && isTestable(view, row.refusal!)
+      ? ''
+      : '. Once that is fixed, promote a standby there, or remove the standby and failover labels and add them again';
   return (
     row &&
-    `${cannotStart} ${node.hostname}: ${row.refusal!.error}. Once that is fixed, promote a standby there, or remove the standby and failover labels and add them again${isMain ? '' : sparesMainServices}`
+    `${cannotStart} ${node.hostname}: ${row.refusal!.error}${advice}${isMain ? '' : sparesMainServices}`
   );
 }

@@ -239,9 +239,11 @@ function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, 
   const isOffered = [...leases.rows(view).all()].some(
     (each) => each.holderId === home.id && overlap(each, group),
   );
+  const cause = whyStandbyCannot(view, group, newest) ?? whyNoRoom(view, group, newest);
+  if (!isOffered && cause?.startsWith('the services '))
+    return `${cause}. Even once that is fixed it needs your promotion, because ${home.hostname} has no lease`;
   return (
-    whyStandbyCannot(view, group, newest) ??
-    whyNoRoom(view, group, newest) ??
+    cause ??
     whyTooStale(view, group, newest, { nowMs, waitMs: isOffered ? 0 : usualFailoverMs }) ??
     (isOffered
       ? `node ${home.hostname} has not confirmed its lease since the failover last became possible`

@@ -1,4 +1,12 @@
-import { EnxameError, isJob, isWanted, taskNameOf, type ClusterStore, type ClusterView } from '#libs/model';
+import {
+  EnxameError,
+  isJob,
+  isWanted,
+  taskNameOf,
+  type ClusterStore,
+  type ClusterView,
+  type Task,
+} from '#libs/model';
 import {
   isScheduled,
   lockHolding,
@@ -7,6 +15,7 @@ import {
   resolveNode,
   standbys,
   updateRules,
+  type NodeReference,
 } from '#libs/orchestrator';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -38,6 +47,7 @@ import {
 import { isUp, overlap, sourceOf, usersOf } from './volume-groups.js';
 
 const answerWaitMs = 10_000;
+const aliveWaitMs = 3_000;
 
 @Controller('enxame/v1')
 export class StandbysController {
@@ -129,8 +139,16 @@ export class StandbysController {
   @Get('volumes/:name/promotion')
   @Permission('viewer')
   @Operation({ summary: "Get the progress of a volume's latest promotion", response: PromotionDto })
-  getVolumePromotion(@Param('name') name: string): PromotionDto {
-    return presentPromotion(this.store.view(), name);
+  async getVolumePromotion(@Param('name') name: string): Promise<PromotionDto> {
+    const last = latestPromotionOf(this.store.view(), name);
+    // A lost node counts as up for longer than a client watches its tasks.
+    const isSilent =
+      last?.state === 'done' &&
+      !(
+        isUp(resolveNode(this.store.view(), last.to)) &&
+        (await this.nodes.facts(last.to, last.id, AbortSignal.timeout(aliveWaitMs)).catch(() => undefined))
+      );
+    return presentPromotion(this.store.view(), name, isSilent ? last.to : undefined);
   }
 
   /** Says which volume the home has lost since the last round. If the home does not answer, the handover finds out. */
@@ -194,22 +212,25 @@ function presentStandby(
   };
 }
 
-export function presentPromotion(view: ClusterView, volume: string): PromotionDto {
+/** What a `silent` node last reported of its tasks proves nothing. */
+export function presentPromotion(view: ClusterView, volume: string, silent?: NodeReference): PromotionDto {
   const promotion = latestPromotionOf(view, volume);
   if (promotion === undefined)
     throw new EnxameError('not-found', `no promotion is recorded for volume ${volume}`);
   const { volumes, from, to, state, error, loss, diverged } = promotion;
   const ahead = volumes.map((name) => operationOn(view, name)).find((each) => each && each !== 'promotion');
   const services = usersOf(view, volumes).filter((each) => !isJob(each.spec) && !isScheduled(view, each));
+  const isUnheard = ({ nodeId }: Readonly<Task>): boolean => silent !== undefined && nodeId === silent.id;
   const waitingTasks = services.flatMap(({ id, spec }) =>
     view
       .tasksOfService(id)
       .filter((task) => isWanted(task) && task.status.state !== 'complete')
-      .filter(({ status, nodeId }) => status.state !== 'running' || nodeId === from.id)
+      .filter((task) => task.status.state !== 'running' || task.nodeId === from.id || isUnheard(task))
       .map((task) => ({
         name: taskNameOf(spec.Name, task),
         state: task.status.state,
         ...obstacleOf(view, task),
+        ...(isUnheard(task) && { error: `node ${silent!.hostname} does not answer` }),
       })),
   );
   return {
@@ -251,7 +272,9 @@ export function presentPromotion(view: ClusterView, volume: string): PromotionDt
     waitingTasks: [...waitingTasks, ...abandonedTasks(view, services)],
     runningTasks: services
       .flatMap(({ id }) => view.tasksOfService(id))
-      .flatMap((task) => (isWanted(task) && task.status.state === 'running' ? task.id : []))
+      .flatMap((task) =>
+        isWanted(task) && task.status.state === 'running' && !isUnheard(task) ? task.id : [],
+      )
       .sort(),
   };
 }
