@@ -16,6 +16,9 @@ export const measured: Pace = { everySeconds: 3, onChange: false };
 const isVisible = signal(!document.hidden);
 document.addEventListener('visibilitychange', () => (isVisible.value = !document.hidden));
 
+/** False while the responses are not kept current. A component that calls it renders again when that changes. */
+export const isWatching = (): boolean => connectionState.value === 'live' && isVisible.value;
+
 const { watchOf, acquire } = createWatches({ connectionState, openChannel }, isVisible);
 
 export function useLivePaths<T>(paths: readonly string[], pace: Pace = {}): Live<T>[] {

@@ -2,7 +2,7 @@
 import type { Operations } from '#libs/api-client';
 import { formatSpan } from '#libs/model';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { useLive } from '../api/live.js';
+import { isWatching, useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
 import { ask, notifyFailure, type Question } from '../components/dialog.js';
@@ -151,7 +151,10 @@ function useIsSteady({ state, runningTasks = [], monitorMs = 0 }: Promotion, isC
   const [steadyKey, setSteadyKey] = useState<string>();
   useEffect(() => {
     const timer = setTimeout(() => setSteadyKey(key), monitorMs + lossNoticeMs);
-    return () => clearTimeout(timer);
+    return () => {
+      clearTimeout(timer);
+      setSteadyKey(undefined);
+    };
   }, [key, monitorMs]);
   return isCurrent && steadyKey === key;
 }
@@ -166,7 +169,7 @@ function Progress({ name, started }: { name: string; started: Promotion }) {
   const own = useRef(started);
   if (!hasMovedOn) own.current = latest;
   const promotion = own.current;
-  const isSteady = useIsSteady(promotion, !live.error);
+  const isSteady = useIsSteady(promotion, isWatching() && !live.error);
   const { state, error, from, lostSeconds, divergedVolumes, waitingTasks } = promotion;
   return (
     <div class="progress" role="status">

@@ -142,8 +142,13 @@ export class SessionServer {
     return {
       periodMs: this.heartbeatPeriodMs(),
       ledMs: nowMs - this.#startedAtMs,
-      silences: Array.from(this.#heardAtMs, ([id, atMs]) => [id, nowMs - atMs]),
+      silences: this.#silences(nowMs),
     };
+  }
+
+  /** Lazy, because the first node usually settles the question. */
+  *#silences(nowMs: number): Hearing['silences'] {
+    for (const [id, atMs] of this.#heardAtMs) yield [id, nowMs - atMs];
   }
 
   get reconcilers(): Reconciler[] {
