@@ -163,7 +163,7 @@ async function measureUnchanged(cluster: TestCluster, home: number, megabytes: n
     await nextCopy(cluster);
     const sender = Number(
       readdirSync('/proc').find((each) =>
-        readProcessFile(Number(each), 'cmdline').includes(`\0${volumes}/.standbys\0`),
+        readProcessFile(Number(each), 'cmdline').includes(`\0${volumes}\0rows\0`),
       ),
     );
     const readBefore = figure(sender, 'io', 'rchar');

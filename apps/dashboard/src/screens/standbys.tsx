@@ -114,6 +114,10 @@ async function reviewPromotion(name: string): Promise<Question> {
         throw new Error(
           `the home is now ${present.from}, and the standby ${present.to}. Nothing was changed`,
         );
+      if (lossReason === undefined && present.lossReason !== undefined)
+        throw new Error(
+          `writes would now be lost, because ${present.lossReason}. Nothing was changed. Close this dialog, and choose Promote again`,
+        );
       const body = { acceptsLoss: lossReason !== undefined, isOldNodeOff: needsOldNodeOff === true };
       const started = await api.call('promoteVolume', { params, body });
       return {

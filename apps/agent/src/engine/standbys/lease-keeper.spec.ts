@@ -49,13 +49,14 @@ describe("a node's leases", () => {
     return { waitedMs: nowMs, leftMs: deadlines.get('data')! - nowMs, error };
   }
 
-  it('have no deadline until they are saved, and are confirmed as soon as they have one', async () => {
+  /** Returns what each renewal held, and whether a deadline ran. A writer has no guard for the first `launching` ones. */
+  async function confirm(launching: number): Promise<unknown[]> {
     const deadlines = new Map<string, number>();
     const seen: unknown[] = [];
     const cluster = new ClusterAccess();
     const fences = Object.assign(deadlines, {
       nowMs: () => 0,
-      guardWriters: async () => new Set<string>(),
+      guardWriters: async () => new Set(seen.length < launching ? ['data'] : []),
       isWritten: () => true,
       endedFor: () => undefined,
     });
@@ -73,12 +74,19 @@ describe("a node's leases", () => {
       keeper.follow(true);
     });
     keeper.stop();
-    expect(seen).to.deep.equal([
-      [[], false],
-      [[], false],
-      [['lease'], true],
-    ]);
-  }).timeout(renewEveryMs - 500);
+    return seen;
+  }
+
+  for (const [when, launching] of [
+    ['they are saved', 0],
+    ['a starting container has its guard', 3],
+  ] as const)
+    it(`have no deadline until ${when}, and are then confirmed at once`, async () => {
+      const seen = await confirm(launching);
+      expect(seen.pop()).to.deep.equal([['lease'], true]);
+      expect(seen.length).to.be.above(Math.max(1, launching));
+      for (const each of seen) expect(each).to.deep.equal([[], false]);
+    }).timeout(renewEveryMs - 500);
 
   const error = 'no leader has answered';
   const cases = [

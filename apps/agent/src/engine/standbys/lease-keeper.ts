@@ -30,6 +30,8 @@ const handoverWaitMs = 60_000;
 /** Longer than an election. */
 const leaderWaitMs = 10_000;
 const pollMs = 250;
+/** No failover is possible until a new lease is confirmed, and a container that is starting can hold that up. */
+const confirmation = { everyMs: 100, triesMax: 50 };
 
 export class LeaseKeeper {
   readonly #options: KeeperOptions;
@@ -48,6 +50,9 @@ export class LeaseKeeper {
   #diskFault: string | undefined;
   /** The leader and the standbys wait for a machine that reboots, so they must hear from it even if its disk has failed. */
   #renewalsOwed = 0;
+  /** Counts the changes of the leader's list, because a renewal that is on its way may miss one. */
+  #offers = 0;
+  #quickTriesLeft = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: KeeperOptions) {
@@ -71,6 +76,8 @@ export class LeaseKeeper {
   /** Call it whenever the leader's list of this node's leases changes. */
   follow(isOffered: boolean): void {
     this.#isOffered = isOffered;
+    this.#offers++;
+    this.#quickTriesLeft = confirmation.triesMax;
     this.renewNow();
   }
 
@@ -91,7 +98,7 @@ export class LeaseKeeper {
     const hasWork =
       this.#isOffered || !holder.isSaved || holder.renewal(() => true, false).volumes.length > 0;
     if (this.#isStopped || !hasWork) return;
-    this.#timer = setTimeout(() => this.renewNow(), renewEveryMs).unref();
+    this.#renewIn(renewEveryMs);
     this.#attempt('write to the disk', () => this.#checkDisk());
     if (this.diskFault !== undefined) return;
     this.#attempt('renew the leases with the leader', () => this.#askLeader());
@@ -211,6 +218,7 @@ export class LeaseKeeper {
     const { fences, cluster } = this.#options;
     return this.#renewals.take(async () => {
       for (let mustConfirm = true; mustConfirm; ) {
+        const offer = this.#offers;
         const unguarded = await fences.guardWriters();
         const renewal = this.#holder.renewal((volume) => !unguarded.has(volume), this.#isRestarting);
         const sentAtMs = fences.nowMs();
@@ -220,8 +228,16 @@ export class LeaseKeeper {
         mustConfirm = this.#holder.leaderAnswered(answer, renewal, sentAtMs);
         if (!this.#holder.isSaved)
           this.#attempt('save the leases', () => this.#save().then(() => this.renewNow()));
+        const isPending =
+          offer !== this.#offers || answer.granted.some(({ id }) => !renewal.held.includes(id));
+        if (isPending && !mustConfirm && this.#quickTriesLeft-- > 0) this.#renewIn(confirmation.everyMs);
       }
     });
+  }
+
+  #renewIn(waitMs: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.renewNow(), waitMs).unref();
   }
 
   async #askWitness({ id, standbyId, witness: { nodeId, host, port } }: LeaseTerms): Promise<void> {
