@@ -156,7 +156,9 @@ const exitCodesOfOlder: Partial<Record<Rollout['state'], number>> = {
 
 function exitCodeOf({ id, state }: RolloutRecord, latest: Rollout | undefined): number | undefined {
   const isGoingBack =
-    state === 'rolled-back' && latest?.record?.undoes === id && latest.record.state === 'running';
+    (state === 'rolled-back' || state === 'failed') &&
+    latest?.record?.undoes === id &&
+    latest.record.state === 'running';
   if (state === 'running' || isGoingBack) return undefined;
   return state === 'succeeded' || state === 'untried' ? 0 : 1;
 }

@@ -1,7 +1,7 @@
 import { ApiClient } from '#libs/api-client';
 import { expect } from 'chai';
 import { Readable } from 'node:stream';
-import { printSuccess, wayOutOfUndo } from './result.js';
+import { printSuccess, undoAdvice, wayOutOfUndo } from './result.js';
 
 const route = {
   name: 'shop_web@enxame',
@@ -111,4 +111,17 @@ describe('an undo that has failed', () => {
   ];
   for (const [title, failed, history, advice] of cases)
     it(title, () => expect(wayOutOfUndo(failed as never, history as never)).to.deep.equal(advice));
+});
+
+describe('the advice after a failed deployment', () => {
+  it('does not repeat an undo that has failed', () => {
+    const history = [
+      { number: 1, state: 'succeeded' },
+      { number: 2, state: 'failed' },
+    ] as const;
+    expect(undoAdvice('shop', history)).to.match(/undo shop$/);
+    expect(undoAdvice('shop', [...history, { number: 3, state: 'failed', restores: 1 }])).to.match(
+      /--to NUMBER$/,
+    );
+  });
 });

@@ -154,11 +154,7 @@ export async function printFailure(
     ...wayOutOfUndo(deployment, items),
     ...notes,
     ...(canUndo
-      ? [
-          isDeclined
-            ? 'Deploy a version that fits the migrated data.'
-            : `To return to the last version that succeeded, run: enxame stack undo ${stack}`,
-        ]
+      ? [isDeclined ? 'Deploy a version that fits the migrated data.' : undoAdvice(stack, items)]
       : []),
     ...(canUndo ? dataAdvice(deployment, items) : []),
     ...(snapshot !== undefined && snapshot.dataOf === undefined && deployment.state !== 'running'
@@ -179,6 +175,19 @@ function withComposeAdvice(cause: Cause): Cause {
   return { ...cause, message: inComposeTerms(cause.message), suggestions };
 }
 
+const anotherVersion = (stack: string): string =>
+  `To try another version from "enxame stack history ${stack}", run: enxame stack undo ${stack} --to NUMBER`;
+
+export function undoAdvice(
+  stack: string,
+  history: readonly Pick<Deployment, 'number' | 'state' | 'restores'>[],
+): string {
+  const served = history.findLast(({ state }) => state === 'succeeded')?.number;
+  return history.some(({ state, restores }) => state === 'failed' && restores === served)
+    ? `Deployment ${served} was the last to succeed, but an undo to it has failed. ${anotherVersion(stack)}`
+    : `To return to the last version that succeeded, run: enxame stack undo ${stack}`;
+}
+
 /** Names the version that served before an undo that failed. It may not fit the data if that was replaced since. */
 export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): string[] {
   const { stack, number, kind, state, restores } = undo;
@@ -197,9 +206,7 @@ export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): 
   if (isSameVersion && undo.notes.some((note) => note.includes('The data stays migrated')))
     return ['If this version does not fit the migrated data, deploy one that does.'];
   return isSameVersion
-    ? [
-        `To try another version from "enxame stack history ${stack}", run: enxame stack undo ${stack} --to NUMBER`,
-      ]
+    ? [anotherVersion(stack)]
     : [
         `To return the whole stack to the version from before the undo, run: enxame stack undo ${stack} --to ${served}`,
       ];

@@ -8,7 +8,7 @@ import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
 import { hasOwnReason, printFailure, printSuccess } from './result.js';
-import { progressText, shortName, undoResult } from './stack-lines.js';
+import { crashNotice, progressText, shortName, undoResult } from './stack-lines.js';
 
 export interface WatchOptions {
   /** Seconds. */
@@ -87,6 +87,8 @@ export async function watchToEnd(
     );
   if (ended.state === 'waiting' && ended.reason !== undefined)
     throw new UserError(`${stack} waits for a promotion, but ${ended.reason}`);
+  if (ended.crashing)
+    throw new UserError(`deployment ${ended.number} of ${stack} succeeded, but ${crashNotice(ended)}`);
   await options.beforeSuccess?.();
   await printSuccess(api, ended, nameOf, terminal);
 }

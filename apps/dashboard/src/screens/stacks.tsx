@@ -23,6 +23,9 @@ const states: Record<Deployment['state'], State> = {
   replaced: { tone: 'idle', text: 'Replaced' },
 };
 
+const stateOf = ({ state, crashing }: Pick<Deployment, 'state' | 'crashing'>): State =>
+  crashing ? { tone: 'bad', text: 'Crashing now' } : states[state];
+
 const parents = [{ title: 'Services', to: href('services') }];
 
 const NoDeployments = () => (
@@ -46,7 +49,7 @@ const columns: Column<Stack>[] = [
     title: 'State',
     width: 170,
     cell: ({ deployment }) =>
-      deployment ? <Badge {...states[deployment.state]} /> : <span class="muted">–</span>,
+      deployment ? <Badge {...stateOf(deployment)} /> : <span class="muted">–</span>,
   },
   { title: 'Author', class: 'minor', cell: ({ deployment }) => deployment?.author },
   {
@@ -90,7 +93,7 @@ export function StackScreen({ name }: { name: string }) {
     <Page
       title={name}
       parents={[...parents, { title: 'Deployments', to: href('stacks') }]}
-      state={latest && states[latest.state]}
+      state={latest && stateOf(latest)}
       actions={
         latest && (
           <Action label="Undo" icon="undo" needs="deployer" refusal={refusal} run={() => askToUndo(name)} />

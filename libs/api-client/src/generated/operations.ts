@@ -377,6 +377,8 @@ export interface Deployment {
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
+  /** For the latest deployment, if it succeeded: the services that are crashing now */
+  crashing?: Array<string>;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;
@@ -461,6 +463,8 @@ export interface DeploymentSummary {
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
+  /** For the latest deployment, if it succeeded: the services that are crashing now */
+  crashing?: Array<string>;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;

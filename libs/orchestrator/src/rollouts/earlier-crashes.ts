@@ -1,6 +1,6 @@
 /** A version that comes back, as in an undo, may be known to crash only after its monitor time. Pure. */
 import type { ClusterView, Service, Task, TaskSpec } from '#libs/model';
-import { endedByItself } from '../task-predicates.js';
+import { endedByItself, hasLostLease } from '../task-predicates.js';
 import { canonical } from '../template.js';
 import { lifetimeMsOf } from './uptime.js';
 
@@ -15,7 +15,8 @@ function programIn(template: TaskSpec | undefined): string {
 
 /** How long the service's program lived in its last crash loop. Zero if it had none, or has run twice as long since. */
 export function loopLifeMsOf(view: ClusterView, { id, spec }: Readonly<Service>): number {
-  const isCrash = (task: Readonly<Task>): boolean => task.status.state === 'failed' && endedByItself(task);
+  const isCrash = (task: Readonly<Task>): boolean =>
+    task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task);
   const all = view.tasksOfService(id).filter(({ run }) => run === undefined);
   if (!all.some(isCrash)) return 0;
   const program = programIn(spec.TaskTemplate);

@@ -78,7 +78,7 @@ export class DeploymentsController {
   @Permission('viewer', { scoped: true })
   @Operation({ summary: 'List the stacks with their latest deployments', response: StackListDto })
   listStacks(@Caller() access: Access): StackListDto {
-    return { items: presentStacks(access, this.store.view()) };
+    return { items: presentStacks(access, this.store.view(), this.clock.nowMs()) };
   }
 
   @Get(':stack/deployments')
@@ -87,9 +87,7 @@ export class DeploymentsController {
   listDeployments(@Caller() access: Access, @Param('stack') stack: string): DeploymentListDto {
     requireStack(access, stack);
     return {
-      items: historyOf(this.store.view(), stack).map((row) =>
-        presentDeployment(access, this.store.view(), row),
-      ),
+      items: historyOf(this.store.view(), stack).map((row) => this.#present(access, row)),
     };
   }
 
@@ -132,7 +130,7 @@ export class DeploymentsController {
       if (row === undefined || !isOpen(row)) return true;
       return version === undefined ? row.state !== 'running' : row.version > version;
     });
-    return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
+    return this.#present(access, this.#find(access, stack, String(number)));
   }
 
   @Get(':stack/deployments/:number/cancel/plan')
@@ -168,7 +166,7 @@ export class DeploymentsController {
       const cancel = { by: authorOf(access), stopsJobs: stopJobs || row.cancel?.stopsJobs === true };
       return [deployments.patch(row, { state: 'running', cancel })];
     });
-    return presentDeployment(access, this.store.view(), this.#find(access, stack, number));
+    return this.#present(access, this.#find(access, stack, number));
   }
 
   @Get(':stack/undo')
@@ -258,7 +256,11 @@ export class DeploymentsController {
         if (wasPlanned) requireTurn(this.store.view(), stack, request);
         throw error;
       });
-    return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
+    return this.#present(access, this.#find(access, stack, String(number)));
+  }
+
+  #present(access: Access, row: Readonly<Deployment>): DeploymentDto {
+    return presentDeployment(access, this.store.view(), row, this.clock.nowMs());
   }
 
   #find(access: Access, stack: string, reference: string): Readonly<Deployment> {

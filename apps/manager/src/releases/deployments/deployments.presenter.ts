@@ -2,7 +2,7 @@
 import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
 import { findRollout, keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
 import { seesValues, type Access } from '../../api/routing/index.js';
-import { changesSince } from './changes-since.js';
+import { changesSince, crashingSince } from './changes-since.js';
 import { changesIn } from './data-history.js';
 import {
   historyOf,
@@ -41,10 +41,16 @@ export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto 
   };
 }
 
+function presentCurrent(view: ClusterView, row: Readonly<Deployment>, nowMs: number): DeploymentSummaryDto {
+  const crashing = crashingSince(view, row, nowMs);
+  return { ...presentSummary(row), ...(crashing.length > 0 && { crashing }) };
+}
+
 export function presentDeployment(
   access: Access,
   view: ClusterView,
   row: Readonly<Deployment>,
+  nowMs: number,
 ): DeploymentDto {
   const { version, onFailure, cancel, notes } = row;
   const steps = presentSteps(access, row);
@@ -57,7 +63,7 @@ export function presentDeployment(
     .flatMap(({ rolloutId = '' }) => findRollout(view, rolloutId)?.unconfirmed ?? [])
     .map((doubt) => `Not confirmed: ${doubt}.`);
   const summary = {
-    ...presentSummary(row),
+    ...presentCurrent(view, row, nowMs),
     ...(since.length > 0 && { since }),
     ...(unconfirmed.length > 0 && { unconfirmed }),
   };
@@ -131,11 +137,11 @@ export function presentSteps(
   return [...(data ? presentData(data) : []), ...shown];
 }
 
-export function presentStacks(access: Access, view: ClusterView): StackDto[] {
+export function presentStacks(access: Access, view: ClusterView, nowMs: number): StackDto[] {
   const stacks = new Map<string, StackDto>(
     latestDeployments(view).map((row) => [
       row.stack,
-      { name: row.stack, services: 0, deployment: presentSummary(row) },
+      { name: row.stack, services: 0, deployment: presentCurrent(view, row, nowMs) },
     ]),
   );
   for (const { spec } of view.services.all()) {

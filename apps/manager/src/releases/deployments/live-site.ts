@@ -2,7 +2,14 @@
  * A canary or blue-green rollout only compares its two versions. These rules notice that the rest of the deployment,
  * such as a migration or a back end, has broken what the visitors get meanwhile. Pure.
  */
-import { serviceLabels, wantedReplicas, type ClusterView, type ServiceSpec, type Task } from '#libs/model';
+import {
+  serviceLabels,
+  wantedReplicas,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import { endedByItself, hasLostLease, isScheduled, latestRollout, rolloutWaitOf } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
@@ -72,12 +79,8 @@ export function troubleWhileWaiting(
     const service = view.serviceByName(step.name);
     if (service === undefined && step.objectId !== undefined) return `service ${step.name} has been removed`;
     if (service === undefined || wantedReplicas(service) === 0 || isScheduled(view, service)) continue;
-    const crashes = view
-      .tasksOfService(service.id)
-      .filter((task) => task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task))
-      .filter(({ version }) => version > (step.doneAtIndex ?? 0));
     const advice = `See "enxame why ${step.name}"`;
-    if (crashes.length > 1 && crashes.some((task) => mayRecur(task, nowMs)))
+    if (keepsCrashing(view, service, step.doneAtIndex ?? 0, nowMs))
       return `service ${step.name} keeps crashing. ${advice}`;
     if (replicasOf(view, service).running === 0 && doubtAbout(view, service, Infinity) !== undefined)
       return `service ${step.name} has no running task. ${advice}`;
@@ -90,6 +93,20 @@ export function troubleWhileWaiting(
     if (isBroken || isUnrefuted || whyHanging(service, counted, counted.recent)) return failing;
   }
   return undefined;
+}
+
+/** Counts the crashes after the store had the given index. */
+export function keepsCrashing(
+  view: ClusterView,
+  { id }: Readonly<Service>,
+  index: number,
+  nowMs: number,
+): boolean {
+  const crashes = view
+    .tasksOfService(id)
+    .filter((task) => task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task))
+    .filter(({ version }) => version > index);
+  return crashes.length > 1 && crashes.some((task) => mayRecur(task, nowMs));
 }
 
 /** As in a rollout, the next task must run twice as long as one that has crashed. */
