@@ -28,6 +28,21 @@ describe('a database with an automatic failover', function () {
     await alerts?.close();
   });
 
+  it('runs on through another manager while its node cannot connect to the leader', async () => {
+    const { Pid: pid } = await database.database();
+    const warnings = async (): Promise<string> =>
+      String((await cluster.ask<{ Warnings: string[] }>(database.home, 'GET', '/info')).body.Warnings);
+    const address = await database.cutLinkToLeader();
+    const untilMs = Date.now() + 20_000;
+    await eventually('the warning', waitMs, async () => (await warnings()).includes(`leader at ${address}`));
+    await sleep(Math.max(0, untilMs - Date.now()));
+    expect(await cluster.docker(['node', 'ls'])).not.to.contain('Down');
+    database.repair();
+    await eventually('the direct way', waitMs, async () => !(await warnings()).includes('leader at'));
+    await database.untilProtected();
+    expect((await database.database()).Pid).to.equal(pid);
+  });
+
   it('outlives its lease without a quorum, because the standby renews it', async () => {
     expect(await enxame('volume ls')).to.match(/ s old, .*automatic$/m);
     const { Pid: pid } = await database.database();

@@ -120,10 +120,14 @@ export class FailoverCluster {
 
   /** Causes elections until the home wins one, so that a fault takes the leader and the database at once. */
   async makeHomeLead(): Promise<void> {
+    await this.#elect((node) => node === this.home);
+  }
+
+  async #elect(isWanted: (node: number) => boolean): Promise<number> {
     const { cluster } = this;
     for (;;) {
       const leader = await eventually('a leader', waitMs, () => cluster.leader([1]));
-      if (leader === this.home) return;
+      if (isWanted(leader)) return leader;
       const others = [1, 2, 3].filter((node) => node !== leader);
       this.freeze([cluster.managerPid(leader)]);
       await eventually('another leader', waitMs, async () => (await cluster.leader(others)) !== leader);
@@ -175,8 +179,23 @@ export class FailoverCluster {
     };
   }
 
+  /** Returns the leader's address, to whose cluster port the home can then no longer connect. */
+  async cutLinkToLeader(): Promise<string> {
+    const leader = await this.#elect((node) => node !== this.home);
+    const address = this.cluster.addressOf(leader);
+    this.#filter(this.home, { output: `ip daddr ${address} tcp dport 2377 drop;` });
+    return address;
+  }
+
   /** The database's clients still reach the node. */
   #cutOff(node: number): void {
+    this.#filter(node, {
+      input: `iifname eth0 tcp dport ${this.#port} accept; iifname eth0 drop;`,
+      output: `oifname eth0 tcp sport ${this.#port} accept; oifname eth0 drop;`,
+    });
+  }
+
+  #filter(node: number, rules: { input?: string; output: string }): void {
     const nft = (input: string): void =>
       void execFileSync(
         'ip',
@@ -184,8 +203,8 @@ export class FailoverCluster {
         { input },
       );
     nft(`table inet cut {
-      chain in { type filter hook input priority -300; iifname eth0 tcp dport ${this.#port} accept; iifname eth0 drop; }
-      chain out { type filter hook output priority 300; oifname eth0 tcp sport ${this.#port} accept; oifname eth0 drop; }
+      chain in { type filter hook input priority -300; ${rules.input ?? ''} }
+      chain out { type filter hook output priority 300; ${rules.output} }
     }`);
     this.#repairs.push(() => nft('delete table inet cut'));
   }

@@ -45,6 +45,7 @@ import { LinkCheck } from './node/link-check.js';
 import type { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { ContainerHealth } from './node/container-health.js';
 import { shutdownRoute, stopAllContainers, stopPlainUsersOf } from './node/shutdown.js';
+import { sessionRelayRoute } from './session/session-relay.js';
 import { TaskRecords } from './tasks/task-records.js';
 import { FollowedCluster } from './session/followed-cluster.js';
 import { leaderRoute } from './session/leader-route.js';
@@ -169,6 +170,7 @@ export class NodeAgent {
           linkLocalGateway: config.network.linkLocalGateway,
         }),
         leaderRoute((address, history) => this.#cluster.session?.leaderIs(address, history)),
+        sessionRelayRoute(() => this.#swarm.status().managers),
       ],
       local: this.#engine.local,
       swarm: {
@@ -196,6 +198,7 @@ export class NodeAgent {
         ]);
         return [
           ...closed,
+          ...(this.#cluster.session?.warnings ?? []),
           ...runDirectoryWarnings(config.runDir),
           ...network.subnetWarnings(),
           ...network.links.traffic().warnings,

@@ -23,6 +23,8 @@ export interface ImageAccess {
 export interface LeaderSession extends ClusterImages {
   /** True while the node is registered with a leader. */
   readonly connected: boolean;
+  /** For `docker info`. */
+  readonly warnings: string[];
   /** Undefined if the cluster has no such network, or if no leader answers. */
   findNetwork(reference: string): Promise<FoundNetwork | undefined>;
   /** `references`: the names of a private image. Undefined when no leader can be asked. */

@@ -179,6 +179,7 @@ export class ClusterConnection {
       identity: () => identity.identity,
       address: config.address,
       enginePort: config.enginePort,
+      relaySocket: `${config.runDir}/relay.sock`,
       ...(config.dataPathAddress === undefined ? {} : { dataPathAddress: config.dataPathAddress }),
       dataPathMtu: () => network.underlayMtu(),
       linkKey: () => network.links.publicKey,

@@ -28,6 +28,7 @@ import { Questions } from './questions.js';
 import type { Renewal, RenewalAnswer } from '#libs/leases';
 import { Backoff } from '#libs/concurrency';
 import { registerMessage, takeDirectives, type SessionClientOptions } from './session-options.js';
+import { SessionRelay } from './session-relay.js';
 
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
@@ -48,6 +49,8 @@ const missedPeriodsMax = 3;
 const silenceMsMin = 6_000;
 const backoffLimits = { firstMs: 100, maxMs: 1_000 };
 const redirectSpreadMs = 100;
+/** When the way to the leader is tested: while it owes an answer, and while a relay works. */
+const reviewAfterMs = { silent: 1_500, relayed: 15_000 };
 const farewellWaitMs = 1_000;
 
 /** Leaves the leader time to ask another node. */
@@ -90,17 +93,36 @@ export class SessionClient implements LeaderSession {
   /** The manager on which the last attempt timed out before this node was registered. */
   #silentTarget: string | undefined;
   #reconnect: NodeJS.Timeout | undefined;
+  readonly #relay: SessionRelay;
+  /** The address of the latest known leader. */
+  #leader: string | undefined;
+  #awaitsAnswer = false;
+  #isReviewPlanned = false;
+  #reviewedAtMs = 0;
   #started = false;
   #stopping: MachineStop | undefined;
 
   constructor(options: SessionClientOptions) {
     this.#options = options;
+    this.#relay = new SessionRelay(options);
     this.#logRefusal = throttled(options.log);
     this.#backoff = new Backoff({ ...backoffLimits, fraction: options.fraction });
   }
 
   get connected(): boolean {
     return this.#registered;
+  }
+
+  get warnings(): string[] {
+    return this.#registered && this.#isRelayed
+      ? [
+          `WARNING: A manager cannot connect to the leader at ${this.#target}, and goes through another manager. Check the firewalls and the network between them.`,
+        ]
+      : [];
+  }
+
+  get #isRelayed(): boolean {
+    return this.#relay.targetFor(this.#target) !== this.#target;
   }
 
   start(): void {
@@ -113,6 +135,7 @@ export class SessionClient implements LeaderSession {
     clearTimeout(this.#reconnect);
     this.#outbox.flushEvents();
     this.#stream?.end();
+    this.#relay.close();
     this.#leave();
   }
 
@@ -124,7 +147,7 @@ export class SessionClient implements LeaderSession {
     if (!this.#started || (this.#registered && this.#target === address)) return;
     if (!this.#options.followed.believes(history)) throw new EnxameError('conflict', otherCluster);
     this.#leave();
-    this.#options.managers.sendTo(address);
+    this.#sendTo(address);
     this.#reconnect = setTimeout(() => this.#connect(), redirectSpreadMs * this.#options.fraction());
   }
 
@@ -295,7 +318,9 @@ export class SessionClient implements LeaderSession {
       serverName: managerServerName,
       refuseServer: managers.refuseServer,
     } as const;
-    const client = createRpcClient(session.AgentSessionClient, target, tls, { hasHeartbeats: true });
+    const client = createRpcClient(session.AgentSessionClient, this.#relay.targetFor(target), tls, {
+      hasHeartbeats: true,
+    });
     const stream: Stream = client.connect();
     this.#target = target;
     this.#client = client;
@@ -323,10 +348,48 @@ export class SessionClient implements LeaderSession {
     );
     this.#restartWatchdog(target === this.#silentTarget ? repeatedRegisterTimeoutMs : registerTimeoutMs);
     this.#silentTarget = undefined;
+    this.#reviewLater();
     this.#toldTls = heldTls(identity);
     this.#toldDescription = this.#options.describe();
     const node = { description: this.#toldDescription, tls: this.#toldTls, stopping: this.#stopping };
     this.#send({ $case: 'register', register: registerMessage(this.#options, node) });
+  }
+
+  #sendTo(leader: string): void {
+    if (leader !== this.#leader) this.#relay.close();
+    this.#leader = leader;
+    this.#options.managers.sendTo(leader);
+  }
+
+  /** Looks for another way long before the watchdog ends the session, because the leader has given up by then. */
+  #reviewLater(): void {
+    const review = async (): Promise<void> => {
+      const [leader, wasRelayed] = [this.#leader, this.#isRelayed];
+      const isDue = wasRelayed && performance.now() - this.#reviewedAtMs > reviewAfterMs.relayed;
+      if (!this.#started || leader === undefined || !(isSilent() || isDue)) return;
+      this.#reviewedAtMs = performance.now();
+      if (!(await this.#relay.review(leader)) || !this.#started || leader !== this.#leader) return;
+      // The direct way was only slow.
+      if (!wasRelayed && !isSilent()) return this.#relay.close();
+      this.#options.log('warn', 'connecting to the leader in another way', {
+        leader,
+        to: this.#relay.targetFor(leader),
+      });
+      this.#leave();
+      this.#sendTo(leader);
+      this.#connect();
+    };
+    const isSilent = (): boolean => !this.#registered || this.#awaitsAnswer;
+    if (this.#isReviewPlanned) return;
+    this.#isReviewPlanned = true;
+    setTimeout(() => {
+      void review()
+        .catch((error: unknown) => this.#logRefusal('warn', 'cannot relay the session', { error }))
+        .finally(() => {
+          this.#isReviewPlanned = false;
+          if (this.#started && isSilent()) this.#reviewLater();
+        });
+    }, reviewAfterMs.silent).unref();
   }
 
   #reconnectLater(): void {
@@ -367,6 +430,7 @@ export class SessionClient implements LeaderSession {
           this.#beginSession(body.registered.heartbeatPeriodMs);
           break;
         case 'heartbeat':
+          this.#awaitsAnswer = false;
           this.#heartbeatPeriodMs = body.heartbeat.periodMs || this.#heartbeatPeriodMs;
           break;
         case 'assignment':
@@ -430,7 +494,7 @@ export class SessionClient implements LeaderSession {
         .catch((error: unknown) =>
           this.#options.log('warn', 'cannot set up encrypted links to the managers', { error }),
         );
-    if (leaderAddress !== '') this.#options.managers.sendTo(leaderAddress);
+    if (leaderAddress !== '') this.#sendTo(leaderAddress);
     const delayMs = leaderAddress === '' ? this.#backoff.next() : redirectSpreadMs * this.#options.fraction();
     this.#reconnect = setTimeout(() => this.#connect(), delayMs);
   }
@@ -438,6 +502,8 @@ export class SessionClient implements LeaderSession {
   #beginSession(heartbeatPeriodMs: number): void {
     this.#heartbeatPeriodMs = heartbeatPeriodMs;
     this.#registered = true;
+    this.#awaitsAnswer = false;
+    this.#leader = this.#target;
     this.#registeredAtMs = performance.now();
     this.#refusal = undefined;
     this.#backoff.reset();
@@ -467,6 +533,8 @@ export class SessionClient implements LeaderSession {
     const delayMs = this.#heartbeatPeriodMs * (0.9 + 0.1 * this.#options.fraction());
     this.#heartbeat = setTimeout(() => {
       this.#send({ $case: 'heartbeat', heartbeat: { periodMs: 0 } });
+      this.#awaitsAnswer = true;
+      this.#reviewLater();
       this.#scheduleHeartbeat();
     }, delayMs);
   }

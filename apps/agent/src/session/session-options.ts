@@ -23,6 +23,8 @@ export interface SessionClientOptions {
   identity(): NodeIdentity;
   address: string;
   enginePort: number;
+  /** The path for the socket of the `SessionRelay`. Without it, sessions are always direct. */
+  relaySocket?: string;
   /** The address for overlay traffic to this node, if it differs from `address`. */
   dataPathAddress?: string;
   /** Returns the MTU of the device with that address. If absent, no MTU is reported. */

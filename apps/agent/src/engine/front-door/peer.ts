@@ -9,6 +9,7 @@ import {
   selfTestFinish,
   selfTestReach,
   selfTestStart,
+  sessionRelayPath,
   volumeCopies,
 } from '#libs/model';
 import { identityFromSubject, judgeManager, type ManagerRoster, type ManagerVerdict } from '#libs/pki';
@@ -66,6 +67,7 @@ const forManagers = new Set([
   selfTestStart,
   selfTestReach,
   selfTestFinish,
+  sessionRelayPath,
 ]);
 
 /**

@@ -1,0 +1,122 @@
+/**
+ * Keeps a node's session alive through another manager while only its link to the leader is broken. The node would
+ * otherwise count as down, and its healthy databases would be failed over. TLS still ends at the leader.
+ *
+ * Workers get no relay, because the leader takes a connection's source as proof that the node owns that address.
+ */
+import { connectTo, type Route } from '#libs/docker-api';
+import { upgrade } from '#libs/http';
+import { EnxameError, sessionRelayPath, siteOf, splitHostPort } from '#libs/model';
+import { chmodSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { ManagerPeer } from './known-managers.js';
+import type { SessionClientOptions } from './session-options.js';
+
+const waitMs = { direct: 1_500, relayed: 3_000 };
+
+/** Connects only to the cluster ports of the managers. */
+export function sessionRelayRoute(managers: () => readonly ManagerPeer[]): Route {
+  return {
+    method: 'POST',
+    path: sessionRelayPath,
+    async handler(request, response) {
+      const { to } = ((await request.json()) ?? {}) as { to?: unknown };
+      const manager = managers().find(({ address }) => address === to);
+      if (manager === undefined) throw new EnxameError('not-found', 'no manager has that address');
+      const onward = await connectTo(splitHostPort(manager.address), waitMs.direct);
+      splice(response.hijack('application/vnd.docker.raw-stream'), onward);
+    },
+  };
+}
+
+function splice(one: Duplex, other: Duplex): void {
+  const end = (): void => [one, other].forEach((each) => each.destroy());
+  for (const each of [one, other]) each.on('error', end).once('close', end);
+  if (one.destroyed || other.destroyed) end();
+  else one.pipe(other).pipe(one);
+}
+
+const opens = (connection: Promise<Duplex>): Promise<boolean> =>
+  connection.then(
+    (socket) => Boolean(socket.destroy()),
+    () => false,
+  );
+
+type RelayOptions = Pick<SessionClientOptions, 'managers' | 'identity' | 'address' | 'relaySocket'>;
+
+export class SessionRelay {
+  readonly #options: RelayOptions;
+  #used: { leader: string; via: ManagerPeer } | undefined;
+  #server: Server | undefined;
+
+  constructor(options: RelayOptions) {
+    this.#options = options;
+  }
+
+  /** What gRPC must connect to, to reach the manager at this address. */
+  targetFor(address: string): string {
+    return this.#used?.leader === address ? `unix:${this.#options.relaySocket}` : address;
+  }
+
+  /** Returns true if the leader can be reached in another way than before. The direct way comes first. */
+  async review(leader: string): Promise<boolean> {
+    const { managers, identity, address: own, relaySocket } = this.#options;
+    const { nodeId: self, role } = identity().identity;
+    const before = this.#used?.leader === leader ? this.#used.via.nodeId : undefined;
+    if (
+      relaySocket === undefined ||
+      role !== 'manager' ||
+      (await opens(connectTo(splitHostPort(leader), waitMs.direct)))
+    ) {
+      this.#used = undefined;
+      return before !== undefined;
+    }
+    const candidates = managers.peers
+      .filter(({ nodeId, address, enginePort }) => enginePort && nodeId !== self && address !== leader)
+      // The leader would take such a manager for this node's router.
+      .filter(({ address }) => siteOf(own, splitHostPort(address).host) === undefined);
+    const opened = await Promise.all(candidates.map((via) => opens(this.#open({ leader, via }))));
+    const usable = candidates.filter((_, at) => opened[at]);
+    if (usable.length === 0 || usable.some(({ nodeId }) => nodeId === before)) return false;
+    this.#server ??= await this.#listen(relaySocket);
+    this.#used = { leader, via: usable[0]! };
+    return true;
+  }
+
+  /** The next connection is a direct one. Open connections stay. */
+  close(): void {
+    this.#server?.close();
+    this.#server = this.#used = undefined;
+  }
+
+  async #listen(path: string): Promise<Server> {
+    rmSync(path, { force: true });
+    const server = createServer((local) => {
+      const end = (): void => void local.destroy();
+      local.on('error', end);
+      if (this.#used === undefined) end();
+      else this.#open(this.#used).then((remote) => splice(local, remote), end);
+    });
+    await once(server.listen(path).unref(), 'listening');
+    chmodSync(path, 0o600);
+    return server;
+  }
+
+  async #open({ leader, via }: { leader: string; via: ManagerPeer }): Promise<Duplex> {
+    const { rootCertificatePem: ca, certificatePem: cert, keyPem: key } = this.#options.identity();
+    const { host } = splitHostPort(via.address);
+    const connection = await connectTo(
+      { host, port: via.enginePort!, tls: { ca, cert, key, servername: via.nodeId } },
+      waitMs.relayed,
+    );
+    const refusal = await upgrade(connection, {
+      path: sessionRelayPath,
+      json: { to: leader },
+      timeoutMs: waitMs.relayed,
+    });
+    if (refusal !== undefined) throw new EnxameError('unavailable', refusal.text);
+    return connection;
+  }
+}
