@@ -4,6 +4,7 @@
  */
 import type { Reconciler } from '#libs/concurrency';
 import { engineVersion } from '#libs/configuration';
+import { connectTo } from '#libs/docker-api';
 import { throttled, type Log } from '#libs/log';
 import {
   eventsDirectory,
@@ -232,6 +233,11 @@ export class Manager {
       oldVersionOf: (service) => portWatch.oldVersionOf(service),
     });
     this.#sessions = new SessionServer({
+      accepts: (engine) =>
+        connectTo(engine, 3_000).then(
+          (socket) => Boolean(socket.destroy()),
+          () => false,
+        ),
       store: leaderStore,
       membership: this.#membership,
       leaders: this.#leaders,

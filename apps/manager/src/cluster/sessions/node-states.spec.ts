@@ -1,7 +1,13 @@
 import type { MachineStop, Node, NodeDescription, NodeId, NodeState } from '#libs/model';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
-import { linkKeyPauseMs, nextLinkKeyChange, planNodeStates, type NodeObservation } from './node-states.js';
+import {
+  isAgentAway,
+  linkKeyPauseMs,
+  nextLinkKeyChange,
+  planNodeStates,
+  type NodeObservation,
+} from './node-states.js';
 
 const description: NodeDescription = {
   hostname: 'n1',
@@ -230,4 +236,23 @@ describe('node states', () => {
     );
     expect(keys).to.deep.equal(['b2', 'a']);
   });
+});
+
+describe('a silent agent', () => {
+  for (const [when, isMachineUp, lastHeardMs, nowMs, isAwaited] of [
+    ['while its machine accepts connections', true, 0, 40_000, true],
+    ['for more than a minute', true, 0, 61_000, false],
+    ['if its machine is silent too', false, 0, 40_000, false],
+    ['for the sake of an earlier silence', true, 20_000, 40_000, false],
+  ] as const)
+    it(`is ${isAwaited ? '' : 'not '}awaited ${when}`, () => {
+      const seen = {
+        connected: false,
+        hungUp: false,
+        lastHeardMs,
+        silence: { sinceMs: 0, isMachineUp },
+        registration: {},
+      };
+      expect(isAgentAway(seen as NodeObservation, nowMs)).to.equal(isAwaited);
+    });
 });

@@ -43,6 +43,8 @@ export interface NodeObservation {
   startFault?: string;
   /** When this leader last received a message from the node, in any session. */
   lastHeardMs: number;
+  /** Whether the machine accepted a connection during the silence that began at `sinceMs`. */
+  silence?: { sinceMs: number; isMachineUp: boolean };
   registration: NodeRegistration;
 }
 
@@ -196,12 +198,14 @@ function observedStatus(
 }
 
 /**
- * True for a minute after a node's agent has ended on a machine that stays up. The node may count as down by then, but
- * its kernel still balances connections, and the agent is probably starting again.
+ * True for a minute after a node's agent has ended or hung on a machine that stays up. The node may count as down by then, but
+ * its kernel still balances connections, and the agent may be back soon.
  */
 export function isAgentAway(observation: NodeObservation | undefined, nowMs: number): boolean {
-  if (observation === undefined || observation.connected || !observation.hungUp) return false;
-  const { left, registration, lastHeardMs } = observation;
+  if (observation === undefined) return false;
+  const { connected, hungUp, silence, left, registration, lastHeardMs } = observation;
+  const hangs = silence?.sinceMs === lastHeardMs && silence.isMachineUp;
+  if (!hangs && (connected || !hungUp)) return false;
   return !left && registration.stopping === undefined && nowMs - lastHeardMs < announcedRestartGraceMs;
 }
 

@@ -68,6 +68,8 @@ export interface SessionServerOptions {
   renewLeases?(nodeId: NodeId, renewal: Buffer): Promise<Buffer>;
   /** Never rejects. */
   awaitedPorts?(nodeId: NodeId, query: session.PortsQuery): Promise<AwaitedPorts>;
+  /** Whether a TCP connection opens, which it does even while the agent hangs. Never rejects. */
+  accepts?(engine: LiveSession['engine']): Promise<boolean>;
   reports?: Pick<NodeReports, 'receive'>;
   /** Monotonic: see `steadyClock`. */
   clock: Clock;
@@ -478,6 +480,16 @@ export class SessionServer {
     this.#images.forget(nodeId);
   }
 
+  #testMachine({ nodeId, engine }: LiveSession): void {
+    const observation = this.#nodes.of(nodeId);
+    if (observation === undefined || observation.silence?.sinceMs === observation.lastHeardMs) return;
+    const silence = (observation.silence = {
+      sinceMs: observation.lastHeardMs,
+      isMachineUp: false as boolean,
+    });
+    void this.#options.accepts?.(engine).then((isUp) => (silence.isMachineUp = isUp));
+  }
+
   #scheduleCheck(): void {
     const intervalMs = Math.min(this.heartbeatPeriodMs() / 4, checkIntervalMsMax);
     this.#timer = setTimeout(() => {
@@ -494,6 +506,7 @@ export class SessionServer {
     if (lateMs > this.heartbeatPeriodMs()) return;
     for (const [id, live] of this.#sessions) {
       this.#heardAtMs.set(id, live.lastHeardMs);
+      if (nowMs - live.lastHeardMs > 1.5 * live.periodMs) this.#testMachine(live);
       // Use the period that was last sent to this node, which may not know the current one yet.
       if (nowMs - live.lastHeardMs < missedPeriodsMax * live.periodMs) continue;
       live.stream.end(new EnxameError('unavailable', 'heartbeat failure'));
