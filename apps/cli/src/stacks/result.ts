@@ -16,6 +16,7 @@ export async function printSuccess(
   { stack: name, number, state, steps, restores, kind, notes, since = [], unconfirmed = [] }: Deployment,
   nameOf: NameOf,
   terminal: Terminal,
+  isPast = false,
 ): Promise<void> {
   const { urls, warnings } = await readStackRoutes(api, name);
   for (const warning of warnings) terminal.warn(warning);
@@ -32,11 +33,12 @@ export async function printSuccess(
     ),
   );
   const waiting = steps.filter((step) => step.state === 'waiting').map((step) => nameOf(step.name));
+  const wasUp = `was up when deployment ${number} ended`;
   const result =
     state === 'waiting'
       ? `waits for the promotion of ${waiting.join(', ')}`
       : since.length > 0
-        ? `was up when deployment ${number} ended`
+        ? wasUp
         : restores === undefined
           ? unconfirmed.length > 0
             ? 'is running, but not all its ports are confirmed'
@@ -51,7 +53,8 @@ export async function printSuccess(
     );
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
-  terminal.print(`${name} ${result}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);
+  const line = isPast && result === 'is up' ? wasUp : result;
+  terminal.print(`${name} ${line}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);
 }
 
 /** The cluster only warns of some failures, but a stack that has them is not called up. */

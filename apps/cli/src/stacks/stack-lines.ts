@@ -41,22 +41,10 @@ function actionOf({ kind, name, action }: Step, notes: readonly string[]): strin
   return kind === 'service' && action === 'remove' && isStopped ? 'stop' : action;
 }
 
-function stateText({
-  state,
-  causedBy,
-  crashing,
-}: Pick<Deployment, 'state' | 'causedBy' | 'crashing'>): string {
-  const text =
-    state === 'waiting' ? 'waiting for promotion' : crashing ? `${state}, but crashing now` : state;
+function stateText({ state, causedBy, trouble }: Pick<Deployment, 'state' | 'causedBy' | 'trouble'>): string {
+  const text = state === 'waiting' ? 'waiting for promotion' : trouble ? `${state}, but not up now` : state;
   return causedBy === undefined ? text : `${text} (undo after ${causedBy} failed)`;
 }
-
-export const crashNotice = ({
-  stack,
-  crashing,
-}: Pick<Deployment, 'stack' | 'crashing'>): string | undefined =>
-  crashing &&
-  `service ${crashing[0]} has begun to crash. See "enxame why ${crashing[0]}", or go back with "enxame stack undo ${stack}"`;
 
 export function stackListLines(stacks: readonly Stack[]): string[] {
   return aligned([
@@ -74,7 +62,7 @@ export function statusLines(deployment: Deployment): string[] {
   const facts = {
     Deployment: `${number} of ${stack}${restores === undefined ? '' : `, an undo to deployment ${restores}`}`,
     State: stateText(deployment),
-    Reason: reason ?? crashNotice(deployment),
+    Reason: reason ?? deployment.trouble,
     Author: author,
     Started: `${shownTime(startedAt)} UTC`,
     Message: message,

@@ -53,7 +53,7 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
   // An automatic undo means that the deployment that the user requested has failed.
   if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
     process.exitCode = 1;
-  if (deployment.crashing || (deployment.state === 'waiting' && deployment.reason !== undefined))
+  if (deployment.trouble || (deployment.state === 'waiting' && deployment.reason !== undefined))
     process.exitCode = 1;
 }
 

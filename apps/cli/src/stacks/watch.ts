@@ -8,7 +8,7 @@ import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
 import { hasOwnReason, printFailure, printSuccess } from './result.js';
-import { crashNotice, progressText, shortName, undoResult } from './stack-lines.js';
+import { progressText, shortName, undoResult } from './stack-lines.js';
 
 export interface WatchOptions {
   /** Seconds. */
@@ -18,6 +18,9 @@ export interface WatchOptions {
   shownWarnings?(name: string, warnings: readonly string[]): string[];
   beforeSuccess?(): Promise<void>;
 }
+
+/** An older proof says nothing about the present. */
+const freshMs = 15_000;
 
 const howToGoOn = ({ stack }: Deployment): string =>
   `Follow it with "enxame stack status ${stack} --watch", or stop it with "enxame stack cancel ${stack}"`;
@@ -87,10 +90,11 @@ export async function watchToEnd(
     );
   if (ended.state === 'waiting' && ended.reason !== undefined)
     throw new UserError(`${stack} waits for a promotion, but ${ended.reason}`);
-  if (ended.crashing)
-    throw new UserError(`deployment ${ended.number} of ${stack} succeeded, but ${crashNotice(ended)}`);
+  if (ended.trouble)
+    throw new UserError(`deployment ${ended.number} of ${stack} succeeded, but now ${ended.trouble}`);
   await options.beforeSuccess?.();
-  await printSuccess(api, ended, nameOf, terminal);
+  const isPast = Date.now() - Date.parse(started.endedAt ?? '') > freshMs;
+  await printSuccess(api, ended, nameOf, terminal, isPast);
 }
 
 class Progress {

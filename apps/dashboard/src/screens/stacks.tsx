@@ -23,8 +23,8 @@ const states: Record<Deployment['state'], State> = {
   replaced: { tone: 'idle', text: 'Replaced' },
 };
 
-const stateOf = ({ state, crashing }: Pick<Deployment, 'state' | 'crashing'>): State =>
-  crashing ? { tone: 'bad', text: 'Crashing now' } : states[state];
+const stateOf = ({ state, trouble }: Pick<Deployment, 'state' | 'trouble'>): State =>
+  trouble ? { tone: 'bad', text: 'Not up now' } : states[state];
 
 const parents = [{ title: 'Services', to: href('services') }];
 
@@ -158,6 +158,7 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
       </div>
       {message && <p>{message}</p>}
       {reason && <p>{sentence(reason)}</p>}
+      {deployment.trouble && <p>{sentence(`now ${deployment.trouble}`)}</p>}
       {kind === 'existing' ? (
         <p class="muted">The stack as it was found before the next deployment.</p>
       ) : (

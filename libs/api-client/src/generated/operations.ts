@@ -377,8 +377,8 @@ export interface Deployment {
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
-  /** For the latest deployment, if it succeeded: the services that are crashing now */
-  crashing?: Array<string>;
+  /** For the latest deployment, if it succeeded: why the stack is not up now */
+  trouble?: string;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;
@@ -463,8 +463,8 @@ export interface DeploymentSummary {
   kind: 'deploy' | 'undo' | 'existing';
   /** waiting: only a promotion is missing. The states after that one are final */
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
-  /** For the latest deployment, if it succeeded: the services that are crashing now */
-  crashing?: Array<string>;
+  /** For the latest deployment, if it succeeded: why the stack is not up now */
+  trouble?: string;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;

@@ -128,6 +128,12 @@ export class ProblemWatch extends LeaderLoop {
     return this.#term?.problems;
   }
 
+  /** When the current problems of this check were first seen, by the name of their object. */
+  beginningsOf(check: string): Map<string, number> {
+    const found = this.current()?.filter((each) => each.check === check);
+    return new Map(found?.map(({ object, key }) => [object.name, this.#term!.beganAtMs.get(key) ?? 0]));
+  }
+
   /** Calls the listener after each pass. Returns a function that ends the subscription. */
   subscribe(listener: (problems: readonly Problem[]) => void): () => void {
     this.#listeners.add(listener);
@@ -235,7 +241,7 @@ export class ProblemWatch extends LeaderLoop {
     this.#term = term;
     return [
       () => (this.#term = undefined),
-      traffic.subscribe((_nodeId, report) => term.requests.add(report, clock.nowMs())),
+      traffic.subscribe((nodeId, report) => term.requests.add(report, clock.nowMs(), nodeId)),
       store.watch(({ changes }) => {
         for (const change of changes) this.#note(term, change);
       }),

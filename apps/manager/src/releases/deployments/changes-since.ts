@@ -1,10 +1,19 @@
 /** A deployment's record never changes, so this says where the stack no longer is what the record shows. Pure. */
-import { type ClusterView, type ServiceSpec } from '#libs/model';
+import { scaleRangeOf, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
 import { keepsCrashing } from './live-site.js';
+import { type RequestInput } from './request-outcome.js';
+import { countMin, hasRecovered, hasSuccess, latest, roundMs, shares, total } from './request-shares.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
+
+export interface TroubleInput extends RequestInput {
+  /** By service: since when `enxame status` reports failing requests. On a quiet site it remembers them for longer. */
+  failingSinceMs?: ReadonlyMap<string, number>;
+}
+
+const hangMs = 5_000;
 
 /** Empty unless the deployment is the stack's latest, and has succeeded. */
 function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpec[] {
@@ -17,16 +26,58 @@ function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpe
     );
 }
 
-/** The released services that crash only after their monitor time: again and again, or so that no task is left. */
-export function crashingSince(view: ClusterView, row: Readonly<Deployment>, nowMs: number): string[] {
-  return releasedSpecs(view, row).flatMap((spec) => {
+/** Why a release that has succeeded is not up now. It has no figures, which would change with every request. */
+export function troubleSince(input: TroubleInput, row: Readonly<Deployment>): string | undefined {
+  const { view } = input;
+  for (const spec of releasedSpecs(view, row)) {
     const live = view.serviceByName(spec.Name);
-    if (live === undefined || isScheduled(view, live) || !hasCrashedSince(view, live, row.version)) return [];
-    const { running, wanted, resting } = replicasOf(view, live);
-    const isCrashing =
-      wanted > 0 && (running + resting === 0 || keepsCrashing(view, live, row.version, nowMs));
-    return isCrashing && isSameSpec(view, live.spec, spec) ? spec.Name : [];
-  });
+    if (live === undefined || isScheduled(view, live) || wantedReplicas(live) === 0) continue;
+    const ofTasks = taskTrouble(input, row, live);
+    const what = ofTasks ?? requestTrouble(input, row, live);
+    if (what !== undefined && isSameSpec(view, live.spec, spec))
+      return `service ${spec.Name} ${what}. See "enxame ${ofTasks ? 'why' : 'logs'} ${spec.Name}"`;
+  }
+  return undefined;
+}
+
+function taskTrouble(
+  { view, nowMs }: RequestInput,
+  { version }: Readonly<Deployment>,
+  service: Readonly<Service>,
+): string | undefined {
+  const hasCrashed = hasCrashedSince(view, service, version);
+  if (hasCrashed && keepsCrashing(view, service, version, nowMs)) return 'keeps crashing';
+  const { running, resting, wanted } = replicasOf(view, service);
+  const mayBeWaking = !hasCrashed && scaleRangeOf(service.spec)?.min === 0;
+  return wanted > 0 &&
+    running + resting === 0 &&
+    !mayBeWaking &&
+    doubtAbout(view, service, Infinity) !== undefined
+    ? 'has no running task'
+    : undefined;
+}
+
+/** The deployment has judged the earlier requests itself. Errors that it has accepted count only once nothing succeeds. */
+function requestTrouble(
+  { view, nowMs, requests, failingSinceMs }: TroubleInput,
+  row: Readonly<Deployment>,
+  service: Readonly<Service>,
+): string | undefined {
+  const fromMs = row.updatedAtMs > nowMs ? 0 : row.updatedAtMs + roundMs;
+  const later = (requests?.of(view, service, nowMs).recent ?? []).filter(({ atMs }) => atMs > fromMs);
+  const wasWarned = row.steps.some(
+    ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
+  );
+  const isExcused = wasWarned && (hasSuccess(later) || total(later, 'faults') === 0);
+  const isReported = (failingSinceMs?.get(service.spec.Name) ?? 0) > fromMs && !hasSuccess(later);
+  const isSeen = latest(later, 'errors', shares.failure) !== undefined && !hasRecovered(later);
+  if (!isExcused && (isReported || isSeen)) return 'fails its requests';
+  const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
+  const unanswered = later.filter(({ atMs }) => atMs > answeredAtMs);
+  const old = unanswered.filter(({ atMs }) => nowMs - atMs > hangMs);
+  return total(old, 'stuck') > 0 && total(unanswered, 'stuck') >= 2 * countMin
+    ? 'leaves its requests unanswered'
+    : undefined;
 }
 
 export function changesSince(view: ClusterView, row: Readonly<Deployment>): string[] {

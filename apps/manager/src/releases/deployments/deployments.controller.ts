@@ -8,6 +8,7 @@ import {
 } from '#libs/model';
 import { keptSnapshots } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import {
@@ -18,6 +19,7 @@ import {
   type Leadership,
 } from '../../api/edge/providers.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
+import { LeaderClient } from '../../api/engine/leader-client.js';
 import {
   authorOf,
   Caller,
@@ -59,6 +61,9 @@ import { earlierTry, type SentRequest } from './repeated-request.js';
 import { snapshotFor } from './snapshot-rules.js';
 import { stateIdOf } from './stack-content.js';
 
+/** Provides a function that returns `TroubleInput.failingSinceMs`. */
+export const failingRequestsToken = Symbol('failing requests');
+
 const servicesMax = 500;
 const leaderWaitMs = 3_000;
 const textLengthMax = { message: 1_000, client: 100, requestId: 100, commit: 100 };
@@ -72,23 +77,27 @@ export class DeploymentsController {
     @Inject(DeploymentLoop) private readonly loop: DeploymentLoop,
     @Inject(leadershipToken) private readonly leadership: Leadership,
     @Inject(EngineClient) private readonly client: EngineClient,
+    @Inject(LeaderClient) private readonly leader: LeaderClient,
+    @Inject(failingRequestsToken) private readonly failingSinceMs: () => Map<string, number>,
   ) {}
 
   @Get()
   @Permission('viewer', { scoped: true })
   @Operation({ summary: 'List the stacks with their latest deployments', response: StackListDto })
-  listStacks(@Caller() access: Access): StackListDto {
-    return { items: presentStacks(access, this.store.view(), this.clock.nowMs()) };
+  async listStacks(@Caller() access: Access): Promise<StackListDto> {
+    const { items } = await this.#stacks();
+    return { items: items.filter(({ name }) => access.stacks?.includes(name) ?? true) };
   }
 
   @Get(':stack/deployments')
   @Permission('viewer', { scoped: true })
   @Operation({ summary: "List a stack's last deployments", response: DeploymentListDto })
-  listDeployments(@Caller() access: Access, @Param('stack') stack: string): DeploymentListDto {
+  async listDeployments(@Caller() access: Access, @Param('stack') stack: string): Promise<DeploymentListDto> {
     requireStack(access, stack);
-    return {
-      items: historyOf(this.store.view(), stack).map((row) => this.#present(access, row)),
-    };
+    const view = this.store.view();
+    const items = historyOf(view, stack).map((row) => presentDeployment(access, view, row));
+    const last = items.pop();
+    return { items: last ? [...items, await this.#withTrouble(last)] : [] };
   }
 
   @Post(':stack/deployments')
@@ -124,13 +133,15 @@ export class DeploymentsController {
     @Param('number') reference: string,
     @Query() { wait = 0, version }: DeploymentQueryDto,
   ): Promise<DeploymentDto> {
-    const { id, number } = this.#find(access, stack, reference);
+    const { id, number, state } = this.#find(access, stack, reference);
     await this.#until(wait * 1_000, () => {
       const row = deployments.rows(this.store.view()).get(id);
       if (row === undefined || !isOpen(row)) return true;
       return version === undefined ? row.state !== 'running' : row.version > version;
     });
-    return this.#present(access, this.#find(access, stack, String(number)));
+    const shown = presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
+    // One that has ended during the wait has only just been judged.
+    return state === 'succeeded' ? this.#withTrouble(shown) : shown;
   }
 
   @Get(':stack/deployments/:number/cancel/plan')
@@ -166,7 +177,7 @@ export class DeploymentsController {
       const cancel = { by: authorOf(access), stopsJobs: stopJobs || row.cancel?.stopsJobs === true };
       return [deployments.patch(row, { state: 'running', cancel })];
     });
-    return this.#present(access, this.#find(access, stack, number));
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, number));
   }
 
   @Get(':stack/undo')
@@ -220,6 +231,28 @@ export class DeploymentsController {
     );
   }
 
+  /** Only the leader counts requests. Without its answer, the tasks are all that is known. */
+  #stacks(): Promise<StackListDto> {
+    const own = (): StackListDto => ({
+      items: presentStacks({
+        view: this.store.view(),
+        nowMs: this.clock.nowMs(),
+        requests: this.loop.requests,
+        failingSinceMs: this.failingSinceMs(),
+      }),
+    });
+    return Promise.race([
+      this.leader.get('/enxame/v1/stacks', {}, own).catch(() => undefined),
+      sleep(leaderWaitMs, undefined, { ref: false }),
+    ]).then((answer) => answer ?? own());
+  }
+
+  async #withTrouble(shown: DeploymentDto): Promise<DeploymentDto> {
+    if (shown.state !== 'succeeded') return shown;
+    const latest = (await this.#stacks()).items.find(({ name }) => name === shown.stack)?.deployment;
+    return latest?.number === shown.number ? Object.assign(shown, { trouble: latest.trouble }) : shown;
+  }
+
   /** A snapshot's time is by the leader's clock. Undefined if the leader does not answer. */
   async #leaderNowMs(): Promise<number | undefined> {
     const id = this.leadership.leaderNode()?.id;
@@ -256,11 +289,7 @@ export class DeploymentsController {
         if (wasPlanned) requireTurn(this.store.view(), stack, request);
         throw error;
       });
-    return this.#present(access, this.#find(access, stack, String(number)));
-  }
-
-  #present(access: Access, row: Readonly<Deployment>): DeploymentDto {
-    return presentDeployment(access, this.store.view(), row, this.clock.nowMs());
+    return presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
   }
 
   #find(access: Access, stack: string, reference: string): Readonly<Deployment> {

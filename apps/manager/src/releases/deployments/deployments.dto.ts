@@ -184,11 +184,11 @@ export class DeploymentSummaryDto {
     description: 'waiting: only a promotion is missing. The states after that one are final',
   })
   state!: Deployment['state'];
-  @Field(['string'], {
+  @Field('string', {
     optional,
-    description: 'For the latest deployment, if it succeeded: the services that are crashing now',
+    description: 'For the latest deployment, if it succeeded: why the stack is not up now',
   })
-  crashing?: string[];
+  trouble?: string;
   @Field('string', {
     optional,
     description: 'Why it did not succeed. While it is `waiting`: what is failing now',

@@ -6,13 +6,22 @@ import { VolumesModule } from '../../data/volumes/volumes.module.js';
 import { DataRunner } from './data-runner.js';
 import { DeploymentLoop } from './deployment-loop.js';
 import { deploymentFindings } from './deployment-findings.js';
-import { DeploymentsController } from './deployments.controller.js';
+import { DeploymentsController, failingRequestsToken } from './deployments.controller.js';
 import { SnapshotRemover } from './snapshot-remover.js';
 
 @Module({
   imports: [HealthModule, VolumesModule],
   controllers: [DeploymentsController],
-  providers: [DataRunner, DeploymentLoop, SnapshotRemover],
+  providers: [
+    DataRunner,
+    DeploymentLoop,
+    SnapshotRemover,
+    {
+      provide: failingRequestsToken,
+      inject: [ProblemWatch],
+      useFactory: (watch: ProblemWatch) => () => watch.beginningsOf('requests'),
+    },
+  ],
 })
 export class DeploymentsModule {
   constructor(@Inject(ProblemWatch) watch: ProblemWatch) {

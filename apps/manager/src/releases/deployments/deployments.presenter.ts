@@ -2,7 +2,7 @@
 import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
 import { findRollout, keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
 import { seesValues, type Access } from '../../api/routing/index.js';
-import { changesSince, crashingSince } from './changes-since.js';
+import { changesSince, troubleSince, type TroubleInput } from './changes-since.js';
 import { changesIn } from './data-history.js';
 import {
   historyOf,
@@ -41,16 +41,10 @@ export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto 
   };
 }
 
-function presentCurrent(view: ClusterView, row: Readonly<Deployment>, nowMs: number): DeploymentSummaryDto {
-  const crashing = crashingSince(view, row, nowMs);
-  return { ...presentSummary(row), ...(crashing.length > 0 && { crashing }) };
-}
-
 export function presentDeployment(
   access: Access,
   view: ClusterView,
   row: Readonly<Deployment>,
-  nowMs: number,
 ): DeploymentDto {
   const { version, onFailure, cancel, notes } = row;
   const steps = presentSteps(access, row);
@@ -63,7 +57,7 @@ export function presentDeployment(
     .flatMap(({ rolloutId = '' }) => findRollout(view, rolloutId)?.unconfirmed ?? [])
     .map((doubt) => `Not confirmed: ${doubt}.`);
   const summary = {
-    ...presentCurrent(view, row, nowMs),
+    ...presentSummary(row),
     ...(since.length > 0 && { since }),
     ...(unconfirmed.length > 0 && { unconfirmed }),
   };
@@ -137,11 +131,16 @@ export function presentSteps(
   return [...(data ? presentData(data) : []), ...shown];
 }
 
-export function presentStacks(access: Access, view: ClusterView, nowMs: number): StackDto[] {
+export function presentStacks(input: TroubleInput): StackDto[] {
+  const { view } = input;
   const stacks = new Map<string, StackDto>(
     latestDeployments(view).map((row) => [
       row.stack,
-      { name: row.stack, services: 0, deployment: presentCurrent(view, row, nowMs) },
+      {
+        name: row.stack,
+        services: 0,
+        deployment: { ...presentSummary(row), trouble: troubleSince(input, row) },
+      },
     ]),
   );
   for (const { spec } of view.services.all()) {
@@ -150,7 +149,5 @@ export function presentStacks(access: Access, view: ClusterView, nowMs: number):
     const stack = stacks.get(name) ?? { name, services: 0 };
     stacks.set(name, { ...stack, services: stack.services + 1 });
   }
-  return [...stacks.values()]
-    .filter(({ name }) => access.stacks?.includes(name) ?? true)
-    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  return [...stacks.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }

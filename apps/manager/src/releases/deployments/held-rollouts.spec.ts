@@ -445,4 +445,13 @@ describe('a release of a site with visitors', () => {
     expect([countOf(1), countOf(2)]).to.deep.equal([2, 1]);
     expect([finish(), state()]).to.deep.equal([2, 'succeeded']);
   });
+
+  it('is undone within a minute if its back end fails the requests of both versions', () => {
+    release(
+      'api:V web:V,site,replicas=2,one-by-one,after=api on-failure=rollback',
+      new Visitors(2, (_, api) => (api === '2' ? 'error' : 'ok')),
+    );
+    stage.run('run 60');
+    expect([historyOf(stage.world.view, 'shop')[1]!.state, countOf(2)]).to.deep.equal(['failed', 0]);
+  });
 });

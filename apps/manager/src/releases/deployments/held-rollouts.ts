@@ -40,6 +40,14 @@ const promptSecondsMax = 2;
 /** After a version with fewer errors than this, a smaller share of them is enough for a hold. */
 const cleanShare = 0.03;
 
+/** More new tasks would not help, so waiting for the trial's end would only delay the undo. */
+const bothFail: Verdict = {
+  state: 'running',
+  text: 'requests to its old and new tasks fail, perhaps because of a service that it needs',
+  isBlocked: true,
+  blockedMsMax: holdsMs.usual,
+};
+
 export interface Hold {
   step: Step;
   /** Replaces the verdict of the step's rollout while that is held. */
@@ -57,6 +65,8 @@ interface Evidence {
   olderServe: boolean | undefined;
   /** Visitors reach the old tasks but not the new ones, whose node may be lost without the leader knowing yet. */
   isBypassed: boolean;
+  /** The latest errors came while a job ran, or another service had no task. */
+  isBesideOutage: boolean;
 }
 
 type Input = RequestInput & { requests: Requests };
@@ -110,7 +120,13 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
     const isOnTrial =
       (step.text.endsWith(trialNote) || (wasHeld && !isUndo)) &&
       !isTrialOver(evidence, tasks, { ageMs, monitorMs: rolloutRules(service).monitorMs });
-    return { step: released, sinceMs, isOnTrial };
+    const isDown = evidence.olderServe === false && fault === 'errors' && !hasSuccess(batches);
+    return {
+      step: released,
+      sinceMs,
+      isOnTrial,
+      ...(isOnTrial && isDown && !evidence.isBesideOutage && { verdict: bothFail }),
+    };
   }
   const isExposed = fault !== 'hangs' && tasks.current > tasks.older;
   const verb = fault === 'hangs' ? 'hang' : 'fail';
@@ -148,7 +164,7 @@ function isTrialOver(
   // If the old tasks fail too, as after a migration, new ones that work cannot come soon enough.
   if (olderServe === false && hasSuccess(batches) && serves(batches)) return true;
   // Good answers say nothing about a crash that is yet to come, and that must find old tasks still serving.
-  if (older > 0 && ageMs < Math.min(monitorMs, trialsMs.usual)) return false;
+  if (older > 0 && ageMs < monitorMs) return false;
   const [good, bad] = [successesIn(batches), total(batches, 'errors') + total(batches, 'stuck')];
   if (good >= (bad > 0 ? calm.requests : countMin) && bad <= shares.problem * good) return true;
   // With no old task left to keep, the deployment's last check judges these requests.
@@ -188,6 +204,7 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
   const answeredAtMs = current.find((batch) => hasSuccess([batch]))?.atMs ?? nowMs - ageMs;
   return {
     batches: current,
+    isBesideOutage: counted.recent.some((batch) => batch.isBesideOutage),
     isBypassed: successesIn(older.filter(({ atMs }) => atMs > answeredAtMs)) >= countMin,
     fault:
       isBroken || (neverServed && wasClean && total(current, 'errors') > 1)

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { crashingSince } from './changes-since.js';
 import { deploymentFindings } from './deployment-findings.js';
 import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
@@ -36,20 +35,4 @@ describe('an undo to a version that kept crashing after its monitor time', () =>
         .join(),
     ).to.contain('--to 3');
   });
-});
-
-describe('a version that crashes after its deployment has succeeded', () => {
-  const loop = ['run 20', 'crash web', 'run 20', 'crash web', 'run 8'];
-  for (const [when, lines, expected] of [
-    ['while no task is left', ['crash web'], ['shop_web']],
-    ['between two crashes of a loop', loop, ['shop_web']],
-    ['after a single crash', ['crash web', 'run 8'], []],
-    ['once it has run twice as long', [...loop, 'run 60'], []],
-  ] as const)
-    it(`is ${expected.length > 0 ? '' : 'not '}reported ${when}`, () => {
-      const stage = new Stage();
-      for (const line of ['deploy web:1', 'run 10', ...lines]) stage.run(line);
-      const { view, nowMs } = stage.world;
-      expect(crashingSince(view, historyOf(view, 'shop').at(-1)!, nowMs)).to.deep.equal(expected);
-    });
 });

@@ -21,9 +21,7 @@ describe('an undo that fails on restored data', () => {
       const { view } = stage.world;
       const advice =
         'The data of stack shop is back at deployment 1, so a newer version may not fit it. To return to that version, deploy it again, so that its jobs run.';
-      expect(presentDeployment(rootAccess(), view, historyOf(view, 'shop').at(-1)!, 0).notes).to.include(
-        advice,
-      );
+      expect(presentDeployment(rootAccess(), view, historyOf(view, 'shop').at(-1)!).notes).to.include(advice);
       expect(JSON.stringify(deploymentFindings(view, stage.world.nowMs))).to.include(advice);
       expect(run('why web')).to.not.match(/rollout undo|service rollback/);
       expect(warnings()).to.have.length(1);

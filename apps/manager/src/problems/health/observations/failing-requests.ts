@@ -15,6 +15,7 @@ import { RequestWindow, requestWindow } from './request-window.js';
 import { wrongPort, type PortFault } from './wrong-port.js';
 
 const answerLifeMs = 30_000;
+const hang = { countMin: 10, spanMsMin: 15_000, lifeMs: 60_000 };
 const routesPerServiceMax = 1_000;
 
 interface Watched {
@@ -23,6 +24,10 @@ interface Watched {
   resetAtMs?: number;
   /** Requests were failing when counting began, and too few have succeeded since to clear the service. */
   isSuspect?: boolean;
+  /** By gateway: the requests that wait for an answer. */
+  waiting?: Map<string, number>;
+  /** The requests that have piled up or been given up since the last answer. */
+  stuck?: { count: number; sinceMs: number; atMs: number };
   port?: { askedAtMs: number; fault: Promise<PortFault | undefined> };
 }
 
@@ -36,10 +41,17 @@ export class FailingRequests {
     this.#startedAtMs = startedAtMs;
   }
 
-  add(report: TrafficReport, nowMs: number): void {
-    for (const [id, { routes = {} }] of Object.entries(report.services)) {
+  add(report: TrafficReport, nowMs: number, nodeId = ''): void {
+    for (const [id, { routes = {}, revisions = {} }] of Object.entries(report.services)) {
       const watched: Watched = this.#services.get(id as ServiceId) ?? { routes: new Map() };
       this.#services.set(id as ServiceId, watched);
+      const sum = (key: 'requests' | 'errors' | 'abandoned' | 'waiting'): number =>
+        Object.values(revisions).reduce((all, each) => all + (each[key] ?? 0), 0);
+      const growth = sum('abandoned') + sum('waiting') - (watched.waiting?.get(nodeId) ?? sum('waiting'));
+      (watched.waiting ??= new Map()).set(nodeId, sum('waiting'));
+      const { count = 0, sinceMs = nowMs } = watched.stuck ?? {};
+      if (sum('requests') > sum('abandoned') + sum('errors') || count + growth <= 0) delete watched.stuck;
+      else if (growth !== 0) watched.stuck = { count: count + growth, sinceMs, atMs: nowMs };
       for (const [name, counts] of Object.entries(routes)) {
         if (counts.requests === 0) continue;
         if (!watched.routes.has(name) && watched.routes.size < routesPerServiceMax)
@@ -85,7 +97,7 @@ export class FailingRequests {
 
   /**
    * With `withUnconfirmed`, also reports the services that were failing before counting began, until their requests
-   * succeed.
+   * succeed, and those whose requests pile up, which may only be long polls.
    */
   findings(view: ClusterView, nowMs: number, { withUnconfirmed = false } = {}): Promise<Identified[]> {
     const found: Promise<Identified>[] = [];
@@ -118,6 +130,12 @@ export class FailingRequests {
             ),
           ),
         );
+      }
+      const { count = 0, sinceMs = 0, atMs = 0 } = watched.stuck ?? {};
+      const hangs = count >= hang.countMin && nowMs - sinceMs >= hang.spanMsMin && nowMs - atMs < hang.lifeMs;
+      if (worst === undefined && withUnconfirmed && hangs) {
+        const what = `Requests to service ${name} hang: the last ${count} have got no answer.`;
+        found.push(Promise.resolve(aboutService('requests', name, problem(what, logs))));
       }
       if (worst === undefined) continue;
       if (watched.port === undefined || nowMs - watched.port.askedAtMs > answerLifeMs)

@@ -46,6 +46,16 @@ describe('failing requests', () => {
     });
   }
 
+  it('include those that pile up, until one is answered', async () => {
+    const watch = new FailingRequests({ call: () => Promise.reject(new Error('away')) }, 0);
+    const counts = [];
+    for (const r of [{ waiting: 20 }, { waiting: 32 }, { waiting: 31, requests: 1 }]) {
+      watch.add({ services: { s: { revisions: { r } } } } as never, 0);
+      counts.push((await watch.findings(viewWith(), 20_000, { withUnconfirmed: true })).length);
+    }
+    expect(counts).to.deep.equal([0, 1, 0]);
+  });
+
   it('is unsure under a new leader until requests succeed', () => {
     const unsure = [undefined, 20, 0].map((errors) => {
       const watch = new FailingRequests({ call: () => Promise.reject(new Error('away')) }, 0);

@@ -1,0 +1,44 @@
+import { expect } from 'chai';
+import { troubleSince } from './changes-since.js';
+import { historyOf } from './deployment-table.js';
+import { Stage } from './testing/stage.js';
+import { Visitors, type Answer } from './testing/visitors.js';
+
+describe('a version that goes wrong after its deployment has succeeded', () => {
+  let stage: Stage;
+  function troubleAfter(...lines: string[]): string | undefined {
+    for (const line of lines) stage.run(line);
+    const { view, nowMs } = stage.world;
+    return troubleSince({ view, nowMs, requests: stage.visitors?.requests }, historyOf(view, 'shop').at(-1)!);
+  }
+
+  beforeEach(() => {
+    stage = new Stage();
+    expect(troubleAfter('deploy api:1 web:1,site', 'run 20')).to.equal(undefined);
+  });
+
+  it('is reported while it has no task, and in a crash loop until it has run twice as long', () => {
+    expect(troubleAfter('crash web')).to.contain('shop_web has no running task');
+    expect(troubleAfter('run 20')).to.equal(undefined);
+    expect(troubleAfter('crash web', 'run 8')).to.contain('shop_web keeps crashing');
+    expect(troubleAfter('run 60')).to.equal(undefined);
+  });
+
+  for (const [bad, text] of [
+    ['error', 'fails its requests'],
+    ['none', 'unanswered'],
+  ] as const)
+    it(`is reported while its visitors' answer is "${bad}"`, () => {
+      let answer: Answer = 'ok';
+      stage.visitors = new Visitors(4, () => answer);
+      expect(troubleAfter('run 20')).to.equal(undefined);
+      answer = bad;
+      for (let count = 0; count < 4; count++) expect(troubleAfter('run 12')).to.contain(text);
+      answer = 'ok';
+      expect(troubleAfter('run 90')).to.equal(undefined);
+    });
+
+  it('is not blamed for a stop by hand', () => {
+    expect(troubleAfter('scale web 0', 'run 10')).to.equal(undefined);
+  });
+});
