@@ -26,6 +26,7 @@ import {
 import type { Telemetry } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
+import { historyOf } from '../../releases/deployments/deployment-table.js';
 import { openAlerts } from '../alerts/alert-tables.js';
 import {
   clockToken,
@@ -164,6 +165,8 @@ export class ProblemWatch extends LeaderLoop {
     const [check = '', type, name = ''] = key.split('/');
     const service = type === 'service' ? view.serviceByName(name) : undefined;
     if (type === 'service' && service === undefined) return false;
+    // The next attempt may fail too.
+    if (check === 'deployment') return historyOf(view, name).at(-1)?.state === 'running';
     if (service && check === 'requests') return term.requests.isUnsure(service.id, nowMs);
     if (service && check === 'autoscaling') return term.scaling.isUnsure(service, nowMs - term.startedAtMs);
     if (service && check === 'tasks') {

@@ -14,7 +14,7 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
 
   beforeEach(() => {
     stage = new Stage();
-    expect(troubleAfter('deploy api:1 web:1,site', 'run 20')).to.equal(undefined);
+    expect(troubleAfter('deploy api:1 web:1,site,after=api', 'run 20')).to.equal(undefined);
   });
 
   it('is reported while it has no task, and in a crash loop until it has run twice as long', () => {
@@ -40,5 +40,17 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
 
   it('is not blamed for a stop by hand', () => {
     expect(troubleAfter('scale web 0', 'run 10')).to.equal(undefined);
+  });
+
+  it('is not cleared by a pause of its visitors, or by deploying it again', () => {
+    let answer: Answer = 'error';
+    stage.visitors = new Visitors(4, () => answer);
+    stage.run('run 20');
+    answer = 'avoided';
+    expect(troubleAfter('run 100')).to.contain('fails its requests');
+    troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
+    troubleAfter('deploy api:2 web:1,site,after=api', 'run 90');
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('succeeded');
   });
 });

@@ -454,4 +454,26 @@ describe('a release of a site with visitors', () => {
     stage.run('run 60');
     expect([historyOf(stage.world.view, 'shop')[1]!.state, countOf(2)]).to.deep.equal(['failed', 0]);
   });
+
+  for (const policy of ['', ' on-failure=rollback'])
+    it(`outlasts a passing fault after a migration that the old version cannot work with${policy}`, () => {
+      let untilMs = 0;
+      release(
+        'web:1,site,replicas=2,one-by-one',
+        new Visitors(2, (web) =>
+          untilMs > 0 && (web === '1' || stage.world.nowMs < untilMs) ? 'error' : 'ok',
+        ),
+      );
+      finish();
+      stage.run(`deploy migrate:done,job web:2,site,replicas=2,one-by-one,after=migrate${policy}`);
+      untilMs = stage.world.nowMs + 55_000;
+      expect([finish(), state()]).to.deep.equal([2, 'succeeded']);
+    });
+
+  it('keeps an old task of its back end until the first new one has outlived the monitor time', () => {
+    release('api:V,replicas=2,one-by-one web:9,site', new Visitors(4, () => 'ok'));
+    stage.run('run 5');
+    expect(countOf(2)).to.equal(1);
+    expect([finish(), state()]).to.deep.equal([2, 'succeeded']);
+  });
 });

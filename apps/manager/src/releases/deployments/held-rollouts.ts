@@ -3,7 +3,7 @@
  * tasks get a trial, because a rollout is often faster than the first report of an error. The step's text and warning
  * are the trial and the hold, so both outlast a leader.
  *
- * A service without a route is never held. The errors of a site in front of it do not show whether its new tasks fail or
+ * A service without a route is only watched for a crash. The errors of a site in front of it do not show whether its new tasks fail or
  * its old ones, as they do when the new version migrates the database at its start. Pure.
  */
 import { isTerminal, isWanted, settingsOf, stackLabel, type ClusterView, type Service } from '#libs/model';
@@ -76,10 +76,14 @@ type Tasks = Record<'current' | 'older' | 'starting', number>;
 export function withTrial(input: RequestInput, after: ClusterView, step: Step): Step {
   const { view, nowMs, requests, isUndo } = input;
   const [[old], [service]] = [servicesOf(view, [step]), servicesOf(after, [step])];
-  if (isUndo || step.isJob || !requests || !old || !service || !isRouted(view, old)) return step;
+  if (isUndo || step.isJob || !requests || !old || !service) return step;
   if ((old.revisionId === service.revisionId && old.rollout === undefined) || !mayBeHeld(service))
     return step;
   if (settingsOf(service.spec).rollout.strategy !== undefined) return step;
+  if (!isRouted(view, old))
+    return tasksOf(view, old).current > 0 && sitesServe({ ...input, requests }, old)
+      ? { ...step, text: step.text + trialNote }
+      : step;
   const { recent, before } = requests.of(view, old, nowMs);
   const visits = recent.filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
   // An earlier step of this deployment may be why the site fails just now.
@@ -105,6 +109,14 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
   const [input, tasks] = [{ ...given, requests }, tasksOf(view, service)];
   const sinceMs = tasks.current === 0 && tasks.starting > 0 ? undefined : (seenMs ?? nowMs);
   const ageMs = nowMs - (sinceMs ?? nowMs);
+  if (!wasHeld && !isRouted(view, service)) {
+    const isEarly = tasks.older > 0 && ageMs < rolloutRules(service).monitorMs;
+    return {
+      step,
+      sinceMs,
+      isOnTrial: step.text.endsWith(trialNote) && isEarly && sitesServe(input, service),
+    };
+  }
   const evidence = evidenceOf(input, service, ageMs);
   const { batches, fault, olderServe = wasHeld } = evidence;
   // Only an old task that still serves shows that the old version would work. An undo with nothing to return to must arrive.
@@ -125,7 +137,10 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
       step: released,
       sinceMs,
       isOnTrial,
-      ...(isOnTrial && isDown && !evidence.isBesideOutage && { verdict: bothFail }),
+      ...(isOnTrial &&
+        isDown &&
+        !evidence.isBesideOutage &&
+        undoMayHelp(view, service) && { verdict: bothFail }),
     };
   }
   const isExposed = fault !== 'hangs' && tasks.current > tasks.older;
@@ -140,6 +155,27 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
       blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },
   };
+}
+
+/** True if the service's stack has visitors, and they get answers. Otherwise keeping its old tasks helps nobody. */
+function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service>): boolean {
+  const visits = (historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.content.services ?? [])
+    .flatMap((each) => view.serviceByName(each.spec.Name) ?? [])
+    .filter((each) => isRouted(view, each))
+    .flatMap((each) => requests.of(view, each, nowMs).recent)
+    .filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
+  return successesIn(visits) >= visitsMin && total(visits, 'errors') < countMin;
+}
+
+/** True if another service has changed, and would be taken back too. After a migration, only the new version may fit the data. */
+function undoMayHelp(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
+  const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
+  const written = history
+    .slice(history.findLastIndex(({ state, kind }) => state === 'succeeded' && kind !== 'undo') + 1)
+    .flatMap(({ steps }) => steps.filter(({ hasWritten, objectId }) => hasWritten && objectId !== id));
+  return (
+    history.at(-1)?.onFailure === 'rollback' && written.length > 0 && !written.some(({ isJob }) => isJob)
+  );
 }
 
 /** Canary and blue-green rollouts compare their versions themselves, unless their label has been removed. */

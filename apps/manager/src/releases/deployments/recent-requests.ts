@@ -20,6 +20,7 @@ import { historyOf, holdOnRollout, isOpen } from './deployment-table.js';
 import {
   countMin,
   hasRecovered,
+  hasSuccess,
   roundMs,
   successesIn,
   total,
@@ -30,6 +31,8 @@ import { servicesOf } from './route-outcome.js';
 
 /** Failures from before the stack began to change say nothing about the present once they are this old. */
 const recentMs = 60_000;
+/** The same for a program's own errors that no success has followed. `enxame status` reports them for as long. */
+const unrefutedMs = 900_000;
 const requestsKept = 50;
 
 const sitesOf = ({ spec }: Readonly<Service>): string | undefined => serviceLabels.http.sites.textIn(spec);
@@ -112,7 +115,11 @@ export class RecentRequests {
 
   #listsOf(view: ClusterView, service: Readonly<Service>, nowMs: number): Omit<ServiceRequests, 'waiting'> {
     const known = this.#services.get(service.id);
-    const fromMs = Math.min(nowMs - recentMs, changingSinceMs(view, service));
+    const fromMs = Math.min(
+      nowMs - recentMs,
+      changingSinceMs(view, service),
+      failingSinceMs(known?.recent ?? [], nowMs),
+    );
     const listed = (list: 'recent' | 'current' | 'older'): Batch[] =>
       known?.revisionId === service.revisionId && !isBackOnOtherSites(view, service, known.sites)
         ? known[list].filter(({ atMs }) => atMs > fromMs)
@@ -125,6 +132,15 @@ export class RecentRequests {
       visitedAtMs: known?.visitedAtMs,
     };
   }
+}
+
+function failingSinceMs(recent: readonly Batch[], nowMs: number): number {
+  const fromMs = Math.max(
+    nowMs - unrefutedMs,
+    recent.find((batch) => hasSuccess([batch]))?.atMs ?? -Infinity,
+  );
+  const own = recent.filter(({ atMs, hasOwnError }) => atMs > fromMs && hasOwnError);
+  return total(own, 'errors') >= countMin ? fromMs : Infinity;
 }
 
 /** Errors from before a deployment excuse new ones only if they have lasted. Returns the requests that show otherwise. */
