@@ -30,15 +30,17 @@ describe('a database with an automatic failover', function () {
 
   it('runs on through another manager while its node cannot connect to the leader', async () => {
     const { Pid: pid } = await database.database();
-    const warnings = async (): Promise<string> =>
-      String((await cluster.ask<{ Warnings: string[] }>(database.home, 'GET', '/info')).body.Warnings);
-    const address = await database.cutLinkToLeader();
-    const untilMs = Date.now() + 20_000;
-    await eventually('the warning', waitMs, async () => (await warnings()).includes(`leader at ${address}`));
-    await sleep(Math.max(0, untilMs - Date.now()));
-    expect(await cluster.docker(['node', 'ls'])).not.to.contain('Down');
+    const old = await database.cutLinkToLeader();
+    await eventually(
+      'the third manager to lead',
+      waitMs,
+      async () => (await cluster.leader([1])) === 6 - old - database.home,
+    );
+    await eventually('the report', waitMs, async () =>
+      (await enxame('status')).includes(`2377/tcp on node-${old} is blocked`),
+    );
+    await database.untilProtected();
     database.repair();
-    await eventually('the direct way', waitMs, async () => !(await warnings()).includes('leader at'));
     await database.untilProtected();
     expect((await database.database()).Pid).to.equal(pid);
   });

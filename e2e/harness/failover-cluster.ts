@@ -179,12 +179,12 @@ export class FailoverCluster {
     };
   }
 
-  /** Returns the leader's address, to whose cluster port the home can then no longer connect. */
-  async cutLinkToLeader(): Promise<string> {
+  /** Returns the leader, to whose cluster port the home can then no longer connect. */
+  async cutLinkToLeader(): Promise<number> {
     const leader = await this.#elect((node) => node !== this.home);
     const address = this.cluster.addressOf(leader);
     this.#filter(this.home, { output: `ip daddr ${address} tcp dport 2377 drop;` });
-    return address;
+    return leader;
   }
 
   /** The database's clients still reach the node. */

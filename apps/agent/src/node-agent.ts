@@ -129,6 +129,7 @@ export class NodeAgent {
       predefined: predefinedNetworkIds(config),
       notify: (notice) => this.#events.notice(notice),
       cluster: this.#cluster,
+      adoptLease: (lease) => this.#leases.adopt(lease),
       built: (hasFailed) => this.#metrics.countBuild(hasFailed),
     });
     this.#leases = new LeaseKeeper({
@@ -144,6 +145,7 @@ export class NodeAgent {
       enginePort: config.enginePort,
       portsPath: options.portsPath,
     });
+    this.#cluster.suspectLinks = () => this.#links.suspect();
     this.#traffic = new TrafficCounter({
       publish: (report) => this.#cluster.session?.publishReport(trafficReportKind, report),
       observer: config.metricsAddress === undefined ? undefined : this.#gatewayMetrics,

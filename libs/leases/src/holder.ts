@@ -36,6 +36,18 @@ export class LeaseHolder {
     return JSON.stringify(this.#leases) === JSON.stringify(this.#saved);
   }
 
+  /**
+   * Takes a lease on volumes that nothing writes yet. As after a reboot, nothing may until it is renewed, so the leader
+   * can store it as confirmed once it is saved. No renewal may be on its way. Returns false for volumes with a lease.
+   */
+  adopt(lease: LeaseTerms): boolean {
+    const { volumes } = this.renewal(() => true, false);
+    if (lease.volumes.some((name) => volumes.includes(name))) return false;
+    for (const volume of lease.volumes) this.#deadlines.set(volume, 0);
+    this.#leases = [...this.#leases, lease];
+    return true;
+  }
+
   /** Call it when these leases are on disk. */
   markSaved(leases: readonly LeaseTerms[]): void {
     this.#saved = leases;

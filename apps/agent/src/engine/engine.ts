@@ -4,6 +4,7 @@
  */
 import type { Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
+import { type LeaseTerms } from '#libs/leases';
 import {
   defaultBuildCacheLimits,
   type ContainerId,
@@ -82,6 +83,7 @@ export interface EngineOptions extends EnginePlaces {
   /** The directory of the node's network state. */
   networkDir: string;
   cluster: ClusterAccess;
+  adoptLease?(lease: LeaseTerms): Promise<boolean>;
   notify: Notify;
   /** Called at the end of each build. */
   built(hasFailed: boolean): void;
@@ -289,6 +291,7 @@ export function createEngine(options: EngineOptions): Engine {
       ...standbyRoutes({
         source: standbySource,
         store: standbys,
+        adoptLease: async (lease) => (await options.adoptLease?.(lease)) === true,
         cluster: options.cluster,
         whyNotMounted: mountCheck(volumes),
         whyNothingStarts: startCheck(options.node.stateDir, () => runtime.probeStart()),

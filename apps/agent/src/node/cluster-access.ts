@@ -64,6 +64,8 @@ export class ClusterAccess
     | undefined;
   /** True only if the node is in no cluster, which a missing `session` does not show. */
   isAlone = (): boolean => false;
+  /** Has the links to the other nodes tested soon. */
+  suspectLinks: (() => void) | undefined;
   /** The credentials that this node presents when it calls another node. */
   identity?: Record<'keyPem' | 'certificatePem' | 'rootCertificatePem', string>;
 

@@ -61,7 +61,13 @@ export class LinkCheck {
     this.#timer = undefined;
   }
 
+  /** Brings the next check forward, because a link seems to be broken. */
+  suspect(): void {
+    if (this.#timer !== undefined) this.#schedule(0);
+  }
+
   #schedule(afterMs: number): void {
+    clearTimeout(this.#timer);
     this.#timer = setTimeout(async () => {
       const { faults, tried } = await (this.#next ?? this.#try());
       if (this.#timer === undefined) return;

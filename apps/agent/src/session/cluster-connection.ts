@@ -180,6 +180,7 @@ export class ClusterConnection {
       address: config.address,
       enginePort: config.enginePort,
       relaySocket: `${config.runDir}/relay.sock`,
+      onReroute: () => options.cluster.suspectLinks?.(),
       ...(config.dataPathAddress === undefined ? {} : { dataPathAddress: config.dataPathAddress }),
       dataPathMtu: () => network.underlayMtu(),
       linkKey: () => network.links.publicKey,

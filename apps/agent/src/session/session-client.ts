@@ -122,7 +122,7 @@ export class SessionClient implements LeaderSession {
   }
 
   get #isRelayed(): boolean {
-    return this.#relay.targetFor(this.#target) !== this.#target;
+    return this.#relay.relayTo(this.#target) !== undefined;
   }
 
   start(): void {
@@ -352,7 +352,10 @@ export class SessionClient implements LeaderSession {
     this.#toldTls = heldTls(identity);
     this.#toldDescription = this.#options.describe();
     const node = { description: this.#toldDescription, tls: this.#toldTls, stopping: this.#stopping };
-    this.#send({ $case: 'register', register: registerMessage(this.#options, node) });
+    this.#send({
+      $case: 'register',
+      register: { ...registerMessage(this.#options, node), relayId: this.#relay.relayTo(target) },
+    });
   }
 
   #sendTo(leader: string): void {
@@ -375,6 +378,7 @@ export class SessionClient implements LeaderSession {
         leader,
         to: this.#relay.targetFor(leader),
       });
+      this.#options.onReroute?.();
       this.#leave();
       this.#sendTo(leader);
       this.#connect();

@@ -25,6 +25,8 @@ export interface SessionClientOptions {
   enginePort: number;
   /** The path for the socket of the `SessionRelay`. Without it, sessions are always direct. */
   relaySocket?: string;
+  /** Called when the session begins or ceases to need a relay. */
+  onReroute?(): void;
   /** The address for overlay traffic to this node, if it differs from `address`. */
   dataPathAddress?: string;
   /** Returns the MTU of the device with that address. If absent, no MTU is reported. */

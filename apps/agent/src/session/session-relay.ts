@@ -55,6 +55,11 @@ export class SessionRelay {
     this.#options = options;
   }
 
+  /** The ID of the manager through which this address is reached, if any. */
+  relayTo(address: string): string | undefined {
+    return this.#used?.leader === address ? this.#used.via.nodeId : undefined;
+  }
+
   /** What gRPC must connect to, to reach the manager at this address. */
   targetFor(address: string): string {
     return this.#used?.leader === address ? `unix:${this.#options.relaySocket}` : address;
@@ -64,7 +69,7 @@ export class SessionRelay {
   async review(leader: string): Promise<boolean> {
     const { managers, identity, address: own, relaySocket } = this.#options;
     const { nodeId: self, role } = identity().identity;
-    const before = this.#used?.leader === leader ? this.#used.via.nodeId : undefined;
+    const before = this.relayTo(leader);
     if (
       relaySocket === undefined ||
       role !== 'manager' ||

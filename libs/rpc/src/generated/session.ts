@@ -123,6 +123,8 @@ export interface Register {
   unpacks: boolean;
   /** As in Stopping; empty unless the machine is shutting down. */
   stopping: string;
+  /** The ID of the manager that relays this session, because the node cannot connect to the leader. */
+  relayId?: string | undefined;
 }
 
 /** A node's TLS state: the root that it trusts, and the issuer of its certificate. */
@@ -1245,6 +1247,7 @@ function createBaseRegister(): Register {
     readsChanges: false,
     unpacks: false,
     stopping: "",
+    relayId: undefined,
   };
 }
 
@@ -1288,6 +1291,9 @@ export const Register: MessageFns<Register> = {
     }
     if (message.stopping !== "") {
       writer.uint32(162).string(message.stopping);
+    }
+    if (message.relayId !== undefined) {
+      writer.uint32(170).string(message.relayId);
     }
     return writer;
   },
@@ -1409,6 +1415,14 @@ export const Register: MessageFns<Register> = {
             message.stopping = reader.string();
             continue;
           }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.relayId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1439,6 +1453,7 @@ export const Register: MessageFns<Register> = {
     message.readsChanges = object.readsChanges ?? false;
     message.unpacks = object.unpacks ?? false;
     message.stopping = object.stopping ?? "";
+    message.relayId = object.relayId ?? undefined;
     return message;
   },
 };

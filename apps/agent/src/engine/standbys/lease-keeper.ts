@@ -81,6 +81,18 @@ export class LeaseKeeper {
     this.renewNow();
   }
 
+  /** For volumes that a handover brings to this node. See `LeaseHolder.adopt`. */
+  adopt(lease: LeaseTerms): Promise<boolean> {
+    return this.#renewals
+      .take(async () => {
+        if (lease.volumes.some((name) => this.#options.fences.isWritten(name)) || !this.#holder.adopt(lease))
+          return false;
+        await this.#save();
+        return true;
+      })
+      .finally(() => this.#renewIn(pollMs));
+  }
+
   /** A shutdown waits for the handover of these volumes, even if they have no lease. */
   expectHandover(volumes: string[]): void {
     this.#expected = volumes;

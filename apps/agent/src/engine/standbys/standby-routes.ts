@@ -5,6 +5,7 @@
  */
 import { validateBody, type Route } from '#libs/docker-api';
 import { kindOf } from '#libs/files';
+import { type LeaseTerms } from '#libs/leases';
 import {
   describeError,
   EnxameError,
@@ -31,6 +32,7 @@ export interface StandbyDependencies {
   source: StandbySource;
   store: StandbyStore;
   cluster: ClusterAccess;
+  adoptLease(lease: LeaseTerms): Promise<boolean>;
   network: Pick<NodeNetwork, 'requireFreePorts'>;
   whyNothingStarts(triesStart: boolean): Promise<string | undefined>;
   whyNotMounted: ReturnType<typeof mountCheck>;
@@ -58,6 +60,12 @@ class RoundFetchDto extends FetchDto {
 class PromoteDto {
   @IsOptional() @IsBoolean() afterLease?: boolean;
   @IsString({ each: true }) volumes!: string[];
+}
+
+class LeaseDto {
+  @IsString() id!: string;
+  @Matches(/^\w[\w.-]*$/, { each: true }) volumes!: string[];
+  @IsObject() witness!: LeaseTerms['witness'];
 }
 
 class NeedsDto {
@@ -89,6 +97,7 @@ export function standbyRoutes({
   store,
   cluster,
   network,
+  adoptLease,
   whyNothingStarts,
   whyNotMounted,
 }: StandbyDependencies): Route[] {
@@ -118,6 +127,10 @@ export function standbyRoutes({
       const { volumes, afterLease = false } = validateBody(PromoteDto, await request.json());
       await store.promote(id, volumes, { afterLease });
       return null;
+    }),
+    slowRoute('POST', '/:name/standby/adopt-lease', async (standbyId, request) => {
+      const { id, volumes, witness } = validateBody(LeaseDto, await request.json());
+      return adoptLease({ id, volumes, standbyId, witness });
     }),
     slowRoute('POST', '/:name/standby/obstacle', async (id, request) => {
       const { ports, paths, volumes = [] } = validateBody(NeedsDto, await request.json());

@@ -10,6 +10,8 @@ export interface Hearing {
   ledMs: number;
   /** The time since the last message of each node that has had a session with it. */
   silences: Iterable<[NodeId, number]>;
+  /** The managers through which other managers reach this leader. */
+  relayIds?: readonly string[];
 }
 
 const periodMsMin = 5_000;

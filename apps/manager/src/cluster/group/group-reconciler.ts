@@ -63,14 +63,19 @@ export class GroupReconciler extends LeaderLoop {
       .managers()
       .find(({ manager }) => manager?.raftId === id);
     // With two managers, the other one's silence says nothing about this one.
-    if (voters.length < 3 || !isDeaf(hearing(), self?.id)) return undefined;
-    return peers.find((peer) => peer.id !== id && peer.reachable && voters.includes(peer.id))?.id;
+    if (voters.length < 3) return undefined;
+    const able = peers.filter((peer) => peer.id !== id && peer.reachable && voters.includes(peer.id));
+    const heard = hearing();
+    if (isDeaf(heard, self?.id)) return able[0]?.id;
+    // A relay carries only the session. As the leader, it would reach both ends of the broken link in every way.
+    const relays = heard.relayIds?.map((nodeId) => store.view().nodes.get(nodeId)?.manager?.raftId);
+    return able.find((peer) => relays?.includes(peer.id))?.id;
   }
 
   #handOver(successor: MemberId): Promise<void> {
     const { raft, clock, log } = this.#options;
     this.#handedOverAtMs = clock.nowMs();
-    log('warn', 'no other node connects to this leader, perhaps because of a firewall; handing over');
+    log('warn', 'other nodes cannot connect to this leader, perhaps because of a firewall; handing over');
     return raft.transferLeadership(successor);
   }
 

@@ -79,6 +79,7 @@ export interface SessionServerOptions {
 interface LiveSession extends DirectedSession, Claimant {
   stream: SessionStream;
   feed: Feed;
+  relayId: string | undefined;
   /** Address of the node's engine port. */
   engine: { host: string; port: number };
   lastHeardMs: number;
@@ -145,6 +146,10 @@ export class SessionServer {
       periodMs: this.heartbeatPeriodMs(),
       ledMs: nowMs - this.#startedAtMs,
       silences: this.#silences(nowMs),
+      relayIds: this.#options.store
+        .view()
+        .managers()
+        .flatMap(({ id }) => this.#sessions.get(id)?.relayId ?? []),
     };
   }
 
@@ -328,6 +333,7 @@ export class SessionServer {
       remote,
       stream,
       feed,
+      relayId: register.relayId,
       directives: '',
       engine: { host: register.address, port: register.enginePort },
       lastHeardMs: clock.nowMs(),

@@ -5,7 +5,7 @@ import { presentTask } from '../../objects/tasks/task.presenter.js';
 import { diskLoss } from './failed-disks.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
-import { standbyRule } from './standby-rule.js';
+import { failoverRule, standbyRule } from './standby-rule.js';
 import { standbyFindings } from './standby-states.js';
 import { presentPromotion } from './standbys.controller.js';
 import { StandbyWorld } from './testing/standby-world.js';
@@ -393,5 +393,47 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect(cluster.places).to.deep.equal(['n1', 'n1', 'n1']);
     await cluster.runFor(30_000);
     expect(cluster.places).to.deep.equal(['n2', 'n2', 'n2']);
+  });
+
+  it('gets another node if its rounds keep failing to connect, and stays if all do', async () => {
+    for (const blocked of [['n2'], ['n2', 'n3']]) {
+      await start(automatic);
+      cluster.disturb = (step, node) => {
+        if (step === 'before fetch' && blocked.includes(node!)) throw new Error('cannot reach 10.0.0.1:2378');
+      };
+      await cluster.runFor(25_000);
+      expect(rows()).to.have.length(1);
+      await cluster.runFor(60_000);
+      cluster.disturb = () => undefined;
+      expect(cluster.standby).to.equal(blocked.length === 1 ? 'n3' : 'n2');
+      await cluster.runFor(40_000);
+      expect([rows().length, cluster.findings]).to.deep.equal([1, []]);
+    }
+  });
+
+  it('takes the volumes back by itself if the new home is lost as a promotion ends', async () => {
+    await start(automatic);
+    cluster.disturb = (step) =>
+      step === 'before take-over' && !cluster.world.agents.isDead('n2' as NodeId) && cluster.kill('n2');
+    cluster.promote(consent);
+    await cluster.runFor(90_000);
+    expect(cluster.home).to.equal('n1');
+    expect(
+      [...promotions.rows(view()).all()].some(({ isAutomatic, state }) => isAutomatic && state === 'done'),
+    ).to.equal(true);
+  });
+
+  it('warns if an update drops the failover label', async () => {
+    await start(automatic);
+    const before = [...view().services.all()].find(({ spec }) => spec.Labels?.['enxame.failover'])!;
+    const warningsOf = (labels: object) => [
+      ...failoverRule({
+        view: view(),
+        before,
+        spec: { ...before.spec, Labels: { 'enxame.standby': '10s', ...labels } },
+      } as never),
+    ];
+    expect(warningsOf({})).to.have.length(1);
+    expect(warningsOf({ 'enxame.failover': 'manual' })).to.deep.equal([]);
   });
 });

@@ -64,9 +64,13 @@ export function answerRenewal(
 
 /**
  * A former home that returns may be about to start a task. It keeps its deadline until it has ended its tasks and,
- * after a failover, has renamed the volume.
+ * after a failover, has renamed the volume. A future home keeps the lease that it may have adopted.
  */
 function keepsDeadline(view: ClusterView, nodeId: NodeId, volume: string): boolean {
+  const isArriving = [...promotions.rows(view).all()].some(
+    ({ state, to, volumes }) => state === 'running' && isNode(view, to, nodeId) && volumes.includes(volume),
+  );
+  if (isArriving) return true;
   if (dataNodesOf(view, volume).some(({ id }) => id === nodeId)) return false;
   return (
     hasTasksToStop(view, nodeId, [volume]) ||

@@ -4,6 +4,7 @@ import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
+import { storePromotion } from './promotion-rules.js';
 import type { Machine } from './testing/lease-machines.js';
 import { LeaseWorld, maxLossMs, type Flaw, type Start } from './testing/lease-world.js';
 import { names, StandbyWorld } from './testing/standby-world.js';
@@ -107,6 +108,18 @@ function changeHome(world: LeaseWorld, random: SeededRandom): void {
   if (detour) world.commit([detour[1]]);
 }
 
+function requestHandover(view: LeaseWorld['view'], { home }: LeaseWorld): Change[] {
+  const row = [...standbys.rows(view).all()].find(({ copy, isDiscarded }) => copy && !isDiscarded);
+  if (
+    !row ||
+    row.node!.id === home.id ||
+    [...promotions.rows(view).all()].some(({ state }) => state === 'running')
+  )
+    return [];
+  const from = referenceTo(view.nodes.get(home.id)!);
+  return [storePromotion(view, { id: row.id, volumes: row.volumes, from, to: row.node!, cause: 'request' })];
+}
+
 /** Returns the number of failovers. */
 function simulateFaults(seed: number, flaw?: Flaw, changesHomes = false): number {
   const random = new SeededRandom(seed);
@@ -135,6 +148,7 @@ function simulateFaults(seed: number, flaw?: Flaw, changesHomes = false): number
     (machine) => ((machine.isFrozen = true), network.after(someMs(), () => (machine.isFrozen = false))),
     (machine) => restartAgent(world, machine, random.below(2) === 0, someMs()),
     reboot,
+    () => world.command((view) => requestHandover(view, world)),
     (machine) => {
       world.stopping.set(machine, pick(['reboot', 'reboot', 'poweroff'] as const));
       network.after(random.below(8) * 1_000, () => reboot(machine));

@@ -373,6 +373,8 @@ export interface Promoted {
   /** The round that was sent after the tasks had stopped. Absent for a failover. */
   lastRound?: StandbyCopy;
   nextStandbyId: string;
+  /** The lease that the new home has adopted, during the attempt that began at `startIndex`. */
+  nextLease?: { id: string; volumes: string[]; startIndex: number | undefined } | undefined;
   ages: Pick<CopyAges, 'timeOf'>;
   /** The lease that the standby's node has waited out, if any. */
   endedLeaseId?: string | undefined;
@@ -430,6 +432,13 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       .map(({ id }) => leases.delete(id)),
     standbys.put(lastRound === undefined ? next : { ...next, node: from, handedOver: lastRound }),
   ];
+  // Between two attempts, the new home may have been told to release it.
+  if (promoted.nextLease && promoted.nextLease.startIndex === promotion.startIndex) {
+    const { id, volumes: held } = promoted.nextLease;
+    changes.push(
+      leases.put({ id, volumes: held, holderId: to.id, standbyId: nextStandbyId, isConfirmed: true }),
+    );
+  }
   for (const id of volumes) {
     const move = { id, moveId: standbyId, from, to, replace: true };
     changes.push(...relocate(view, move), ...planFound(view, id));

@@ -40,6 +40,7 @@ import { planFailure } from './job-failures.js';
 import { keepDropped, keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
+import { sendNextLease } from './next-lease.js';
 import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, type Promoted } from './promotion-rules.js';
 import { obstacleOf, sparesMainServices } from './standby-nodes.js';
@@ -426,8 +427,9 @@ export class StandbyJobs {
       endedLeaseId,
       nextStandbyId: newId(),
     };
+    const nextLease = await sendNextLease(nodes, store.view(), promoted, newId());
     await lock.finish(() =>
-      planPromoted(store.view(), { ...promoted, ages, remainingMs, nowMs: clock.nowMs() }),
+      planPromoted(store.view(), { ...promoted, nextLease, ages, remainingMs, nowMs: clock.nowMs() }),
     );
   }
 

@@ -16,6 +16,8 @@ import { groupsIn, isUp, mainServicesOf, overlap, type VolumeGroup } from './vol
 /** A node that reboots is back within this time, and then needs only the changes. */
 export const absenceMsMax = 300_000;
 
+const unreachedMsMax = 30_000;
+
 export const takesTasks = (node: Readonly<Node> | undefined): node is Readonly<Node> =>
   isUp(node) && node.spec.Availability === 'active' && node.status.stopping === undefined;
 
@@ -100,6 +102,12 @@ export function whyUnfit(
   // A node that only reconnects, as after a change of the leader, keeps the copy that the drain waits for.
   const isAway = node.status.state === 'down' || node.status.stopping !== undefined || isInactive(node);
   if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
+  const isCutOff =
+    copy !== undefined &&
+    failure?.error.includes('cannot reach') &&
+    failure.atMs > copy.atMs + group.intervalMs + unreachedMsMax;
+  if (isCutOff && takesTasks(node) && hasSpareNode(view, group.services, home, node))
+    return 'its rounds cannot connect';
   return failure?.isFull
     ? 'its disk is full or has failed'
     : (obstacleOf({ failure }) ??
@@ -130,11 +138,11 @@ export const isInactive = (node: Readonly<Node> | undefined): boolean =>
 export const hasSpareNode = (
   view: ClusterView,
   services: VolumeGroup['services'],
-  except: Pick<Node, 'id'>,
+  ...except: Pick<Node, 'id'>[]
 ): boolean =>
   [...view.nodes.all()].some(
     (node) =>
-      node.id !== except.id &&
+      except.every(({ id }) => id !== node.id) &&
       node.status.state !== 'down' &&
       !isInactive(node) &&
       whyUnsuitable(view, services, node) === undefined,
@@ -152,7 +160,12 @@ export function candidatesOf(
     const own = others.find((row) => isNode(view, row.node, node.id));
     return (
       unsuitable ??
-      (own && (obstacleOf(own) ?? whyCrowded(view, group, node) ?? 'its disk is full or has failed'))
+      (own &&
+        (obstacleOf(own) ??
+          whyCrowded(view, group, node) ??
+          (own.failure?.error.includes('cannot reach')
+            ? own.failure.error
+            : 'its disk is full or has failed')))
     );
   };
   const candidates = [...view.nodes.all()]

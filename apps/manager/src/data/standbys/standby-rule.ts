@@ -81,10 +81,12 @@ function* drainWarning({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): Object
 }
 
 /** Rejects an automatic failover that could never happen. */
-export function* failoverRule({ view, spec }: RuleInput): Objections {
+export function* failoverRule({ view, spec, before }: RuleInput): Objections {
   const { failover, intervalMs, maxLossMs } = settingsOf(spec).standby;
-  if (failover !== 'auto') return;
   const { failover: own, maxLossMs: limit } = serviceLabels.standby;
+  if (before && settingsOf(before.spec).standby.failover === 'auto' && asks(spec) && !own.isSetOn(spec))
+    yield `without the label ${own.name}, service ${spec.Name} no longer asks for an automatic failover. If that is intended, set ${own.name}=manual`;
+  if (failover !== 'auto') return;
   if (intervalMs === undefined)
     return yield own.invalid(spec, `it needs a standby. Add the label ${label.name}=1m`);
   if (view.managers().length < managersMin)

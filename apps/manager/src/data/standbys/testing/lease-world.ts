@@ -82,6 +82,7 @@ export class LeaseWorld {
   readonly #random: SeededRandom;
   readonly #flaw: Flaw | undefined;
   readonly #task: Readonly<Task>;
+  readonly #adopted = new Map<string, Pick<Promoted, 'nextLease' | 'nextStandbyId'>>();
   #jobs: Job[] = [];
   #plannedIndex = 0;
   #lastWriteAtMs = 0;
@@ -361,6 +362,7 @@ export class LeaseWorld {
       if (stored.isPromoted) return this.commit([standbys.patch(row, { isDiscarded: true })]);
       // The round is cut, perhaps while it writes the first copy.
       if (!reaches(from) || !network.links(from, to) || this.#random.below(4) === 0) return;
+      if (job.kind === 'handover' && this.#adoptLease(job, to)) return;
       if (job.kind === 'handover') {
         from.database = undefined;
         from.told = { ...from.told, index: view.index + 1, isHome: false };
@@ -370,8 +372,25 @@ export class LeaseWorld {
       const volumes = Object.fromEntries(job.group.volumes.map((name) => [name, 1]));
       const copy: StandbyCopy = { atMs: network.nowMs, volumes, pauseMs: 0, durationMs: 0, sentBytes: 0 };
       if (job.kind === 'round') this.commit([standbys.patch(row, { copy })]);
-      else this.#finish(leader, job, this.#promoteOn(to, row.id), { lastRound: copy });
+      else
+        this.#finish(leader, job, this.#promoteOn(to, row.id), {
+          lastRound: copy,
+          ...this.#adopted.get(row.id),
+        });
     }
+  }
+
+  /** What `sendNextLease` does, but some ticks before the handover is stored, so that renewals come between. */
+  #adoptLease({ standbyId, from }: Pick<Promoted, 'standbyId' | 'from'>, to: Machine): boolean {
+    const { cause, volumes, startIndex } = promotions.rows(this.view).get(standbyId)!;
+    if (cause !== 'request' || to.isDiskFull || to.database) return false;
+    const [id, nextStandbyId, agent] = [`id-${++this.#ids}`, `id-${++this.#ids}`, to.agent!];
+    const witness = { nodeId: from.id, host: '', port: 0 };
+    if (!agent.holder.adopt({ id, volumes, standbyId: nextStandbyId, witness })) return false;
+    delete agent.query;
+    agent.holder.markSaved((to.saved = agent.holder.leases));
+    this.#adopted.set(standbyId, { nextStandbyId, nextLease: { id, volumes, startIndex } });
+    return true;
   }
 
   /** Asks at every tick, so that late and repeated requests are on their way too. */
@@ -411,8 +430,8 @@ export class LeaseWorld {
     this.commit(
       planPromoted(this.view, {
         ...job,
-        ...how,
         nextStandbyId: `id-${++this.#ids}`,
+        ...how,
         nowMs: this.network.nowMs,
         ages: { timeOf: (_id, { atMs }) => atMs },
         remainingMs: (lease) => remainingMsOf(grants, lease, machine.nowMs),

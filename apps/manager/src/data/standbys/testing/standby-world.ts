@@ -65,7 +65,7 @@ export class StandbyWorld {
   });
   readonly machines = new Map<string, Machine>();
   /** Called before and after each call to a node and each write of a job. It may throw, or change the world. */
-  disturb: (step: string) => void = () => undefined;
+  disturb: (step: string, nodeId?: string) => void = () => undefined;
   /** The jobs catch errors, so a failed check is kept here. */
   readonly #violations: unknown[] = [];
   readonly #jobs: StandbyJobs;
@@ -404,8 +404,8 @@ export class StandbyWorld {
   }
 
   /** The loop plans after every change, and aborts a job that is no longer wanted. */
-  #step(name: string): void {
-    this.disturb(name);
+  #step(name: string, nodeId?: string): void {
+    this.disturb(name, nodeId);
     const running = this.#running;
     if (running === undefined || running.isOrphan) return;
     const wanted = this.#plan().find(({ standbyId }) => standbyId === running.job.standbyId);
@@ -414,7 +414,7 @@ export class StandbyWorld {
 
   async #call<T>(node: NodeReference, path: string, signal: AbortSignal, work: () => T): Promise<T> {
     const step = path.split('?')[0]!.split('/').at(-1);
-    this.#step(`before ${step}`);
+    this.#step(`before ${step}`, node.id);
     signal.throwIfAborted();
     if (this.world.agents.isDead(node.id))
       throw new EnxameError('unavailable', `node ${node.id} does not answer`);
@@ -428,6 +428,7 @@ export class StandbyWorld {
     if (path.endsWith('/has-image')) return !this.lacksImages;
     if (path.endsWith('/image')) this.lacksImages = false;
     const [, id = '', , step = 'discard', query] = path.split(/[/?]/);
+    if (step === 'adopt-lease') return true;
     if (id === 'standby' || step === 'directories') return null;
     if (
       step === 'obstacle' &&
