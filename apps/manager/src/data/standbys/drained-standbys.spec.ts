@@ -436,4 +436,23 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect(warningsOf({})).to.have.length(1);
     expect(warningsOf({ 'enxame.failover': 'manual' })).to.deep.equal([]);
   });
+
+  for (const [title, blocked, home] of [
+    ['hands over to another node in a shutdown if the standby cannot connect', ['n2'], 'n3'],
+    ['still fails over after a shutdown in which no node could connect', ['n2', 'n3'], 'n2'],
+  ] as [string, string[], string][])
+    it(title, async () => {
+      await start(automatic);
+      cluster.disturb = (step, node) => {
+        if (step === 'before fetch' && blocked.includes(node!)) throw new Error('cannot reach 10.0.0.1:2378');
+      };
+      cluster.world.patchNode('n1' as NodeId, {
+        status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
+      });
+      await cluster.runFor(25_000);
+      cluster.kill('n1');
+      await cluster.runFor(70_000);
+      const hasLost = [...promotions.rows(view()).all()].some(({ loss }) => loss !== undefined);
+      expect([cluster.home, hasLost]).to.deep.equal([home, home === 'n2']);
+    });
 });

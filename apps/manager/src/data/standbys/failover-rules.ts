@@ -34,7 +34,7 @@ import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { fallbackOf } from './stalled-updates.js';
-import { obstacleOf, sparesMainServices, takesTasks, whyCrowded } from './standby-nodes.js';
+import { isCutOff, obstacleOf, sparesMainServices, takesTasks, whyCrowded } from './standby-nodes.js';
 import {
   groupsIn,
   isRebooting,
@@ -186,8 +186,11 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
   if (group.volumes.some((name) => isReplacedInPlace(view, name, lease.holderId))) return false;
   // Nobody renews a lease without a witness, so keeping it would stop the tasks that can still run.
   if (source.state !== 'usable') return witnessOf(view, lease) !== undefined;
+  const row = standbys.rows(view).get(lease.standbyId);
+  // A machine that shuts down waits for its handover to another standby only while it has a lease.
+  if (source.node.status.stopping && row && isCutOff(view, row, { group, home: source.node })) return true;
   // The former home is turning its volumes into the copy.
-  const { handedOver, isDiscarded, failure } = standbys.rows(view).get(lease.standbyId) ?? {};
+  const { handedOver, isDiscarded, failure } = row ?? {};
   if (handedOver && !isDiscarded && !failure) return takesTasks(witnessOf(view, lease));
   return (
     lease.volumes.join() === group.volumes.join() &&

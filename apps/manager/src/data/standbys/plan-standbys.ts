@@ -45,6 +45,7 @@ import { fallbackOf, isLeftWaiting } from './stalled-updates.js';
 import {
   fitsMainServices,
   hasSpareNode,
+  isCutOff,
   isInactive,
   obstacleOf,
   takesTasks,
@@ -377,7 +378,10 @@ function planGroup(
   // The alternative to a shutdown's handover is a failover to the lease's standby, so that one is good enough.
   const successorId = home.status.stopping && confirmedLeaseOf(view, volumes, home)?.standbyId;
   const chosen = chooseActive(view, rows, { group, home, nowMs });
-  const active = (chosen?.copy ? undefined : rows.find(({ id }) => id === successorId)) ?? chosen;
+  const active =
+    (chosen?.copy
+      ? undefined
+      : rows.find((row) => row.id === successorId && !isCutOff(view, row, { group, home }))) ?? chosen;
   if (active === undefined) {
     const epoch = Math.max(1, ...rows.map((row) => row.epoch));
     // The next node may be as full as the last one, so the failure of a first copy stands until one succeeds.

@@ -102,17 +102,25 @@ export function whyUnfit(
   // A node that only reconnects, as after a change of the leader, keeps the copy that the drain waits for.
   const isAway = node.status.state === 'down' || node.status.stopping !== undefined || isInactive(node);
   if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
-  const isCutOff =
-    copy !== undefined &&
-    failure?.error.includes('cannot reach') &&
-    failure.atMs > copy.atMs + group.intervalMs + unreachedMsMax;
-  if (isCutOff && takesTasks(node) && hasSpareNode(view, group.services, home, node))
-    return 'its rounds cannot connect';
+  if (isCutOff(view, { node: reference, copy, failure }, { group, home })) return 'its rounds cannot connect';
   return failure?.isFull
     ? 'its disk is full or has failed'
     : (obstacleOf({ failure }) ??
         whyUnsuitable(view, (copy ?? handedOver) ? group.services : mainServicesOf(view, group), node) ??
         (copy && whyCrowded(view, group, node)));
+}
+
+/** True if the standby's rounds cannot connect, and another node is worth a try. A shutdown leaves no time to wait. */
+export function isCutOff(
+  view: ClusterView,
+  { node: reference, copy, failure }: Pick<Standby, 'node' | 'copy' | 'failure'>,
+  { group, home }: { group: VolumeGroup; home: Readonly<Node> },
+): boolean {
+  if (!reference || !copy || !failure?.error.includes('cannot reach')) return false;
+  const node = resolveNode(view, reference);
+  const isDue =
+    home.status.stopping !== undefined || failure.atMs > copy.atMs + group.intervalMs + unreachedMsMax;
+  return isDue && takesTasks(node) && hasSpareNode(view, group.services, home, node);
 }
 
 /** True for a copy that will do for a failover, until a node fits the other services too. */
