@@ -39,7 +39,7 @@ export class GroupReconciler extends LeaderLoop {
   }
 
   protected async run(): Promise<void> {
-    const successor = this.#successorIfDeaf();
+    const successor = this.#successorIfUnreachable();
     if (successor !== undefined) return this.#handOver(successor);
     await this.#noteManagers();
     for (let step = this.#next(); step !== undefined && this.reconciler.isOn; step = this.#next()) {
@@ -53,7 +53,7 @@ export class GroupReconciler extends LeaderLoop {
     return raft.members().length === 1 && store.view().managers().length === 1;
   }
 
-  #successorIfDeaf(): MemberId | undefined {
+  #successorIfUnreachable(): MemberId | undefined {
     const { raft, store, clock, hearing } = this.#options;
     if (!hearing || Math.abs(clock.nowMs() - this.#handedOverAtMs) < handOverRestMs) return undefined;
     const { id, peers } = raft.status();

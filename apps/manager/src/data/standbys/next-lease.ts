@@ -1,4 +1,4 @@
-/** Gives the new home its lease before a handover is stored, so that an automatic failover is possible at every moment. */
+/** Gives the new home its lease before a handover is stored, so that the old one can take over again at once. */
 import type { ClusterView } from '#libs/model';
 import { promotions, resolveNode } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';

@@ -53,4 +53,19 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     troubleAfter('deploy api:2 web:1,site,after=api', 'run 90');
     expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('succeeded');
   });
+
+  it('is cleared by its last requests, although the status still reports the earlier ones', () => {
+    let answer: Answer = 'error';
+    const { requests } = (stage.visitors = new Visitors(4, () => answer));
+    stage.run('run 30');
+    const failingSinceMs = new Map([['shop_web', stage.world.nowMs]]);
+    answer = 'ok';
+    stage.run('run 5');
+    answer = 'avoided';
+    stage.run('run 100');
+    const { view, nowMs } = stage.world;
+    expect(troubleSince({ view, nowMs, requests, failingSinceMs }, historyOf(view, 'shop').at(-1)!)).to.equal(
+      undefined,
+    );
+  });
 });

@@ -64,12 +64,15 @@ function requestTrouble(
   service: Readonly<Service>,
 ): string | undefined {
   const fromMs = row.updatedAtMs > nowMs ? 0 : row.updatedAtMs + roundMs;
-  const later = (requests?.of(view, service, nowMs).recent ?? []).filter(({ atMs }) => atMs > fromMs);
+  const { recent = [], before = [] } = requests?.of(view, service, nowMs) ?? {};
+  const later = recent.filter(({ atMs }) => atMs > fromMs);
   const wasWarned = row.steps.some(
     ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
   );
   const isExcused = wasWarned && (hasSuccess(later) || total(later, 'faults') === 0);
-  const isReported = (failingSinceMs?.get(service.spec.Name) ?? 0) > fromMs && !hasSuccess(later);
+  // That report outlasts a recovery after which nobody visits. `before` has the last requests, however old.
+  const isReported =
+    (failingSinceMs?.get(service.spec.Name) ?? 0) > fromMs && !hasSuccess([...later, ...before.slice(0, 1)]);
   const isSeen = latest(later, 'errors', shares.failure) !== undefined && !hasRecovered(later);
   if (!isExcused && (isReported || isSeen)) return 'fails its requests';
   const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
