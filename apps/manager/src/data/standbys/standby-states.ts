@@ -317,6 +317,8 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         ),
         details,
         causeNode: downNode,
+        // Somebody must act now, so an open alert about this standby or its node is sent again.
+        ...(reboot === undefined && { severity: 'down' }),
       };
     }
     case 'no-node':

@@ -60,6 +60,8 @@ export interface OpenAlert extends ObjectMeta {
    * problem has caused. Absent before 0.7.0.
    */
   sentRanks?: Record<string, number>;
+  /** Since when the problem has been absent. Stored, so that leader changes cannot postpone the recovery message. */
+  goneAtMs?: number | undefined;
 }
 
 export const openAlerts = new FeatureTable<OpenAlert>({ name: 'alerts/alert', isStatus: true });

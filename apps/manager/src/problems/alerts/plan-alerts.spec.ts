@@ -73,7 +73,7 @@ describe('planning alerts', () => {
     expect(story.pass(90_000, broken('web'))).to.deep.equal(['60 ops problem web', '86460 ops reminder web']);
     expect(story.pass(600)).to.deep.equal(['90120 ops resolved web']);
     expect(openAlerts.rows(story.view).size).to.equal(0);
-    expect(story.view.index).to.be.below(10);
+    expect(story.view.index).to.be.below(11);
   });
 
   it('ignores short problems, and short recoveries', () => {
@@ -248,4 +248,26 @@ describe('planning alerts', () => {
     story.pass(100, ...many);
     expect(story.notices.map(({ key }) => key)).to.have.members(many.map(({ key }) => key));
   });
+
+  it('reports a recovery on time when the leader keeps changing, and then a new fault', () => {
+    const story = new Story();
+    story.pass(100, broken('web'));
+    const sent = [1, 2, 3, 4].flatMap(() => {
+      story.planner = new AlertPlanner();
+      return story.pass(40);
+    });
+    expect([...sent, ...story.pass(70, broken('web'))]).to.deep.equal([
+      '220 ops resolved web',
+      '320 ops problem web',
+    ]);
+  });
+
+  for (const causeKey of [undefined, 'node-2'])
+    it(`counts a recovery from the end of the last relapse (cause: ${causeKey})`, () => {
+      const story = new Story();
+      story.pass(100, broken('web'));
+      story.pass(100);
+      story.pass(20, deadNode, broken('web', { causeKey }));
+      expect(story.pass(200)).to.deep.equal(['340 ops resolved web']);
+    });
 });

@@ -38,7 +38,6 @@ const recoveryWaitMs = ({ afterMs }: Readonly<Destination>): number => Math.min(
 /** One planner serves one term as leader. */
 export class AlertPlanner {
   #seenAtMs = new Map<string, number>();
-  #goneAtMs = new Map<string, number>();
   /** Keyed by problem key, then as `OpenAlert.sentRanks`, because each destination is notified only about its own stacks. */
   #trends = new Map<string, Map<string, SeverityTrend>>();
 
@@ -50,18 +49,21 @@ export class AlertPlanner {
     const others = [...openAlerts.rows(view).all()].filter(({ id }) => !causes.has(id));
     const gone = others.filter(({ id }) => !present.has(id) && !input.mayBeHidden(id));
     this.#seenAtMs = new Map([...causes.keys()].map((key) => [key, this.#seenAtMs.get(key) ?? nowMs]));
-    this.#goneAtMs = new Map(gone.map(({ id }) => [id, this.#goneAtMs.get(id) ?? nowMs]));
     this.#trends = new Map([...causes.keys()].map((key) => [key, this.#trends.get(key) ?? new Map()]));
 
     pass.sendIncidents();
     for (const [key, group] of causes) pass.raise(group, this.#seenAtMs.get(key)!, this.#trends.get(key)!);
     // During a restore nothing runs yet, so a problem's absence says nothing.
-    if (restoreQuietUntilMs(view) > nowMs) this.#goneAtMs.clear();
-    else for (const alert of gone) pass.resolve(alert, this.#goneAtMs.get(alert.id)!);
-    // Drop the unsent alert of a problem that another problem now explains. Its delay starts again when that cause is
-    // gone.
-    for (const { id, sentAtMs } of others)
-      if (present.has(id) && Object.keys(sentAtMs).length === 0) pass.changes.push(openAlerts.delete(id));
+    const isRestoring = restoreQuietUntilMs(view) > nowMs;
+    if (!isRestoring) for (const alert of gone) pass.resolve(alert);
+    for (const alert of others) {
+      // Drop the unsent alert of a problem that another problem now explains. Its delay starts again when that cause is
+      // gone.
+      if (present.has(alert.id) && Object.keys(alert.sentAtMs).length === 0)
+        pass.changes.push(openAlerts.delete(alert.id));
+      else if ((isRestoring || present.has(alert.id)) && alert.goneAtMs !== undefined)
+        pass.changes.push(openAlerts.patch(alert, { goneAtMs: undefined }));
+    }
     for (const { id, untilMs, version } of mutes.rows(view).all())
       if (untilMs <= nowMs) pass.changes.push(mutes.delete(id, version));
     return pass.changes;
@@ -198,8 +200,10 @@ class Pass {
       [{ ...stored?.sentAtMs }, { ...stored?.sentRanks }],
     );
     const wasSent = !isDeepStrictEqual(sentAtMs, { ...stored?.sentAtMs });
-    if (stored && hasChanged)
-      this.changes.push(openAlerts.patch(stored, { ...(wasSent && { subject }), sentAtMs, sentRanks }));
+    if (stored && (hasChanged || stored.goneAtMs !== undefined))
+      this.changes.push(
+        openAlerts.patch(stored, { ...(wasSent && { subject }), sentAtMs, sentRanks, goneAtMs: undefined }),
+      );
     else if (!stored && (wasSent || nowMs - sinceMs >= storedAfterMs))
       this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs, sentRanks }));
   }
@@ -232,7 +236,10 @@ class Pass {
   }
 
   /** Ignores mutes: every destination that was notified of a problem is notified of its end, unless it was an event. */
-  resolve(alert: Readonly<OpenAlert>, goneAtMs: number): void {
+  resolve(alert: Readonly<OpenAlert>): void {
+    if (this.changes.length >= changesMax) return;
+    // The previous leader's clock may have been ahead.
+    const goneAtMs = Math.min(alert.goneAtMs ?? Infinity, this.#input.nowMs);
     const { subject, sinceMs } = alert;
     const sentAtMs: Record<string, number> = {};
     for (const destination of this.#destinations) {
@@ -245,8 +252,8 @@ class Pass {
     }
     const left = Object.keys(sentAtMs).length;
     if (left === 0) this.changes.push(openAlerts.delete(alert.id));
-    else if (left < Object.keys(alert.sentAtMs).length)
-      this.changes.push(openAlerts.patch(alert, { sentAtMs }));
+    else if (left < Object.keys(alert.sentAtMs).length || goneAtMs !== alert.goneAtMs)
+      this.changes.push(openAlerts.patch(alert, { sentAtMs, goneAtMs }));
   }
 
   #hasRoom({ id }: Readonly<Destination>): boolean {
