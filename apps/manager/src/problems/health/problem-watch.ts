@@ -129,10 +129,9 @@ export class ProblemWatch extends LeaderLoop {
     return this.#term?.problems;
   }
 
-  /** When the current problems of this check were first seen, by the name of their object. */
-  beginningsOf(check: string): Map<string, number> {
-    const found = this.current()?.filter((each) => each.check === check);
-    return new Map(found?.map(({ object, key }) => [object.name, this.#term!.beganAtMs.get(key) ?? 0]));
+  /** When the problem was first seen, by this leader or an earlier one. Undefined once it is known to have ended. */
+  beginningOf(key: string): number | undefined {
+    return this.#term?.beganAtMs.get(key);
   }
 
   /** Calls the listener after each pass. Returns a function that ends the subscription. */

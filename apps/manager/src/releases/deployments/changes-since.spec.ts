@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { troubleSince } from './changes-since.js';
 import { historyOf } from './deployment-table.js';
+import { RecentRequests } from './recent-requests.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 
@@ -10,6 +11,12 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     for (const line of lines) stage.run(line);
     const { view, nowMs } = stage.world;
     return troubleSince({ view, nowMs, requests: stage.visitors?.requests }, historyOf(view, 'shop').at(-1)!);
+  }
+
+  function changeLeader(reportedAtMs: number): void {
+    stage.visitors!.requests = new RecentRequests(stage.world.nowMs, (name) =>
+      name === 'shop_web' ? reportedAtMs : undefined,
+    );
   }
 
   beforeEach(() => {
@@ -56,16 +63,30 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
 
   it('is cleared by its last requests, although the status still reports the earlier ones', () => {
     let answer: Answer = 'error';
-    const { requests } = (stage.visitors = new Visitors(4, () => answer));
+    stage.visitors = new Visitors(4, () => answer);
+    changeLeader(stage.world.nowMs + 30_000);
     stage.run('run 30');
-    const failingSinceMs = new Map([['shop_web', stage.world.nowMs]]);
     answer = 'ok';
     stage.run('run 5');
     answer = 'avoided';
-    stage.run('run 100');
-    const { view, nowMs } = stage.world;
-    expect(troubleSince({ view, nowMs, requests, failingSinceMs }, historyOf(view, 'shop').at(-1)!)).to.equal(
-      undefined,
-    );
+    expect(troubleAfter('run 100')).to.equal(undefined);
+  });
+
+  it('is not forgotten by a new leader while nobody visits', () => {
+    let answer: Answer = 'avoided';
+    stage.visitors = new Visitors(4, () => answer);
+    stage.run('run 20');
+    changeLeader(stage.world.nowMs);
+    expect(troubleAfter('run 20')).to.contain('fails its requests');
+    for (const state of ['failed', 'succeeded']) {
+      troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
+      expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal(state);
+      answer = 'ok';
+    }
+  });
+
+  it('is reported after a change by hand too', () => {
+    stage.visitors = new Visitors(4, () => 'error');
+    expect(troubleAfter('scale web 2', 'run 20')).to.contain('fails its requests, after a change');
   });
 });

@@ -8,11 +8,6 @@ import { type RequestInput } from './request-outcome.js';
 import { countMin, hasRecovered, hasSuccess, latest, roundMs, shares, total } from './request-shares.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
-export interface TroubleInput extends RequestInput {
-  /** By service: since when `enxame status` reports failing requests. On a quiet site it remembers them for longer. */
-  failingSinceMs?: ReadonlyMap<string, number>;
-}
-
 const hangMs = 5_000;
 
 /** Empty unless the deployment is the stack's latest, and has succeeded. */
@@ -27,15 +22,16 @@ function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpe
 }
 
 /** Why a release that has succeeded is not up now. It has no figures, which would change with every request. */
-export function troubleSince(input: TroubleInput, row: Readonly<Deployment>): string | undefined {
+export function troubleSince(input: RequestInput, row: Readonly<Deployment>): string | undefined {
   const { view } = input;
   for (const spec of releasedSpecs(view, row)) {
     const live = view.serviceByName(spec.Name);
     if (live === undefined || isScheduled(view, live) || wantedReplicas(live) === 0) continue;
     const ofTasks = taskTrouble(input, row, live);
     const what = ofTasks ?? requestTrouble(input, row, live);
-    if (what !== undefined && isSameSpec(view, live.spec, spec))
-      return `service ${spec.Name} ${what}. See "enxame ${ofTasks ? 'why' : 'logs'} ${spec.Name}"`;
+    if (what === undefined) continue;
+    const change = isSameSpec(view, live.spec, spec) ? '' : ', after a change by other means';
+    return `service ${spec.Name} ${what}${change}. See "enxame ${ofTasks ? 'why' : 'logs'} ${spec.Name}"`;
   }
   return undefined;
 }
@@ -59,7 +55,7 @@ function taskTrouble(
 
 /** The deployment has judged the earlier requests itself. Errors that it has accepted count only once nothing succeeds. */
 function requestTrouble(
-  { view, nowMs, requests, failingSinceMs }: TroubleInput,
+  { view, nowMs, requests }: RequestInput,
   row: Readonly<Deployment>,
   service: Readonly<Service>,
 ): string | undefined {
@@ -72,7 +68,8 @@ function requestTrouble(
   const isExcused = wasWarned && (hasSuccess(later) || total(later, 'faults') === 0);
   // That report outlasts a recovery after which nobody visits. `before` has the last requests, however old.
   const isReported =
-    (failingSinceMs?.get(service.spec.Name) ?? 0) > fromMs && !hasSuccess([...later, ...before.slice(0, 1)]);
+    (requests?.reportedSinceMs(service.spec.Name) ?? 0) > fromMs &&
+    !hasSuccess([...later, ...before.slice(0, 1)]);
   const isSeen = latest(later, 'errors', shares.failure) !== undefined && !hasRecovered(later);
   if (!isExcused && (isReported || isSeen)) return 'fails its requests';
   const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;

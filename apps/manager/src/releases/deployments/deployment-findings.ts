@@ -137,5 +137,15 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
   const other = history.findLast((each) => each.state === 'succeeded' && !isFailedVersion(each));
   if (other === undefined || (isWithData && !hasOwnSnapshot(view, stack, other.number))) return [];
   const options = `${failedContent ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
-  return [`enxame stack undo ${stack}${options}   # to return to the last version that succeeded`];
+  const hasMigrated = history.some(
+    (each) => each.number > other.number && each.steps.some(({ isJob, hasWritten }) => isJob && hasWritten),
+  );
+  return [
+    `enxame stack undo ${stack}${options}   # to return to the last version that succeeded`,
+    ...(hasMigrated && !isWithData && hasOwnSnapshot(view, stack, other.number)
+      ? [
+          `${finishCommand({ stack, restores: other.number })}   # if that version does not fit the migrated data; sets later writes aside`,
+        ]
+      : []),
+  ];
 }

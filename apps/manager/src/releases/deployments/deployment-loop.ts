@@ -18,6 +18,9 @@ import { planDeployment, type Watches } from './plan-deployment.js';
 import { RecentRequests } from './recent-requests.js';
 import type { Requests } from './request-outcome.js';
 
+/** Provides `RecentRequests.reportedSinceMs`. */
+export const failingRequestsToken = Symbol('failing requests');
+
 const restMs = 20;
 /**
  * How often the deployments of removed stacks are deleted. The last one is kept at least this long, so that a client
@@ -46,6 +49,7 @@ export class DeploymentLoop extends LeaderLoop {
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(trafficToken) private readonly traffic: TrafficFeed,
     @Inject(logToken) log: Log,
+    @Inject(failingRequestsToken) private readonly reportedSinceMs: Requests['reportedSinceMs'],
   ) {
     super({
       store,
@@ -71,7 +75,7 @@ export class DeploymentLoop extends LeaderLoop {
 
   #forgetTimes(): void {
     for (const id of this.#watches.keys()) this.#watches.set(id, new Map());
-    this.#requests = new RecentRequests(this.clock.nowMs());
+    this.#requests = new RecentRequests(this.clock.nowMs(), this.reportedSinceMs);
   }
 
   /** A clock that was set is like another leader's. */

@@ -61,9 +61,6 @@ import { earlierTry, type SentRequest } from './repeated-request.js';
 import { snapshotFor } from './snapshot-rules.js';
 import { stateIdOf } from './stack-content.js';
 
-/** Provides a function that returns `TroubleInput.failingSinceMs`. */
-export const failingRequestsToken = Symbol('failing requests');
-
 const servicesMax = 500;
 const leaderWaitMs = 3_000;
 const textLengthMax = { message: 1_000, client: 100, requestId: 100, commit: 100 };
@@ -78,7 +75,6 @@ export class DeploymentsController {
     @Inject(leadershipToken) private readonly leadership: Leadership,
     @Inject(EngineClient) private readonly client: EngineClient,
     @Inject(LeaderClient) private readonly leader: LeaderClient,
-    @Inject(failingRequestsToken) private readonly failingSinceMs: () => Map<string, number>,
   ) {}
 
   @Get()
@@ -238,7 +234,6 @@ export class DeploymentsController {
         view: this.store.view(),
         nowMs: this.clock.nowMs(),
         requests: this.loop.requests,
-        failingSinceMs: this.failingSinceMs(),
       }),
     });
     return Promise.race([

@@ -4,9 +4,9 @@ import { HealthModule } from '../../problems/health/health.module.js';
 import { ProblemWatch } from '../../problems/health/problem-watch.js';
 import { VolumesModule } from '../../data/volumes/volumes.module.js';
 import { DataRunner } from './data-runner.js';
-import { DeploymentLoop } from './deployment-loop.js';
+import { DeploymentLoop, failingRequestsToken } from './deployment-loop.js';
 import { deploymentFindings } from './deployment-findings.js';
-import { DeploymentsController, failingRequestsToken } from './deployments.controller.js';
+import { DeploymentsController } from './deployments.controller.js';
 import { SnapshotRemover } from './snapshot-remover.js';
 
 @Module({
@@ -19,7 +19,7 @@ import { SnapshotRemover } from './snapshot-remover.js';
     {
       provide: failingRequestsToken,
       inject: [ProblemWatch],
-      useFactory: (watch: ProblemWatch) => () => watch.beginningsOf('requests'),
+      useFactory: (watch: ProblemWatch) => (name: string) => watch.beginningOf(`requests/service/${name}`),
     },
   ],
 })

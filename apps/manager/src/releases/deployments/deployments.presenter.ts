@@ -2,7 +2,7 @@
 import { isCommandRun, stackLabel, type ClusterView } from '#libs/model';
 import { findRollout, keptSnapshots, type StackSnapshot } from '#libs/orchestrator';
 import { seesValues, type Access } from '../../api/routing/index.js';
-import { changesSince, troubleSince, type TroubleInput } from './changes-since.js';
+import { changesSince, troubleSince } from './changes-since.js';
 import { changesIn } from './data-history.js';
 import {
   historyOf,
@@ -19,6 +19,7 @@ import type {
   StackDto,
   StackSnapshotDto,
 } from './deployments.dto.js';
+import { type RequestInput } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { withoutSharingWarnings } from './shared-volumes.js';
 
@@ -131,7 +132,7 @@ export function presentSteps(
   return [...(data ? presentData(data) : []), ...shown];
 }
 
-export function presentStacks(input: TroubleInput): StackDto[] {
+export function presentStacks(input: RequestInput): StackDto[] {
   const { view } = input;
   const stacks = new Map<string, StackDto>(
     latestDeployments(view).map((row) => [

@@ -23,7 +23,7 @@ import {
 } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
-export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
+export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs' | 'reportedSinceMs'>;
 
 export interface RequestInput {
   view: ClusterView;
@@ -92,7 +92,17 @@ function failureOf(
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
     if (hang !== undefined && !(isUndo && answers)) return failure(hang, waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
-    const isStored = isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
+    const released = history.findLast(({ state }) => state === 'succeeded');
+    const failedUnderEarlierLeader =
+      released !== undefined &&
+      !isUndo &&
+      counted.before.length === 0 &&
+      !history.some(
+        (row) => row.number > released.number && row.steps.some(({ hasWritten }) => hasWritten),
+      ) &&
+      (requests.reportedSinceMs(name) ?? -Infinity) > released.updatedAtMs + roundMs;
+    const isStored =
+      failedUnderEarlierLeader || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     return isStored && !hasSuccess(counted.recent)
       ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitsMs.usual, !isCertain)
       : undefined;

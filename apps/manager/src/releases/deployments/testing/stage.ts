@@ -158,6 +158,7 @@ export class Stage {
   /** The tags that get no request (`none`), no answer (`fail`), or new errors (`bug`, `beside` old tasks that have none, or `part` for some) or old ones (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #described: Requests = {
+    reportedSinceMs: () => undefined,
     countedSinceMs: -Infinity,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
