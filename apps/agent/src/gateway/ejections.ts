@@ -13,6 +13,8 @@ interface TaskRecord {
   untilMs: number;
 }
 
+const neverEjected = (failures: number): TaskRecord => ({ failures, ejectedMs: 0, untilMs: -Infinity });
+
 export class Ejections {
   readonly #tasks = new Map<TaskId, TaskRecord>();
 
@@ -21,25 +23,32 @@ export class Ejections {
     if (record !== undefined) record.failures = 0;
   }
 
-  /** Records a failure. Returns true if it ejects the task. `service` lists the endpoints of the task's service. */
-  failed(taskId: TaskId, service: EndpointsItem, nowMs: number, count = 1): boolean {
-    const record = this.#tasks.get(taskId) ?? {
-      failures: 0,
-      ejectedMs: 0,
-      untilMs: Number.NEGATIVE_INFINITY,
-    };
+  /** Records a failure. Returns what has changed, if anything. `service` lists the endpoints of the task's service. */
+  failed(
+    taskId: TaskId,
+    service: EndpointsItem,
+    nowMs: number,
+    count = 1,
+  ): 'ejected' | 'readmitted' | undefined {
+    const record = this.#tasks.get(taskId) ?? neverEjected(0);
     this.#tasks.set(taskId, record);
     // Ignore requests that were in flight when the task was ejected.
-    if (nowMs < record.untilMs) return false;
+    if (nowMs < record.untilMs) return undefined;
     record.failures += count;
-    if (record.failures < failuresMax) return false;
+    if (record.failures < failuresMax) return undefined;
     const group = groupsOf(service).find((tasks) => tasks.includes(taskId)) ?? [];
-    if (this.#ejectedAmong(group, nowMs).length >= Math.floor(group.length / 2)) return false;
+    const ejected = this.#ejectedAmong(group, nowMs);
+    // If all tasks fail, the cause is elsewhere, and an ejected one may be the first or the only one to recover.
+    if (group.every((id) => (this.#tasks.get(id)?.failures ?? 0) >= failuresMax || ejected.includes(id))) {
+      for (const id of ejected) this.#tasks.set(id, neverEjected(failuresMax));
+      return ejected.length > 0 ? 'readmitted' : undefined;
+    }
+    if (ejected.length >= Math.floor(group.length / 2)) return undefined;
     const isRepeated = nowMs - record.untilMs < ejectionMs.max;
     record.ejectedMs = isRepeated ? Math.min(2 * record.ejectedMs, ejectionMs.max) : ejectionMs.first;
     record.untilMs = nowMs + record.ejectedMs;
     record.failures = 0;
-    return true;
+    return 'ejected';
   }
 
   /**

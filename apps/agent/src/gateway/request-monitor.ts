@@ -18,7 +18,7 @@ export interface RequestMonitorOptions {
   accessLogFile: string;
   endpointsOf(serviceId: ServiceId): EndpointsItem | undefined;
   backends(): DesiredState['backends'] | undefined;
-  /** Called when a task is ejected. */
+  /** Called when a task is ejected, or readmitted early. */
   changed(): void;
   nowMs(): number;
   log: Log;
@@ -86,12 +86,13 @@ export class RequestMonitor {
   }
 
   #failed(service: EndpointsItem, taskId: TaskId, count: number): void {
-    if (!this.#ejections.failed(taskId, service, performance.now(), count)) return;
-    this.#options.log('warn', 'requests to a task keep failing; the gateway avoids that task for a while', {
-      service: service.name,
-      task: taskId,
-    });
-    this.#options.changed();
+    const change = this.#ejections.failed(taskId, service, performance.now(), count);
+    if (change === 'ejected')
+      this.#options.log('warn', 'requests to a task keep failing; the gateway avoids that task for a while', {
+        service: service.name,
+        task: taskId,
+      });
+    if (change !== undefined) this.#options.changed();
   }
 
   async #countRetries(): Promise<void> {
