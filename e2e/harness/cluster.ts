@@ -46,7 +46,8 @@ export function run(
         encoding: 'utf8',
         maxBuffer: 64 * 1024 * 1024,
         timeout: options.timeoutMs ?? 60_000,
-        env: { ...process.env, ...options.env },
+        // Tests keep agents frozen for as long as a busy machine needs.
+        env: { ...process.env, ENXAME_WATCHDOG_SECONDS: '900', ...options.env },
       },
       (error, stdout, stderr) => {
         const code = error ? (typeof error.code === 'number' ? error.code : 1) : 0;

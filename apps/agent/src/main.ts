@@ -16,6 +16,7 @@ import { readMachine, withMachineDefaults } from './engine/system/machine.js';
 import { readNodeConfig } from './node/config-file.js';
 import { readMachineStop } from './node/machine-stopping.js';
 import { usersOfNode } from './node/users-of-containers.js';
+import { startWatchdog } from './node/watchdog.js';
 
 const launcherPath = fileURLToPath(
   new URL('../../libs/runtime/native/build/enxame-launcher', import.meta.url),
@@ -119,6 +120,8 @@ async function main(): Promise<void> {
   });
   const started = agent.start();
   await started;
+  // A slow machine can be busy with the start for long.
+  startWatchdog(launcherPath, failed);
 }
 
 main().catch((error: unknown) => {

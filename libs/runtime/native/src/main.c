@@ -7,10 +7,12 @@
 #include "paths.h"
 #include "sealed.h"
 #include "title.h"
+#include "watchdog.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* The agent tries again after EXIT_LOCKED. */
@@ -38,6 +40,7 @@ int main(int argc, char **argv) {
   }
   if (argc >= 8 && argc % 2 == 0 && strcmp(argv[1], "--freeze") == 0) return freeze_cgroups(argc - 2, argv + 2);
   if (argc >= 6 && strcmp(argv[1], "--fence") == 0) return fence_cgroup(argv + 2);
+  if (argc == 4 && strcmp(argv[1], "--watchdog") == 0) return watch_parent(atoi(argv[2]), atoi(argv[3]));
   if (argc < 3) {
     fprintf(stderr, "usage: enxame-launcher SOCKET BUILD [CGROUP...]\n       enxame-launcher --datagrams\n");
     return EXIT_USAGE;
