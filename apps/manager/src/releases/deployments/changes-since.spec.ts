@@ -45,6 +45,10 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
       expect(troubleAfter('run 90')).to.equal(undefined);
     });
 
+  it('is reported once it has been removed', () => {
+    expect(troubleAfter('remove web', 'run 5')).to.equal('service shop_web has been removed');
+  });
+
   it('is not blamed for a stop by hand', () => {
     expect(troubleAfter('scale web 0', 'run 10')).to.equal(undefined);
   });
@@ -89,4 +93,23 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     stage.visitors = new Visitors(4, () => 'error');
     expect(troubleAfter('scale web 2', 'run 20')).to.contain('fails its requests, after a change');
   });
+
+  for (const [pause, visits, hasNewLeader] of [
+    [18, 7, false],
+    [90, 5, false],
+    [30, 2, true],
+  ] as const)
+    it(`fails a repeated deployment after ${visits} errors that were ${pause} s apart`, () => {
+      let due = 0;
+      stage.visitors = new Visitors(1, () => (due-- > 0 ? 'error' : 'avoided'));
+      stage.run('run 10');
+      if (hasNewLeader) changeLeader(stage.world.nowMs);
+      for (let count = 0; count < visits; count++) {
+        due = 1;
+        stage.run(`run ${pause}`);
+      }
+      expect(troubleAfter()).to.contain('fails its requests');
+      troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
+      expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
+    });
 });

@@ -4,7 +4,7 @@ import { isScheduled } from '#libs/orchestrator';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
 import { keepsCrashing } from './live-site.js';
-import { type RequestInput } from './request-outcome.js';
+import type { RequestInput } from './request-outcome.js';
 import { countMin, hasRecovered, hasSuccess, latest, roundMs, shares, total } from './request-shares.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
@@ -26,7 +26,8 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
   const { view } = input;
   for (const spec of releasedSpecs(view, row)) {
     const live = view.serviceByName(spec.Name);
-    if (live === undefined || isScheduled(view, live) || wantedReplicas(live) === 0) continue;
+    if (live === undefined) return `service ${spec.Name} has been removed`;
+    if (isScheduled(view, live) || wantedReplicas(live) === 0) continue;
     const ofTasks = taskTrouble(input, row, live);
     const what = ofTasks ?? requestTrouble(input, row, live);
     if (what === undefined) continue;
@@ -67,8 +68,10 @@ function requestTrouble(
   );
   const isExcused = wasWarned && (hasSuccess(later) || total(later, 'faults') === 0);
   // That report outlasts a recovery after which nobody visits. `before` has the last requests, however old.
+  const reportedAtMs = requests?.reportedSinceMs(service.spec.Name);
   const isReported =
-    (requests?.reportedSinceMs(service.spec.Name) ?? 0) > fromMs &&
+    reportedAtMs !== undefined &&
+    (reportedAtMs > fromMs || total(later, 'faults') > 0) &&
     !hasSuccess([...later, ...before.slice(0, 1)]);
   const isSeen = latest(later, 'errors', shares.failure) !== undefined && !hasRecovered(later);
   if (!isExcused && (isReported || isSeen)) return 'fails its requests';

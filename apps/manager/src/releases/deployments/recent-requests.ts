@@ -84,7 +84,8 @@ export class RecentRequests {
       // Gateways avoid a task that hangs, so the requests that it already has may be all that a new leader learns of it.
       if (last === services && holdOnRollout(view, service) !== undefined)
         ofCurrent.stuck += traffic.revisions[service.revisionId]?.waiting ?? 0;
-      const { recent, current, older, before, visitedAtMs } = this.#listsOf(view, service, nowMs);
+      // On a quiet site, errors must be kept until there are enough for a verdict.
+      const { recent, current, older, before, visitedAtMs } = this.#listsOf(view, service, nowMs, 1);
       if (batch.errors > 0) {
         batch.index = view.index;
         batch.deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
@@ -117,12 +118,17 @@ export class RecentRequests {
     return { ...this.#listsOf(view, service, nowMs), waiting };
   }
 
-  #listsOf(view: ClusterView, service: Readonly<Service>, nowMs: number): Omit<ServiceRequests, 'waiting'> {
+  #listsOf(
+    view: ClusterView,
+    service: Readonly<Service>,
+    nowMs: number,
+    errorsMin = countMin,
+  ): Omit<ServiceRequests, 'waiting'> {
     const known = this.#services.get(service.id);
     const fromMs = Math.min(
       nowMs - recentMs,
       changingSinceMs(view, service),
-      failingSinceMs(known?.recent ?? [], nowMs),
+      failingSinceMs(known?.recent ?? [], nowMs, errorsMin),
     );
     const listed = (list: 'recent' | 'current' | 'older'): Batch[] =>
       known?.revisionId === service.revisionId && !isBackOnOtherSites(view, service, known.sites)
@@ -138,13 +144,13 @@ export class RecentRequests {
   }
 }
 
-function failingSinceMs(recent: readonly Batch[], nowMs: number): number {
+function failingSinceMs(recent: readonly Batch[], nowMs: number, errorsMin: number): number {
   const fromMs = Math.max(
     nowMs - unrefutedMs,
     recent.find((batch) => hasSuccess([batch]))?.atMs ?? -Infinity,
   );
   const own = recent.filter(({ atMs, hasOwnError }) => atMs > fromMs && hasOwnError);
-  return total(own, 'errors') >= countMin ? fromMs : Infinity;
+  return total(own, 'errors') >= errorsMin ? fromMs : Infinity;
 }
 
 /** Errors from before a deployment excuse new ones only if they have lasted. Returns the requests that show otherwise. */

@@ -93,16 +93,16 @@ function failureOf(
     if (hang !== undefined && !(isUndo && answers)) return failure(hang, waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const released = history.findLast(({ state }) => state === 'succeeded');
-    const failedUnderEarlierLeader =
+    const isStillReported =
       released !== undefined &&
       !isUndo &&
-      counted.before.length === 0 &&
+      counted.before.slice(0, 1).every(({ faults, requests: count }) => faults === count) &&
       !history.some(
         (row) => row.number > released.number && row.steps.some(({ hasWritten }) => hasWritten),
       ) &&
       (requests.reportedSinceMs(name) ?? -Infinity) > released.updatedAtMs + roundMs;
     const isStored =
-      failedUnderEarlierLeader || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
+      isStillReported || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     return isStored && !hasSuccess(counted.recent)
       ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitsMs.usual, !isCertain)
       : undefined;
@@ -355,8 +355,10 @@ export function withErrorWarning({ view, nowMs, requests }: RequestInput, given:
   const isCured = step.hasWritten && total(current, 'errors') === 0 && successesIn(current) >= countMin;
   if (failed !== undefined && !(isCured && hasRecovered(recent)))
     return warned(`${failed.count} of its last ${failed.requests} requests got a 5xx status`);
-  if (step.hasWritten && hasOnlyFailed({ recent, current }))
-    return warned('every request to its new version got a 5xx status');
+  if (hasOnlyFailed({ recent, current }))
+    return warned(
+      `${step.hasWritten ? 'every request to its new version' : 'its latest request'} got a 5xx status`,
+    );
   const rejected = total(recent, 'rejected');
   return rejected >= 2 * countMin && !hasSuccess(recent) && hasSuccess(before)
     ? warned(`its last ${rejected} requests got a 4xx status`)
