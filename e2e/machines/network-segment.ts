@@ -52,8 +52,9 @@ export class NetworkSegment {
     this.#plugIn(this.namespaceOf(machine), machine);
   }
 
-  /** Removing the namespace also removes its link on the switch. */
+  /** Unplugs it first, because open sockets keep a removed namespace alive, and it would go on answering. */
   removeMachine(machine: string): void {
+    if (existsSync(`/run/netns/${this.gateway}`)) this.#unplug(machine);
     removeNamespace(this.namespaceOf(machine));
   }
 
@@ -112,7 +113,7 @@ export class NetworkSegment {
     };
   }
 
-  #plugIn(namespace: string, name: string): void {
+  #unplug(name: string): void {
     // The kernel destroys a stopped machine's namespace and its veth asynchronously, so the link may disappear between
     // the check and the deletion.
     try {
@@ -120,6 +121,10 @@ export class NetworkSegment {
     } catch (error) {
       if (hasLink(this.gateway, name)) throw error;
     }
+  }
+
+  #plugIn(namespace: string, name: string): void {
+    this.#unplug(name);
     ip('-n', this.gateway, 'link', 'add', name, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
     ip('-n', this.gateway, 'link', 'set', name, 'master', 'switch', 'up');
     // Set the MAC address explicitly, so that udevd leaves it alone, as it does for a real network card.
