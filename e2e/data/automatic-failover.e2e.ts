@@ -1,6 +1,8 @@
 /** A standby takes over by itself from a node whose agent hangs, and a healthy database is never stopped. */
 import { leaseMs } from '#libs/leases';
 import { expect } from 'chai';
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HttpReceiver } from '../harness/alert-receivers.js';
 import { enxameMain, eventually, run } from '../harness/cluster.js';
@@ -26,6 +28,21 @@ describe('a database with an automatic failover', function () {
   after(async () => {
     await database.end();
     await alerts?.close();
+  });
+
+  it('sends its rounds through a third manager while the standby cannot connect', async () => {
+    await database.cutLinkToStandby();
+    const folder = (node: number): string => `/var/lib/enxame/${cluster.name}/node-${node}/volumes`;
+    const content = randomBytes(8_000_000);
+    writeFileSync(`${folder(database.home)}/data/_data/relayed`, content);
+    const copies = `${folder(5 - database.home)}/.standbys`;
+    await eventually('the file in the copy', waitMs, () =>
+      readdirSync(copies, { recursive: true, encoding: 'utf8' }).some(
+        (path) => path.endsWith('/relayed') && readFileSync(`${copies}/${path}`).equals(content),
+      ),
+    );
+    database.repair();
+    await database.untilProtected();
   });
 
   it('runs on through another manager while its node cannot connect to the leader', async () => {

@@ -187,6 +187,14 @@ export class FailoverCluster {
     return leader;
   }
 
+  /** The leader still reaches both. */
+  async cutLinkToStandby(): Promise<void> {
+    await this.#elect((node) => node === 1);
+    this.#filter(5 - this.home, {
+      output: `ip daddr ${this.cluster.addressOf(this.home)} tcp dport 2378 drop;`,
+    });
+  }
+
   /** The database's clients still reach the node. */
   #cutOff(node: number): void {
     this.#filter(node, {

@@ -37,6 +37,7 @@ import { EngineMetrics, GatewayMetrics, MetricsServer, renderMetrics } from './m
 import { ClusterAccess } from './node/cluster-access.js';
 import { callManager } from './node/manager-socket.js';
 import type { ManagerProcess } from './node/manager-process.js';
+import { relayRoute } from './node/relay.js';
 import { followChanges } from './node/reload.js';
 import { hasAddress, ownInterfaces } from './node/own-interfaces.js';
 import { selfTestRoutes } from './self-test/self-test-routes.js';
@@ -45,7 +46,6 @@ import { LinkCheck } from './node/link-check.js';
 import type { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { ContainerHealth } from './node/container-health.js';
 import { shutdownRoute, stopAllContainers, stopPlainUsersOf } from './node/shutdown.js';
-import { sessionRelayRoute } from './session/session-relay.js';
 import { TaskRecords } from './tasks/task-records.js';
 import { FollowedCluster } from './session/followed-cluster.js';
 import { leaderRoute } from './session/leader-route.js';
@@ -115,6 +115,11 @@ export class NodeAgent {
       telemetry,
       nowMs: () => options.nowMs(),
     });
+    this.#cluster.fellowManagers = () => {
+      const { managers, nodeId } = this.#swarm.status();
+      const others = managers.filter((each) => each.nodeId !== nodeId);
+      return others.length < managers.length ? others : [];
+    };
     this.#cluster.isAlone = () => this.#swarm.status().state === 'inactive';
     this.#engine = createEngine({
       ...options,
@@ -172,7 +177,7 @@ export class NodeAgent {
           linkLocalGateway: config.network.linkLocalGateway,
         }),
         leaderRoute((address, history) => this.#cluster.session?.leaderIs(address, history)),
-        sessionRelayRoute(() => this.#swarm.status().managers),
+        relayRoute(() => this.#swarm.status().managers),
       ],
       local: this.#engine.local,
       swarm: {

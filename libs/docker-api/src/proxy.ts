@@ -18,6 +18,8 @@ interface TargetTls {
   cert: string;
   key: string;
   servername: string;
+  /** An open tunnel to the target, which is used instead of a new connection. */
+  tunnel?: Socket;
 }
 
 export interface ProxyOptions {
@@ -103,7 +105,12 @@ function open(target: ProxyTarget): Socket {
   const socket =
     tls === undefined
       ? netConnect(common)
-      : tlsConnect({ ...common, servername: tls.servername, secureContext: contextOf(tls) });
+      : tlsConnect({
+          ...common,
+          socket: tls.tunnel,
+          servername: tls.servername,
+          secureContext: contextOf(tls),
+        });
   return socket.setNoDelay(true).setKeepAlive(true, keepAliveDelayMs);
 }
 

@@ -221,8 +221,8 @@ export function markMask(markBase: number): number {
 export const managerOfNode = '/_enxame/manager';
 /** The path on a node's engine port at which a new leader announces itself. */
 export const leaderOfNode = '/_enxame/leader';
-/** The path on a manager's engine port that passes another manager's session on to the leader. */
-export const sessionRelayPath = '/_enxame/relay';
+/** The path on a manager's engine port that passes another manager's connection on to a third. */
+export const relayPath = '/_enxame/relay';
 
 /**
  * Routes on a manager's private socket for the local agent: one provides a certificate, the other the key that encrypts

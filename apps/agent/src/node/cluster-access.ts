@@ -43,6 +43,15 @@ export interface LeaderSession extends ClusterImages {
   restarting(): Promise<void>;
 }
 
+export interface ManagerPeer {
+  /** Empty while only the address is known. */
+  nodeId: string;
+  /** host:port of the manager's cluster port. */
+  address: string;
+  /** Engine port of the manager's node; 0 or absent while unknown. */
+  enginePort?: number;
+}
+
 interface ClusterTasks {
   startRun(container: string, clientGone: AbortSignal): Promise<TaskStatus>;
   /** Whether the container's task has yet to start, or to record how it ended. */
@@ -64,6 +73,8 @@ export class ClusterAccess
     | undefined;
   /** True only if the node is in no cluster, which a missing `session` does not show. */
   isAlone = (): boolean => false;
+  /** The other managers, if this node is one. */
+  fellowManagers = (): ManagerPeer[] => [];
   /** Has the links to the other nodes tested soon. */
   suspectLinks: (() => void) | undefined;
   /** The credentials that this node presents when it calls another node. */

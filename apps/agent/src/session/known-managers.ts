@@ -5,15 +5,7 @@
 import { judgeManager, type ManagerRoster } from '#libs/pki';
 import type { PeerCertificate } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-
-export interface ManagerPeer {
-  /** Empty while only the address is known. */
-  nodeId: string;
-  /** host:port of the manager's cluster port. */
-  address: string;
-  /** Engine port of the manager's node; 0 or absent while unknown. */
-  enginePort?: number;
-}
+import type { ManagerPeer } from '../node/cluster-access.js';
 
 export class KnownManagers {
   #peers: readonly ManagerPeer[];

@@ -4,39 +4,15 @@
  *
  * Workers get no relay, because the leader takes a connection's source as proof that the node owns that address.
  */
-import { connectTo, type Route } from '#libs/docker-api';
-import { upgrade } from '#libs/http';
-import { EnxameError, sessionRelayPath, siteOf, splitHostPort } from '#libs/model';
+import { connectTo } from '#libs/docker-api';
+import { siteOf, splitHostPort } from '#libs/model';
 import { chmodSync, rmSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { ManagerPeer } from './known-managers.js';
+import type { ManagerPeer } from '../node/cluster-access.js';
+import { directWaitMs, openTunnel, splice } from '../node/relay.js';
 import type { SessionClientOptions } from './session-options.js';
-
-const waitMs = { direct: 1_500, relayed: 3_000 };
-
-/** Connects only to the cluster ports of the managers. */
-export function sessionRelayRoute(managers: () => readonly ManagerPeer[]): Route {
-  return {
-    method: 'POST',
-    path: sessionRelayPath,
-    async handler(request, response) {
-      const { to } = ((await request.json()) ?? {}) as { to?: unknown };
-      const manager = managers().find(({ address }) => address === to);
-      if (manager === undefined) throw new EnxameError('not-found', 'no manager has that address');
-      const onward = await connectTo(splitHostPort(manager.address), waitMs.direct);
-      splice(response.hijack('application/vnd.docker.raw-stream'), onward);
-    },
-  };
-}
-
-function splice(one: Duplex, other: Duplex): void {
-  const end = (): void => [one, other].forEach((each) => each.destroy());
-  for (const each of [one, other]) each.on('error', end).once('close', end);
-  if (one.destroyed || other.destroyed) end();
-  else one.pipe(other).pipe(one);
-}
 
 const opens = (connection: Promise<Duplex>): Promise<boolean> =>
   connection.then(
@@ -73,7 +49,7 @@ export class SessionRelay {
     if (
       relaySocket === undefined ||
       role !== 'manager' ||
-      (await opens(connectTo(splitHostPort(leader), waitMs.direct)))
+      (await opens(connectTo(splitHostPort(leader), directWaitMs)))
     ) {
       this.#used = undefined;
       return before !== undefined;
@@ -109,19 +85,7 @@ export class SessionRelay {
     return server;
   }
 
-  async #open({ leader, via }: { leader: string; via: ManagerPeer }): Promise<Duplex> {
-    const { rootCertificatePem: ca, certificatePem: cert, keyPem: key } = this.#options.identity();
-    const { host } = splitHostPort(via.address);
-    const connection = await connectTo(
-      { host, port: via.enginePort!, tls: { ca, cert, key, servername: via.nodeId } },
-      waitMs.relayed,
-    );
-    const refusal = await upgrade(connection, {
-      path: sessionRelayPath,
-      json: { to: leader },
-      timeoutMs: waitMs.relayed,
-    });
-    if (refusal !== undefined) throw new EnxameError('unavailable', refusal.text);
-    return connection;
+  #open({ leader, via }: { leader: string; via: ManagerPeer }): Promise<Duplex> {
+    return openTunnel(this.#options.identity(), via, leader);
   }
 }

@@ -26,6 +26,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { engineVersion } from '#libs/configuration';
 import type { EngineIdentity } from '../engine/front-door/peer.js';
+import type { ManagerPeer } from '../node/cluster-access.js';
 import type { NodeStatus } from '../node/node-status.js';
 import { describeNode } from '../node/description.js';
 import { CertificateRenewer } from '../node/certificate-renewer.js';
@@ -36,7 +37,7 @@ import { clockMessage, refusalMessage } from '../node/refusal-messages.js';
 import { untilManagerSeals, type ObtainedIdentity } from '../node/own-manager.js';
 import { ClusterConnection, type ClusterConnectionOptions } from '../session/cluster-connection.js';
 import type { NodeDirectives } from '../session/session-options.js';
-import type { KnownManagers, ManagerPeer } from '../session/known-managers.js';
+import type { KnownManagers } from '../session/known-managers.js';
 
 export interface ClusterMemberOptions
   extends Omit<ClusterConnectionOptions, 'identity' | 'description' | 'sessionBegun' | 'onDirectives'> {

@@ -7,7 +7,7 @@ import { EnxameError, type NodeConfig } from '#libs/model';
 import type { ManagerRoster } from '#libs/pki';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ManagerPeer } from '../session/known-managers.js';
+import type { ManagerPeer } from '../node/cluster-access.js';
 
 export interface SwarmState {
   membership: NodeConfig['membership'];

@@ -9,7 +9,7 @@ import {
   selfTestFinish,
   selfTestReach,
   selfTestStart,
-  sessionRelayPath,
+  relayPath,
   volumeCopies,
 } from '#libs/model';
 import { identityFromSubject, judgeManager, type ManagerRoster, type ManagerVerdict } from '#libs/pki';
@@ -67,7 +67,7 @@ const forManagers = new Set([
   selfTestStart,
   selfTestReach,
   selfTestFinish,
-  sessionRelayPath,
+  relayPath,
 ]);
 
 /**

@@ -27,6 +27,8 @@ const restartWaitMsMin = 5_000;
 /** A leader sends no answer to a renewal that it cannot store, and the session then waits 10 seconds before the next. */
 const restartWaitMsMax = 15_000;
 const handoverWaitMs = 60_000;
+/** Then the leases are left to run out, so that a failover need not wait for them if the handover fails. */
+const handoverRenewedMs = 20_000;
 /** Longer than an election. */
 const leaderWaitMs = 10_000;
 const pollMs = 250;
@@ -45,6 +47,7 @@ export class LeaseKeeper {
   #expected: string[] = [];
   #isStopped = false;
   #isRebooting = false;
+  #isLapsing = false;
   /** An ordinary renewal tells the leader that the restart is over. */
   #isRestarting = false;
   #diskFault: string | undefined;
@@ -110,7 +113,7 @@ export class LeaseKeeper {
     const hasWork =
       this.#isOffered || !holder.isSaved || holder.renewal(() => true, false).volumes.length > 0;
     if (this.#isStopped || !hasWork) return;
-    this.#renewIn(renewEveryMs);
+    if (!this.#isLapsing) this.#renewIn(renewEveryMs);
     this.#attempt('write to the disk', () => this.#checkDisk());
     if (this.diskFault !== undefined) return;
     this.#attempt('renew the leases with the leader', () => this.#askLeader());
@@ -169,11 +172,12 @@ export class LeaseKeeper {
       await sleep(pollMs);
   }
 
-  /** Keeps a machine that shuts down running until its standbys have the last changes, and have taken over. */
+  /** Keeps a machine that shuts down running until its standbys have taken over. Its containers must have stopped. */
   async untilHandedOver(): Promise<void> {
     let leaderlessMs = 0;
     for (let waitedMs = 0; waitedMs < handoverWaitMs && leaderlessMs < leaderWaitMs; waitedMs += pollMs) {
       if (!this.#isOffered && this.#expected.length === 0) return;
+      this.#isLapsing = waitedMs >= handoverRenewedMs && !this.#isRebooting;
       await sleep(pollMs);
       leaderlessMs = this.#options.cluster.session?.connected ? 0 : leaderlessMs + pollMs;
     }

@@ -5,7 +5,7 @@
  */
 import { validateBody, type Route } from '#libs/docker-api';
 import { kindOf } from '#libs/files';
-import { type LeaseTerms } from '#libs/leases';
+import type { LeaseTerms } from '#libs/leases';
 import {
   describeError,
   EnxameError,
@@ -22,7 +22,8 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import type { ClusterAccess } from '../../node/cluster-access.js';
-import { connectToSource, FetchDto, requestCopy } from '../volumes/live-move-routes.js';
+import { connectByAnyWay } from '../../node/relay.js';
+import { FetchDto, requestCopy } from '../volumes/live-move-routes.js';
 import { slowRoute } from '../volumes/slow-route.js';
 import type { mountCheck, WantedVolume } from './mount-check.js';
 import type { StandbySource } from './standby-source.js';
@@ -107,10 +108,10 @@ export function standbyRoutes({
     ),
     slowRoute('POST', '/:name/standby/fetch', async (id, request) => {
       const body = validateBody(RoundFetchDto, await request.json());
-      const { roundId, follows, volumes } = body;
+      const { roundId, follows, volumes, sourceId: nodeId, host, port } = body;
       let connection: Socket | undefined;
       const open = async (description: Readable | undefined, signal: AbortSignal) => {
-        connection = (await connectToSource(cluster, body)).setKeepAlive(true, keepAliveMs);
+        connection = (await connectByAnyWay(cluster, { nodeId, host, port })).setKeepAlive(true, keepAliveMs);
         const path = `${volumeCopies}/${body.ticket}/round${description ? '?described' : ''}`;
         const input = await requestCopy({ connection, method: 'POST', path, body: description, signal });
         return { input, verdict: () => verdictOf(input) };
