@@ -252,7 +252,7 @@ export interface Service extends ObjectMeta {
   scaleDecisions?: ScaleDecision[];
   /**
    * Writer: user, together with `spec`. The time at which an update added each route, keyed by the route's digest. The
-   * earlier claim to a name wins.
+   * earlier claim to a name wins. A new service has these only if the clock was behind the stored claims.
    */
   routeClaims?: Record<string, number>;
   /** Writer: allocator. Absent until allocated; its ports follow the spec. */

@@ -39,7 +39,7 @@ import { payloadGuards } from './payload-references.js';
 import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../../api/routing/access.js';
 import { hasCompletedBefore, stoppedSpecOf } from '../../releases/deployments/deployment-table.js';
 import { admit, type Admission } from './admission/admit.js';
-import { claimChanges, whyRouteIsTaken } from './admission/held-claims.js';
+import { claimChanges, firstClaimChanges, whyRouteIsTaken } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
 import { rivalsOf, secondWriterError } from './exclusive-volumes.js';
 import { inheritedLogin } from './registry-login.js';
@@ -110,6 +110,7 @@ export function planCreate(
   const write = specCreation(view, id, { spec, revisionId: revision.id, ...stampOf(context) });
   write.changes.push(
     { op: 'put', table: 'revisions', object: revision },
+    ...firstClaimChanges(view, id, spec, context.nowMs),
     ...payloadGuards(spec.TaskTemplate.ContainerSpec),
   );
   return { ...admission, ...write };

@@ -63,6 +63,11 @@ describe("a site that overlaps another service's route", () => {
       [wide, `${wide} q:1,site,replicas=0`, `${wide} q:1,site`, 'undo'],
       ['p:1', 'q:1', 'p:1'],
     ],
+    [
+      'stays in a failed rename under a leader whose clock is behind',
+      ['deploy p:1,site', 'new-leader 1 -3600000', 'deploy q:crash,site prune=service:p'],
+      ['p:1'],
+    ],
     ['goes to a wider route last', ['deploy q:1,site', 'deploy q:2 p:1,site=*'], ['q:1', 'p:1']],
   ];
   for (const [what, [first, ...lines], expected] of table)

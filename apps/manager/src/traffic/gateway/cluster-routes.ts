@@ -74,7 +74,18 @@ export function routeClaimChanges(
   spec: ServiceSpec,
   nowMs: number,
 ): Change[] {
-  const routeClaims = routeClaimsAfter(service, spec, readingOf(view), nowMs);
+  const routeClaims = routeClaimsAfter(service, spec, readingOf(view), claimTime(view, nowMs));
   if (isDeepStrictEqual(routeClaims, service.routeClaims)) return [];
   return [{ op: 'patch', table: 'services', id: service.id, fields: { routeClaims } }];
+}
+
+/** A time after all stored claims. With a clock that is behind, a new claim would otherwise win over the one that serves. */
+export function claimTime(view: ClusterView, nowMs: number): number {
+  let atMs = nowMs;
+  for (const { createdAtMs, routeClaims } of view.services.all())
+    atMs = Math.max(
+      atMs,
+      (routeClaims ? Math.max(createdAtMs, ...Object.values(routeClaims)) : createdAtMs) + 1,
+    );
+  return atMs;
 }

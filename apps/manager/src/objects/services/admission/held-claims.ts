@@ -2,7 +2,7 @@
  * Reserves the old version's ports and host names until an update has ended, so that a rollback can reclaim them.
  * Services of one stack may still hand them over to each other. Pure.
  */
-import { claimsOf, declarationOf } from '#libs/gateway';
+import { claimsOf, declarationOf, routeClaimsAfter } from '#libs/gateway';
 import {
   EnxameError,
   stackLabel,
@@ -12,11 +12,12 @@ import {
   type PortConfig,
   type RuleInput,
   type Service,
+  type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
 import { heldSpecOf } from '#libs/orchestrator';
 import { reservationsIn, withheldSitesOf } from '../../../releases/deployments/deployment-table.js';
-import { readingOf, routeClaimChanges } from '../../../traffic/gateway/cluster-routes.js';
+import { claimTime, readingOf, routeClaimChanges } from '../../../traffic/gateway/cluster-routes.js';
 
 export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
   const ports = (spec.EndpointSpec?.Ports ?? []).filter(({ PublishedPort }) => PublishedPort);
@@ -143,4 +144,18 @@ function collide(one: PortConfig, other: PortConfig): boolean {
     (one.Protocol || 'tcp') === (other.Protocol || 'tcp') &&
     (one.PublishMode !== 'host' || other.PublishMode !== 'host')
   );
+}
+
+/** A new service's claims date from its creation, unless the clock is behind the stored ones. */
+export function firstClaimChanges(
+  view: ClusterView,
+  id: ServiceId,
+  spec: ServiceSpec,
+  nowMs: number,
+): Change[] {
+  const atMs = claimTime(view, nowMs);
+  if (atMs === nowMs) return [];
+  const bare = { id, createdAtMs: nowMs, spec: { Name: spec.Name, TaskTemplate: {} } };
+  const routeClaims = routeClaimsAfter(bare, spec, readingOf(view), atMs);
+  return routeClaims ? [{ op: 'patch', table: 'services', id, fields: { routeClaims } }] : [];
 }
