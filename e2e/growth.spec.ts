@@ -79,6 +79,7 @@ const tables: Readonly<Record<string, Bound>> = {
   cronStarts: { onePer: 'service' },
   deployments: { limit: 'recordsMax' },
   destinations: { limit: 'destinationsMax' },
+  failingSites: { onePer: 'service' },
   heldServices: { onePer: 'service' },
   hostPaths: { onePer: 'host path that a service of that name was ever pinned to' },
   leases: { onePer: 'set of volumes that share a home' },

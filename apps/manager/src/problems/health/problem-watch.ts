@@ -27,6 +27,7 @@ import type { Telemetry } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
 import { historyOf } from '../../releases/deployments/deployment-table.js';
+import { failingSites } from '../../releases/deployments/failing-sites.js';
 import { openAlerts } from '../alerts/alert-tables.js';
 import {
   clockToken,
@@ -127,11 +128,6 @@ export class ProblemWatch extends LeaderLoop {
   /** Undefined if this manager is not the leader, or has no result from its checks yet. */
   current(): readonly Problem[] | undefined {
     return this.#term?.problems;
-  }
-
-  /** When the problem was first seen, by this leader or an earlier one. Undefined once it is known to have ended. */
-  beginningOf(key: string): number | undefined {
-    return this.#term?.beganAtMs.get(key);
   }
 
   /** Calls the listener after each pass. Returns a function that ends the subscription. */
@@ -262,6 +258,7 @@ export class ProblemWatch extends LeaderLoop {
       const service = store.view().serviceByName(name);
       if (service && key.startsWith('requests/')) term.requests.suspect(service.id);
     }
+    for (const { id } of failingSites.rows(store.view()).all()) term.requests.suspect(id);
     const sinceMs = term.startedAtMs - crashesKeptMs;
     await term.crashes.inherit(store.view(), history.read({ sinceMs, containing: '"crash":' }));
   }

@@ -13,12 +13,6 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     return troubleSince({ view, nowMs, requests: stage.visitors?.requests }, historyOf(view, 'shop').at(-1)!);
   }
 
-  function changeLeader(reportedAtMs: number): void {
-    stage.visitors!.requests = new RecentRequests(stage.world.nowMs, (name) =>
-      name === 'shop_web' ? reportedAtMs : undefined,
-    );
-  }
-
   beforeEach(() => {
     stage = new Stage();
     expect(troubleAfter('deploy api:1 web:1,site,after=api', 'run 20')).to.equal(undefined);
@@ -65,10 +59,9 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('succeeded');
   });
 
-  it('is cleared by its last requests, although the status still reports the earlier ones', () => {
+  it('is cleared by its last requests', () => {
     let answer: Answer = 'error';
     stage.visitors = new Visitors(4, () => answer);
-    changeLeader(stage.world.nowMs + 30_000);
     stage.run('run 30');
     answer = 'ok';
     stage.run('run 5');
@@ -76,40 +69,50 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('run 100')).to.equal(undefined);
   });
 
-  it('is not forgotten by a new leader while nobody visits', () => {
-    let answer: Answer = 'avoided';
-    stage.visitors = new Visitors(4, () => answer);
-    stage.run('run 20');
-    changeLeader(stage.world.nowMs);
-    expect(troubleAfter('run 20')).to.contain('fails its requests');
-    for (const state of ['failed', 'succeeded']) {
-      troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
-      expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal(state);
-      answer = 'ok';
-    }
-  });
+  for (const bad of ['error', 'abandoned'] as const)
+    it(`is not forgotten by a new leader while nobody visits (${bad})`, () => {
+      let answer: Answer = bad;
+      stage.visitors = new Visitors(4, () => answer);
+      stage.run('run 4');
+      answer = 'avoided';
+      stage.visitors.requests = new RecentRequests(stage.world.nowMs);
+      expect(troubleAfter('run 20')).to.contain('fails its requests');
+      for (const state of ['failed', 'succeeded']) {
+        troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
+        expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal(state);
+        answer = 'ok';
+      }
+    });
 
   it('is reported after a change by hand too', () => {
     stage.visitors = new Visitors(4, () => 'error');
     expect(troubleAfter('scale web 2', 'run 20')).to.contain('fails its requests, after a change');
   });
 
-  for (const [pause, visits, hasNewLeader] of [
-    [18, 7, false],
-    [90, 5, false],
-    [30, 2, true],
+  for (const [pause, visits] of [
+    [18, 7],
+    [90, 5],
   ] as const)
     it(`fails a repeated deployment after ${visits} errors that were ${pause} s apart`, () => {
       let due = 0;
       stage.visitors = new Visitors(1, () => (due-- > 0 ? 'error' : 'avoided'));
       stage.run('run 10');
-      if (hasNewLeader) changeLeader(stage.world.nowMs);
       for (let count = 0; count < visits; count++) {
         due = 1;
         stage.run(`run ${pause}`);
       }
       expect(troubleAfter()).to.contain('fails its requests');
       troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
+      expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
+    });
+
+  for (const pause of [70, 1_000])
+    it(`is not cleared by adding another service ${pause} s after its last visitor`, () => {
+      let answer: Answer = 'error';
+      stage.visitors = new Visitors(4, () => answer);
+      stage.run('run 10');
+      answer = 'avoided';
+      troubleAfter(`run ${pause}`, 'deploy api:1 extra:1 web:1,site,after=api', 'run 90');
       expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
     });
 });

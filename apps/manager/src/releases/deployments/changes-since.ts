@@ -2,6 +2,7 @@
 import { scaleRangeOf, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { isScheduled } from '#libs/orchestrator';
 import { historyOf, type Deployment } from './deployment-table.js';
+import { isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
 import { keepsCrashing } from './live-site.js';
 import type { RequestInput } from './request-outcome.js';
@@ -61,20 +62,14 @@ function requestTrouble(
   service: Readonly<Service>,
 ): string | undefined {
   const fromMs = row.updatedAtMs > nowMs ? 0 : row.updatedAtMs + roundMs;
-  const { recent = [], before = [] } = requests?.of(view, service, nowMs) ?? {};
+  const { recent = [] } = requests?.of(view, service, nowMs) ?? {};
   const later = recent.filter(({ atMs }) => atMs > fromMs);
   const wasWarned = row.steps.some(
     ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
   );
   const isExcused = wasWarned && (hasSuccess(later) || total(later, 'faults') === 0);
-  // That report outlasts a recovery after which nobody visits. `before` has the last requests, however old.
-  const reportedAtMs = requests?.reportedSinceMs(service.spec.Name);
-  const isReported =
-    reportedAtMs !== undefined &&
-    (reportedAtMs > fromMs || total(later, 'faults') > 0) &&
-    !hasSuccess([...later, ...before.slice(0, 1)]);
   const isSeen = latest(later, 'errors', shares.failure) !== undefined && !hasRecovered(later);
-  if (!isExcused && (isReported || isSeen)) return 'fails its requests';
+  if ((isSeen && !isExcused) || isStillFailing(view, service)) return 'fails its requests';
   const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
   const unanswered = later.filter(({ atMs }) => atMs > answeredAtMs);
   const old = unanswered.filter(({ atMs }) => nowMs - atMs > hangMs);

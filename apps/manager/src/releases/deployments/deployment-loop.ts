@@ -1,6 +1,6 @@
 /** Advances the open deployments, and deletes the history of removed stacks. */
 import type { Log } from '#libs/log';
-import { errorCodeOf, type ClusterStore, type IdSource } from '#libs/model';
+import { errorCodeOf, type ClusterStore, type IdSource, type ServiceId } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import {
   clockToken,
@@ -13,13 +13,11 @@ import type { TrafficFeed } from '../../inspection/stats/traffic-feed.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
+import { failingSites, planFailingSites } from './failing-sites.js';
 import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
 import { RecentRequests } from './recent-requests.js';
 import type { Requests } from './request-outcome.js';
-
-/** Provides `RecentRequests.reportedSinceMs`. */
-export const failingRequestsToken = Symbol('failing requests');
 
 const restMs = 20;
 /**
@@ -36,6 +34,8 @@ export class DeploymentLoop extends LeaderLoop {
    */
   #watches = new Map<string, Watches>();
   #requests = new RecentRequests(0);
+  /** The services that have had a failed request since the last run. */
+  #suspects = new Set<ServiceId>();
   #sweptAtMs = 0;
   #clockSteps = 0;
 
@@ -49,7 +49,6 @@ export class DeploymentLoop extends LeaderLoop {
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(trafficToken) private readonly traffic: TrafficFeed,
     @Inject(logToken) log: Log,
-    @Inject(failingRequestsToken) private readonly reportedSinceMs: Requests['reportedSinceMs'],
   ) {
     super({
       store,
@@ -69,13 +68,21 @@ export class DeploymentLoop extends LeaderLoop {
       this.traffic.subscribe((nodeId, report) => {
         this.#followClock();
         this.#requests.add(this.store.view(), nodeId, report, this.clock.nowMs());
+        const failing = failingSites.rows(this.store.view());
+        for (const [id, { revisions = {} }] of Object.entries(report.services))
+          if (
+            failing.get(id) ||
+            Object.values(revisions).some(({ errors, abandoned }) => errors || abandoned)
+          )
+            this.#suspects.add(id as ServiceId);
+        if (this.#suspects.size > 0) this.reconciler.kick('requests have failed');
       }),
     ];
   }
 
   #forgetTimes(): void {
     for (const id of this.#watches.keys()) this.#watches.set(id, new Map());
-    this.#requests = new RecentRequests(this.clock.nowMs(), this.reportedSinceMs);
+    this.#requests = new RecentRequests(this.clock.nowMs());
   }
 
   /** A clock that was set is like another leader's. */
@@ -95,6 +102,7 @@ export class DeploymentLoop extends LeaderLoop {
     // An error in one stack must not block the others.
     const errors: unknown[] = [];
     for (const { id } of open) await this.#advance(id).catch((error: unknown) => errors.push(error));
+    await this.#storeFailingSites();
     await this.#sweep();
     if (errors.length > 0) throw errors[0];
     return restMs;
@@ -114,6 +122,13 @@ export class DeploymentLoop extends LeaderLoop {
       // Another write changed the service first. That change triggers the loop's next run.
       if (errorCodeOf(error) !== 'version-mismatch') throw error;
     }
+  }
+
+  async #storeFailingSites(): Promise<void> {
+    const input = { view: this.store.view(), nowMs: this.clock.nowMs(), requests: this.#requests };
+    const changes = planFailingSites(input, this.#suspects);
+    this.#suspects.clear();
+    if (changes.length > 0) await this.store.propose(changes);
   }
 
   async #sweep(): Promise<void> {

@@ -4,7 +4,7 @@ import { HealthModule } from '../../problems/health/health.module.js';
 import { ProblemWatch } from '../../problems/health/problem-watch.js';
 import { VolumesModule } from '../../data/volumes/volumes.module.js';
 import { DataRunner } from './data-runner.js';
-import { DeploymentLoop, failingRequestsToken } from './deployment-loop.js';
+import { DeploymentLoop } from './deployment-loop.js';
 import { deploymentFindings } from './deployment-findings.js';
 import { DeploymentsController } from './deployments.controller.js';
 import { SnapshotRemover } from './snapshot-remover.js';
@@ -12,16 +12,7 @@ import { SnapshotRemover } from './snapshot-remover.js';
 @Module({
   imports: [HealthModule, VolumesModule],
   controllers: [DeploymentsController],
-  providers: [
-    DataRunner,
-    DeploymentLoop,
-    SnapshotRemover,
-    {
-      provide: failingRequestsToken,
-      inject: [ProblemWatch],
-      useFactory: (watch: ProblemWatch) => (name: string) => watch.beginningOf(`requests/service/${name}`),
-    },
-  ],
+  providers: [DataRunner, DeploymentLoop, SnapshotRemover],
 })
 export class DeploymentsModule {
   constructor(@Inject(ProblemWatch) watch: ProblemWatch) {

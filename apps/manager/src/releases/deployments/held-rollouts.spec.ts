@@ -476,4 +476,13 @@ describe('a release of a site with visitors', () => {
     expect(countOf(2)).to.equal(1);
     expect([finish(), state()]).to.deep.equal([2, 'succeeded']);
   });
+
+  it('is undone soon if only its back end has changed, and fails the requests', () => {
+    release(
+      'api:V web:0,site on-failure=rollback',
+      new Visitors(2, (_, api) => (api === '2' ? 'error' : 'ok')),
+    );
+    stage.run('run 25');
+    expect([historyOf(stage.world.view, 'shop')[1]!.state, countOf(2)]).to.deep.equal(['failed', 0]);
+  });
 });

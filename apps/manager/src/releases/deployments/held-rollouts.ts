@@ -87,7 +87,7 @@ export function withTrial(input: RequestInput, after: ClusterView, step: Step): 
   const { recent, before } = requests.of(view, old, nowMs);
   const visits = recent.filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
   // An earlier step of this deployment may be why the site fails just now.
-  const beganAtMs = historyOf(view, old.spec.Labels?.[stackLabel] ?? '').at(-1)?.createdAtMs ?? nowMs;
+  const beganAtMs = historyOf(view, old.spec.Labels?.[stackLabel] ?? '').at(-1)?.begunAtMs ?? nowMs;
   const hasServed = hasSuccess(before.filter(({ atMs }) => beganAtMs - atMs < trialsMs.usual));
   return (hasServed ? total(visits, 'requests') : successesIn(visits)) >= visitsMin
     ? { ...step, text: step.text + trialNote }

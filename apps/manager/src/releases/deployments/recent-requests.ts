@@ -53,11 +53,7 @@ export class RecentRequests {
   >();
   readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
 
-  constructor(
-    readonly countedSinceMs: number,
-    /** Since when `enxame status` reports that a service's requests fail. Unlike the counts, that outlasts a leader. */
-    readonly reportedSinceMs: (name: string) => number | undefined = () => undefined,
-  ) {}
+  constructor(readonly countedSinceMs: number) {}
 
   add(view: ClusterView, nodeId: NodeId, { services }: TrafficReport, nowMs: number): void {
     for (const id of this.#services.keys())

@@ -1,8 +1,9 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
 import { hasSiteThatLacks } from '#libs/compose/changes';
 import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#libs/model';
-import { isScheduled, refutationOf } from '#libs/orchestrator';
+import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { isStillFailing } from './failing-sites.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
   countMin,
@@ -23,7 +24,7 @@ import {
 } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
-export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs' | 'reportedSinceMs'>;
+export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
 
 export interface RequestInput {
   view: ClusterView;
@@ -86,29 +87,27 @@ function failureOf(
   const worse = silence ?? whyBroken(service, counted, failingShare(input));
   // A site that was dead and is left alone must not block the releases of those that work.
   const isAside = !step.hasWritten && servicesOf(view, steps).some((each) => servesSomeRequests(input, each));
+  const isUncured = !isUndo && !isAside && isStillFailing(view, service);
   const what = worse ?? (isAside ? undefined : whyDead(service, counted));
   if (what === undefined) {
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
     if (hang !== undefined && !(isUndo && answers)) return failure(hang, waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
-    const released = history.findLast(({ state }) => state === 'succeeded');
-    const isStillReported =
-      released !== undefined &&
-      !isUndo &&
-      counted.before.slice(0, 1).every(({ faults, requests: count }) => faults === count) &&
-      !history.some(
-        (row) => row.number > released.number && row.steps.some(({ hasWritten }) => hasWritten),
-      ) &&
-      (requests.reportedSinceMs(name) ?? -Infinity) > released.updatedAtMs + roundMs;
-    const isStored =
-      isStillReported || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
+    const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     return isStored && !hasSuccess(counted.recent)
       ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitsMs.usual, !isCertain)
       : undefined;
   }
   const written = steps.filter((each) => each.hasWritten);
-  const isPatient = isRescue || (written.length > 0 && !step.hasWritten);
+  // A database may need long to recover, and a new service to start. Others get as long as a site, if an undo is waiting.
+  const mayBeStarting = (): boolean =>
+    history.at(-1)?.onFailure !== 'rollback' ||
+    written.some(
+      ({ action, isJob, isNew, wasStopped }) => action !== 'update' || isJob || isNew || wasStopped,
+    ) ||
+    servicesOf(view, written).some(({ id }) => view.tasksOfService(id).some((task) => isWriter(view, task)));
+  const isPatient = isRescue || (written.length > 0 && !step.hasWritten && mayBeStarting());
   const waitMs = silence === undefined && isPatient ? waitsMs.long : waitsMs.usual;
   const failed = counted.recent.find(({ errors }) => errors > 0)!;
   // Requests that hung on the old tasks end as errors when those stop.
@@ -123,7 +122,7 @@ function failureOf(
     : neededBy(steps, step).filter((each) => each === step || each.hasWritten);
   const mayBeCured = failed.isBesideOutage || (!isOwn && hasStartedSince(input, cures, failed));
   const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(input, [step], failed);
-  const isExcused = isOfOldTasks || (mayBeCured && isInherited && !hasFailedBefore);
+  const isExcused = isOfOldTasks || (mayBeCured && isInherited && !hasFailedBefore && !isUncured);
   if (nowMs - sinceMs >= waitMs && (hasRecovered(counted.recent) || isExcused)) return undefined;
   // The version is not to blame for certain, and the one before it was no better.
   if (worse === undefined)

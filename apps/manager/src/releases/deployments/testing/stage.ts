@@ -158,7 +158,6 @@ export class Stage {
   /** The tags that get no request (`none`), no answer (`fail`), or new errors (`bug`, `beside` old tasks that have none, or `part` for some) or old ones (`err`). */
   readonly #erring = new Map<string, string | undefined>();
   readonly #described: Requests = {
-    reportedSinceMs: () => undefined,
     countedSinceMs: -Infinity,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
@@ -473,7 +472,7 @@ export class Stage {
       case 'quietly':
         for (let tick = 0; tick < (Number(first) * 1_000) / tickMs; tick++) {
           world.runFor(tickMs);
-          this.visitors?.visit(world.view, world.leaderMs);
+          if (this.visitors) world.commit(this.visitors.visit(world.view, world.leaderMs));
           this.#commit([]);
         }
         if (name === 'quietly')

@@ -2,12 +2,14 @@
 import {
   emptyTraffic,
   isWanted,
+  type Change,
   type ClusterView,
   type NodeId,
   type RevisionId,
   type RevisionTraffic,
   type Task,
 } from '#libs/model';
+import { planFailingSites } from '../failing-sites.js';
 import { RecentRequests } from '../recent-requests.js';
 
 export type Answer = 'ok' | 'error' | 'none' | 'avoided' | 'abandoned';
@@ -24,9 +26,9 @@ export class Visitors {
     readonly answer: (web: string, api: string) => Answer,
   ) {}
 
-  visit(view: ClusterView, nowMs: number): void {
+  visit(view: ClusterView, nowMs: number): Change[] {
     const site = view.serviceByName('shop_web');
-    if (site === undefined) return;
+    if (site === undefined) return [];
     const running = [...view.tasks.all()].filter((task) => isWanted(task) && task.status.state === 'running');
     const pick = (name: string): Readonly<Task> | undefined => {
       const tasks = running.filter(({ serviceId }) => serviceId === view.serviceByName(name)?.id);
@@ -59,5 +61,6 @@ export class Visitors {
     }
     const services = { [site.id]: { open: 0, held: 0, revisions, routes: { web: route } } };
     this.requests.add(view, 'n1' as NodeId, { periodMs: 500, services }, nowMs);
+    return planFailingSites({ view, nowMs, requests: this.requests }, [site.id]);
   }
 }

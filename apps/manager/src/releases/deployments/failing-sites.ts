@@ -1,0 +1,88 @@
+/** Stores which released services have failed their latest requests, because the counts end with their leader. Pure. */
+import {
+  FeatureTable,
+  stackLabel,
+  type Change,
+  type ClusterView,
+  type ObjectMeta,
+  type RevisionId,
+  type Service,
+  type ServiceId,
+} from '#libs/model';
+import { historyOf, type Deployment } from './deployment-table.js';
+import { reachedFrom } from './handover-order.js';
+import type { RecentRequests } from './recent-requests.js';
+import { countMin, hasSuccess, roundMs, total, type Batch } from './request-shares.js';
+import { isRouted } from './route-outcome.js';
+
+interface FailingSite extends ObjectMeta {
+  id: ServiceId;
+  revisionId: RevisionId;
+  /** The stack's latest deployment, which had succeeded. */
+  deployment: number;
+}
+
+/** Written by the deployment loop. Earlier versions ignore it. */
+export const failingSites = new FeatureTable<FailingSite>({
+  name: 'deployments/failing-site',
+  isStatus: true,
+});
+
+/** After this long without a visitor, the cause may well be gone. */
+const lifeMs = 24 * 3_600_000;
+
+/** The deployment after which the present version failed its requests, unless one has succeeded since. */
+function failingAfter(view: ClusterView, { id, revisionId }: Readonly<Service>): number | undefined {
+  const row = failingSites.rows(view).get(id);
+  return row?.revisionId === revisionId ? row.deployment : undefined;
+}
+
+/** True if the service has failed its latest requests, and no deployment since has changed anything that it is known to need. */
+export function isStillFailing(view: ClusterView, service: Readonly<Service>): boolean {
+  const [after, { Name, Labels }] = [failingAfter(view, service), service.spec];
+  const mayHaveCured = ({ kind, content, steps }: Readonly<Deployment>): boolean => {
+    const needed = reachedFrom(Name, new Map(content.services.map((each) => [each.spec.Name, each.after])));
+    return steps.some(
+      ({ name, hasWritten, isJob }) =>
+        hasWritten && (kind === 'undo' || isJob || name === Name || needed.has(name)),
+    );
+  };
+  return (
+    after !== undefined &&
+    !historyOf(view, Labels?.[stackLabel] ?? '').some(
+      (row) => row.number > after && (row.data?.action === 'restore' || mayHaveCured(row)),
+    )
+  );
+}
+
+/** `suspects` are the services that have had a failed request since the last call. */
+export function planFailingSites(
+  { view, nowMs, requests }: { view: ClusterView; nowMs: number; requests: Pick<RecentRequests, 'of'> },
+  suspects: Iterable<ServiceId>,
+): Change[] {
+  const rows = failingSites.rows(view);
+  return [...new Set([...suspects, ...Array.from(rows.all(), ({ id }) => id)])].flatMap((id) => {
+    const [service, row] = [view.services.get(id), rows.get(id)];
+    if (service === undefined || !isRouted(view, service)) return row ? failingSites.delete(id) : [];
+    const { revisionId, spec } = service;
+    const { recent, current } = requests.of(view, service, nowMs);
+    const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
+    const servedAtMs = recent.find((batch) => hasSuccess([batch]))?.atMs ?? -Infinity;
+    if (latest?.state === 'succeeded') {
+      const fromMs = Math.max(servedAtMs, latest.updatedAtMs > nowMs ? 0 : latest.updatedAtMs) + roundMs;
+      const since = (batches: readonly Batch[]): Batch[] => batches.filter(({ atMs }) => atMs > fromMs);
+      const failures = total(since(recent), 'faults') + total(since(current), 'rejected');
+      const known = failingAfter(view, service);
+      // One more failure shows that a later deployment was no cure.
+      if (failures >= (known === undefined ? countMin : 1)) {
+        const fields = { revisionId, deployment: latest.number };
+        if (known === latest.number) return [];
+        return row ? failingSites.patch(row, fields) : failingSites.put({ id, ...fields });
+      }
+    }
+    const isOver =
+      row &&
+      (row.revisionId !== revisionId || hasSuccess(recent.slice(0, 1)) || nowMs - row.updatedAtMs > lifeMs);
+    return isOver ? failingSites.delete(id) : [];
+  });
+}
