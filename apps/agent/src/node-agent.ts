@@ -363,7 +363,8 @@ export class NodeAgent {
   async shutDownWithMachine(reason: MachineStop): Promise<void> {
     const { runtime, log } = this.#options;
     log('info', 'the machine is shutting down; stopping all containers', { reason });
-    if (reason === 'reboot') this.#leases.announceReboot();
+    this.#leases.announceStop(reason);
+    const heard = this.#engine.standbys.beforeShutdown();
     await this.#leases.untilOffered();
     const { member } = this.#swarm;
     // Stop the containers without waiting for the load balancer. A cloud may cut the power soon, and their data matters
@@ -376,7 +377,7 @@ export class NodeAgent {
     await unmounted;
     await this.#stopContainers(Infinity);
     await this.#leases.untilHandedOver();
-    await announced;
+    await Promise.all([announced, heard]);
     // Tell the leader, so that it marks the node down at once instead of waiting for missed heartbeats.
     await member?.leave();
     await this.#end({ stopContainers: true });

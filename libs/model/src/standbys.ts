@@ -59,6 +59,8 @@ export interface HandoverItem {
   id: string;
   nodeId: NodeId;
   volumes: string[];
+  /** After the usual wait the copy may be too old for a failover, so a machine that is switched off waits longer. */
+  isOnlyWay?: true;
 }
 
 /** Adds the standby's warning, if it has one, to a text that advises its promotion. */

@@ -116,6 +116,7 @@ export interface Engine {
   servicePlugins: ServicePlugins;
   snapshots: Pick<Snapshots, 'withSnapshot' | 'withView'>;
   drills: Pick<Drills, 'run'>;
+  standbys: Pick<StandbyStore, 'beforeShutdown'>;
   /** To be called once the runtime has started and before the routes are served. */
   start(): void;
   stop(): void;
@@ -342,6 +343,7 @@ export function createEngine(options: EngineOptions): Engine {
       imageCleanup.start();
       cacheLimits.start();
     },
+    standbys,
     stop() {
       managed.close();
       logs.stop();

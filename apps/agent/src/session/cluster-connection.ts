@@ -81,7 +81,7 @@ export interface ClusterConnectionOptions {
   gateway: Pick<Gateway, 'apply' | 'watch' | 'status' | 'busyTaskIds'>;
   leases: {
     follow(isOffered: boolean): void;
-    expectHandover(volumes: string[]): void;
+    expectHandover(items: HandoverItem[]): void;
     renewNow(): void;
     readonly diskFault: string | undefined;
   };
@@ -243,8 +243,8 @@ export class ClusterConnection {
         kinds: ['volume-standbys/handover'],
         apply: (set) =>
           options.leases.expectHandover(
-            [...set.items<HandoverItem>('volume-standbys/handover').values()].flatMap((item) =>
-              item.nodeId === nodeId ? item.volumes : [],
+            [...set.items<HandoverItem>('volume-standbys/handover').values()].filter(
+              (item) => item.nodeId === nodeId,
             ),
           ),
       },

@@ -3,7 +3,7 @@ import { Turns } from '#libs/concurrency';
 import { send } from '#libs/http';
 import { LeaseHolder, leaseMs, renewEveryMs, type LeaseTerms } from '#libs/leases';
 import type { Log } from '#libs/log';
-import { volumeCopies } from '#libs/model';
+import { volumeCopies, type HandoverItem, type MachineStop } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,11 +26,12 @@ const witnessWaitMs = 5_000;
 const restartWaitMsMin = 5_000;
 /** A leader sends no answer to a renewal that it cannot store, and the session then waits 10 seconds before the next. */
 const restartWaitMsMax = 15_000;
-const handoverWaitMs = 60_000;
+const handoverWaitsMs = { usual: 60_000, onlyWay: 300_000 };
 /** Then the leases are left to run out, so that a failover need not wait for them if the handover fails. */
 const handoverRenewedMs = 20_000;
 /** Longer than an election. */
 const leaderWaitMs = 10_000;
+const stopQueries = { reboot: '?rebooting=1', poweroff: '?poweroff=1' };
 const pollMs = 250;
 /** No failover is possible until a new lease is confirmed, and a container that is starting can hold that up. */
 const confirmation = { everyMs: 100, triesMax: 50 };
@@ -44,9 +45,9 @@ export class LeaseKeeper {
   readonly #failing = new Set<string>();
   #holder!: LeaseHolder;
   #isOffered = false;
-  #expected: string[] = [];
+  #expected: HandoverItem[] = [];
   #isStopped = false;
-  #isRebooting = false;
+  #machineStop: MachineStop | undefined;
   #isLapsing = false;
   /** An ordinary renewal tells the leader that the restart is over. */
   #isRestarting = false;
@@ -97,12 +98,12 @@ export class LeaseKeeper {
   }
 
   /** A shutdown waits for the handover of these volumes, even if they have no lease. */
-  expectHandover(volumes: string[]): void {
-    this.#expected = volumes;
+  expectHandover(items: HandoverItem[]): void {
+    this.#expected = items;
   }
 
   get leavingVolumes(): string[] {
-    return [...new Set([...this.volumes, ...this.#expected])];
+    return [...new Set([...this.volumes, ...this.#expected.flatMap(({ volumes }) => volumes)])];
   }
 
   /** A slow leader, standby or disk holds up only its own step. */
@@ -157,8 +158,8 @@ export class LeaseKeeper {
   }
 
   /** Tells the standbys' nodes with every renewal from now on, because there may be no leader to tell. */
-  announceReboot(): void {
-    this.#isRebooting = true;
+  announceStop(reason: MachineStop): void {
+    this.#machineStop = reason;
     this.renewNow();
   }
 
@@ -174,10 +175,14 @@ export class LeaseKeeper {
 
   /** Keeps a machine that shuts down running until its standbys have taken over. Its containers must have stopped. */
   async untilHandedOver(): Promise<void> {
+    const waitMs = (): number =>
+      this.#machineStop === 'poweroff' && this.#expected.some(({ isOnlyWay }) => isOnlyWay)
+        ? handoverWaitsMs.onlyWay
+        : handoverWaitsMs.usual;
     let leaderlessMs = 0;
-    for (let waitedMs = 0; waitedMs < handoverWaitMs && leaderlessMs < leaderWaitMs; waitedMs += pollMs) {
+    for (let waitedMs = 0; waitedMs < waitMs() && leaderlessMs < leaderWaitMs; waitedMs += pollMs) {
       if (!this.#isOffered && this.#expected.length === 0) return;
-      this.#isLapsing = waitedMs >= handoverRenewedMs && !this.#isRebooting;
+      this.#isLapsing = waitedMs >= handoverRenewedMs && this.#machineStop === 'poweroff';
       await sleep(pollMs);
       leaderlessMs = this.#options.cluster.session?.connected ? 0 : leaderlessMs + pollMs;
     }
@@ -262,7 +267,7 @@ export class LeaseKeeper {
     const sentAtMs = fences.nowMs();
     const connection = await connectToSource(cluster, { sourceId: nodeId, host, port });
     try {
-      const path = `${volumeCopies}/${standbyId}/lease${this.#isRebooting ? '?rebooting=1' : ''}`;
+      const path = `${volumeCopies}/${standbyId}/lease${this.#machineStop ? stopQueries[this.#machineStop] : ''}`;
       const signal = AbortSignal.timeout(witnessWaitMs);
       const { statusCode } = (await send({ connection, method: 'POST', path, signal })).resume();
       if (statusCode !== 204) throw new Error(`the standby's node answered with status ${statusCode}`);

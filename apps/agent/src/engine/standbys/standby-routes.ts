@@ -177,7 +177,10 @@ export function standbyRoutes({
       method: 'POST',
       path: `${volumeCopies}/:standby/lease`,
       async handler({ params: { standby = '' }, query }, response) {
-        await store.renewLease(standby, { isRebooting: query.has('rebooting') });
+        await store.renewLease(
+          standby,
+          query.has('rebooting') ? 'reboot' : query.has('poweroff') ? 'poweroff' : undefined,
+        );
         response.empty(204);
       },
     },

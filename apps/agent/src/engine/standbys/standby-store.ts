@@ -7,7 +7,7 @@
 import { Turns } from '#libs/concurrency';
 import { isMissing, makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
 import { defaultUnpackProgram } from '#libs/images';
-import { Grants, Witness } from '#libs/leases';
+import { Grants, leaseMs, renewEveryMs, Witness } from '#libs/leases';
 import {
   copyDamage,
   describeError,
@@ -19,6 +19,7 @@ import {
   unappliedRound,
   type CopiedVolume,
   type CopyAge,
+  type MachineStop,
 } from '#libs/model';
 import {
   mountedPaths,
@@ -34,6 +35,7 @@ import { dirname, join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
 import { finished, syncTree } from '../volumes/tree-archive.js';
@@ -81,6 +83,8 @@ export class StandbyStore {
   /** Counts the starts and ends of work on a copy, so it is odd meanwhile. */
   readonly #changes = new Map<string, number>();
   readonly #witness = new Witness(new Grants(performance.now()));
+  #renewedAtMs = -Infinity;
+  #isShuttingDown = false;
 
   constructor(deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> }) {
     this.#deps = deps;
@@ -195,7 +199,10 @@ export class StandbyStore {
   }
 
   /** Lets the source go on writing. It takes no turn, because a round may run for longer than a lease. */
-  async renewLease(id: string, { isRebooting = false } = {}): Promise<void> {
+  async renewLease(id: string, stop?: MachineStop): Promise<void> {
+    // Machines that are switched off together, as before a power cut, are likely to return together.
+    const isRebooting = stop === 'reboot' || (stop !== undefined && this.#isShuttingDown);
+    this.#renewedAtMs = performance.now();
     const { volumes, isPromoted } = await readState(this.#folderOf(id));
     if (volumes === undefined || isPromoted || !this.#witness.renew(id, performance.now()))
       throw new EnxameError('conflict', 'the standby is gone, or is taking over');
@@ -204,6 +211,12 @@ export class StandbyStore {
     // A full disk must not fail the renewal.
     if (isRebooting !== existsSync(marker))
       await (isRebooting ? replaceDurably(marker, '') : rm(marker)).catch(() => undefined);
+  }
+
+  /** Keeps this machine up for one more renewal, to learn whether a source shuts down too. */
+  async beforeShutdown(): Promise<void> {
+    this.#isShuttingDown = true;
+    if (performance.now() - this.#renewedAtMs < leaseMs) await sleep(1.5 * renewEveryMs);
   }
 
   /** Renews the source's lease no more. Returns how long the source may still write. */

@@ -269,12 +269,23 @@ describe('a standby', function () {
   it('awaits the reboot of its source even after its own, until the next renewal', async () => {
     const takeOver = () => store.revokeLease('one', { isAutomatic: true });
     await round();
-    await store.renewLease('one', { isRebooting: true });
+    await store.renewLease('one', 'reboot');
     connect();
     expect(takeOver).to.throw('has announced a reboot');
     await store.renewLease('one');
     connect();
     expect(takeOver()).to.be.above(0);
+  });
+
+  it('awaits a source that is switched off only if its own machine shuts down too', async () => {
+    const takeOver = () => (connect(), store.revokeLease('one', { isAutomatic: true }));
+    await round();
+    await store.renewLease('one', 'poweroff');
+    expect(takeOver()).to.be.above(0);
+    connect();
+    await store.beforeShutdown();
+    await store.renewLease('one', 'poweroff');
+    expect(takeOver).to.throw('nothing is lost');
   });
 
   it('is not listed as a volume until promoted, and then has all volumes as of the pause', async () => {

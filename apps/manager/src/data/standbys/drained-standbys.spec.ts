@@ -3,6 +3,7 @@ import { leases, promotions, standbys, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
 import { diskLoss } from './failed-disks.js';
+import { isNeeded } from './failover-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
 import { failoverRule, standbyRule } from './standby-rule.js';
@@ -455,4 +456,15 @@ describe('drains and the standby on n2 of a database on n1', () => {
       const hasLost = [...promotions.rows(view()).all()].some(({ loss }) => loss !== undefined);
       expect([cluster.home, hasLost]).to.deep.equal([home, home === 'n2']);
     });
+
+  it('keeps the lease, and so the handover, of a machine that shuts down while its copy gets too old', async () => {
+    await start(automatic);
+    const [lease] = leases.rows(view()).all();
+    const isNeededLater = () => isNeeded(view(), lease!, cluster.world.nowMs + 600_000);
+    expect(isNeededLater()).to.equal(false);
+    cluster.world.patchNode('n1' as NodeId, {
+      status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
+    });
+    expect(isNeededLater()).to.equal(true);
+  });
 });

@@ -192,9 +192,11 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
   // The former home is turning its volumes into the copy.
   const { handedOver, isDiscarded, failure } = row ?? {};
   if (handedOver && !isDiscarded && !failure) return takesTasks(witnessOf(view, lease));
+  // The handover of a shutdown loses nothing, however old the copy gets meanwhile, and would end with the lease.
+  const limits = source.node.status.stopping ? { ...group, maxLossMs: Infinity } : group;
   return (
     lease.volumes.join() === group.volumes.join() &&
-    chooseSuccessor(view, group, source.node, nowMs).standbyId === lease.standbyId
+    chooseSuccessor(view, limits, source.node, nowMs).standbyId === lease.standbyId
   );
 }
 

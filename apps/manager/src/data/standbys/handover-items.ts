@@ -2,6 +2,8 @@
 import { isWanted, standbysFeature, type ClusterView, type HandoverItem } from '#libs/model';
 import { dataNodesOf, promotions, resolveNode, standbys, type Promotion } from '#libs/orchestrator';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
+import { failoverMs } from './failover-rules.js';
+import { stretchedIntervalMs } from './plan-standbys.js';
 import { obstacleOf, sparesMainServices, takesTasks } from './standby-nodes.js';
 import { groupsIn, mainServicesOf, overlap } from './volume-groups.js';
 
@@ -30,8 +32,21 @@ export const dueHandovers: ItemKind = {
     if (!row?.copy || !row.node || row.isDiscarded || isBlocked) return undefined;
     const home = view.nodes.get(dataNodesOf(view, row.volumes[0]!)[0]?.id ?? '');
     const isDue = home?.spec.Availability === 'drain' || promotion?.state === 'running';
+    const isOnlyWay =
+      promotion?.state === 'running' &&
+      groupsIn(view).some(
+        (group) =>
+          overlap(group, row) &&
+          (group.maxLossMs ?? Infinity) < stretchedIntervalMs(row, group) + 2 * failoverMs,
+      );
     return home && isDue && takesTasks(resolveNode(view, row.node))
-      ? { kind: 'volume-standbys/handover', id, nodeId: home.id, volumes: row.volumes }
+      ? {
+          kind: 'volume-standbys/handover',
+          id,
+          nodeId: home.id,
+          volumes: row.volumes,
+          ...(isOnlyWay && { isOnlyWay }),
+        }
       : undefined;
   },
   onChange({ table, id }, view, rebuild) {
