@@ -115,4 +115,15 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
       troubleAfter(`run ${pause}`, 'deploy api:1 extra:1 web:1,site,after=api', 'run 90');
       expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
     });
+
+  it('fails an undo that only scales it back, also under a new leader', () => {
+    let answer: Answer = 'error';
+    stage.visitors = new Visitors(4, () => answer);
+    stage.run('run 10');
+    answer = 'avoided';
+    troubleAfter('deploy api:1 web:1,site,after=api,replicas=2', 'run 60');
+    stage.visitors.requests = new RecentRequests(stage.world.nowMs);
+    troubleAfter('undo', 'run 60');
+    expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'failed' });
+  });
 });

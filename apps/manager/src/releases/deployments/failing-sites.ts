@@ -40,11 +40,14 @@ function failingAfter(view: ClusterView, { id, revisionId }: Readonly<Service>):
 /** True if the service has failed its latest requests, and no deployment since has changed anything that it is known to need. */
 export function isStillFailing(view: ClusterView, service: Readonly<Service>): boolean {
   const [after, { Name, Labels }] = [failingAfter(view, service), service.spec];
-  const mayHaveCured = ({ kind, content, steps }: Readonly<Deployment>): boolean => {
+  const mayHaveCured = ({ kind, content, steps, changes }: Readonly<Deployment>): boolean => {
     const needed = reachedFrom(Name, new Map(content.services.map((each) => [each.spec.Name, each.after])));
+    const isOnlyScaled = changes
+      .find(({ name }) => name === Name)
+      ?.differences.every(({ field }) => field === 'replicas');
     return steps.some(
       ({ name, hasWritten, isJob }) =>
-        hasWritten && (kind === 'undo' || isJob || name === Name || needed.has(name)),
+        hasWritten && (name === Name ? !isOnlyScaled : kind === 'undo' || isJob || needed.has(name)),
     );
   };
   return (

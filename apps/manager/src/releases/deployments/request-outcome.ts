@@ -87,7 +87,7 @@ function failureOf(
   const worse = silence ?? whyBroken(service, counted, failingShare(input));
   // A site that was dead and is left alone must not block the releases of those that work.
   const isAside = !step.hasWritten && servicesOf(view, steps).some((each) => servesSomeRequests(input, each));
-  const isUncured = !isUndo && !isAside && isStillFailing(view, service);
+  const isUncured = !isAside && isStillFailing(view, service);
   const what = worse ?? (isAside ? undefined : whyDead(service, counted));
   if (what === undefined) {
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
