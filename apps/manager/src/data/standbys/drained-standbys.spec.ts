@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
 import { diskLoss } from './failed-disks.js';
 import { isNeeded } from './failover-rules.js';
+import { dueHandovers } from './handover-items.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
 import { failoverRule, standbyRule } from './standby-rule.js';
@@ -466,5 +467,23 @@ describe('drains and the standby on n2 of a database on n1', () => {
       status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
     });
     expect(isNeededLater()).to.equal(true);
+  });
+
+  it('takes over without a loss from a home that is switched off while it has no lease', async () => {
+    await start(automatic);
+    cluster.disturb = (step) => {
+      if (step === 'before fetch') throw new Error('too slow');
+    };
+    await cluster.runFor(320_000);
+    expect(leases.rows(view()).size).to.equal(0);
+    const items: unknown[] = [];
+    cluster.disturb = () =>
+      void items.push(...[...dueHandovers.ids(view())].map((id) => dueHandovers.build(view(), id)));
+    cluster.world.patchNode('n1' as NodeId, {
+      status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
+    });
+    await cluster.runFor(60_000);
+    expect(cluster.home).to.equal('n2');
+    expect(JSON.stringify(items)).to.contain('"isOnlyWay":true');
   });
 });

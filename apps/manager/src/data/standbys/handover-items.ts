@@ -2,10 +2,10 @@
 import { isWanted, standbysFeature, type ClusterView, type HandoverItem } from '#libs/model';
 import { dataNodesOf, promotions, resolveNode, standbys, type Promotion } from '#libs/orchestrator';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
-import { failoverMs } from './failover-rules.js';
-import { stretchedIntervalMs } from './plan-standbys.js';
+import { confirmedLeaseOf, failoverMs } from './failover-rules.js';
+import { isSwitchedOffWithFailover, stretchedIntervalMs } from './plan-standbys.js';
 import { obstacleOf, sparesMainServices, takesTasks } from './standby-nodes.js';
-import { groupsIn, mainServicesOf, overlap } from './volume-groups.js';
+import { groupsIn, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
 
 /** A manager may take the quorum with it, and the services would then get no traffic on their new home. */
 function isArriving(view: ClusterView, promotion: Readonly<Promotion>): boolean {
@@ -31,13 +31,18 @@ export const dueHandovers: ItemKind = {
     const isBlocked = row && obstacleOf(row)?.endsWith(sparesMainServices) === false;
     if (!row?.copy || !row.node || row.isDiscarded || isBlocked) return undefined;
     const home = view.nodes.get(dataNodesOf(view, row.volumes[0]!)[0]?.id ?? '');
-    const isDue = home?.spec.Availability === 'drain' || promotion?.state === 'running';
+    const isDue =
+      home?.spec.Availability === 'drain' ||
+      promotion?.state === 'running' ||
+      (!row.failure && isSwitchedOffWithFailover(view, home, row.volumes));
+    const hasTimeToFailOver = (group: VolumeGroup): boolean =>
+      home !== undefined &&
+      confirmedLeaseOf(view, row.volumes, home) !== undefined &&
+      group.maxLossMs! >= stretchedIntervalMs(row, group) + 2 * failoverMs;
     const isOnlyWay =
       promotion?.state === 'running' &&
       groupsIn(view).some(
-        (group) =>
-          overlap(group, row) &&
-          (group.maxLossMs ?? Infinity) < stretchedIntervalMs(row, group) + 2 * failoverMs,
+        (group) => overlap(group, row) && group.maxLossMs !== undefined && !hasTimeToFailOver(group),
       );
     return home && isDue && takesTasks(resolveNode(view, row.node))
       ? {

@@ -191,9 +191,21 @@ function planDiscarded({ view, nowMs }: Input, plan: StandbyPlan, row: Readonly<
     });
 }
 
+/** Such a home hands over even without a lease, as while the copy is late, because nothing would take over afterwards. */
+export const isSwitchedOffWithFailover = (
+  view: ClusterView,
+  home: Readonly<Node> | undefined,
+  volumes: readonly string[],
+): boolean =>
+  home?.status.stopping === 'poweroff' &&
+  groupsIn(view).some(
+    (group) => group.maxLossMs !== undefined && group.volumes.some((name) => volumes.includes(name)),
+  );
+
 /** A home that holds a lease also hands its volumes over when its machine shuts down, because a failover would lose writes. */
 const mustHandOver = (view: ClusterView, home: Readonly<Node>, volumes: readonly string[]): boolean =>
   home.spec.Availability === 'drain' ||
+  isSwitchedOffWithFailover(view, home, volumes) ||
   (home.status.stopping !== undefined && confirmedLeaseOf(view, volumes, home) !== undefined);
 
 function planRunning(
