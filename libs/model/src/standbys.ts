@@ -59,7 +59,7 @@ export interface HandoverItem {
   id: string;
   nodeId: NodeId;
   volumes: string[];
-  /** After the usual wait the copy may be too old for a failover, so a machine that is switched off waits longer. */
+  /** The handover is running, and no failover may be possible after the usual wait, so a machine that is switched off waits longer. */
   isOnlyWay?: true;
 }
 

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource } from '../volumes/live-move-routes.js';
+import { HandoverWait } from './handover-wait.js';
 import { readLeases, writeLeases } from './lease-file.js';
 import { faultOfDisk } from './node-faults.js';
 
@@ -26,11 +27,6 @@ const witnessWaitMs = 5_000;
 const restartWaitMsMin = 5_000;
 /** A leader sends no answer to a renewal that it cannot store, and the session then waits 10 seconds before the next. */
 const restartWaitMsMax = 15_000;
-const handoverWaitsMs = { usual: 60_000, onlyWay: 300_000 };
-/** Then the leases are left to run out, so that a failover need not wait for them if the handover fails. */
-const handoverRenewedMs = 20_000;
-/** Longer than an election. */
-const leaderWaitMs = 10_000;
 const stopQueries = { reboot: '?rebooting=1', poweroff: '?poweroff=1' };
 const pollMs = 250;
 /** No failover is possible until a new lease is confirmed, and a container that is starting can hold that up. */
@@ -175,18 +171,17 @@ export class LeaseKeeper {
 
   /** Keeps a machine that shuts down running until its standbys have taken over. Its containers must have stopped. */
   async untilHandedOver(): Promise<void> {
-    const waitMs = (): number =>
-      this.#machineStop === 'poweroff' && this.#expected.some(({ isOnlyWay }) => isOnlyWay)
-        ? handoverWaitsMs.onlyWay
-        : handoverWaitsMs.usual;
-    let leaderlessMs = 0;
-    for (let waitedMs = 0; waitedMs < waitMs() && leaderlessMs < leaderWaitMs; waitedMs += pollMs) {
+    const wait = new HandoverWait(this.#machineStop);
+    while (!wait.isOver) {
       if (!this.#isOffered && this.#expected.length === 0) return;
-      this.#isLapsing = waitedMs >= handoverRenewedMs && this.#machineStop === 'poweroff';
+      this.#isLapsing = wait.letsLeasesLapse;
       await sleep(pollMs);
-      leaderlessMs = this.#options.cluster.session?.connected ? 0 : leaderlessMs + pollMs;
+      wait.add(pollMs, {
+        hasLeader: this.#options.cluster.session?.connected === true,
+        isOnlyWay: this.#expected.some(({ isOnlyWay }) => isOnlyWay),
+      });
     }
-    this.#options.log('warn', 'shutting down before the standbys have taken over', {
+    this.#options.log('warn', 'shutting down without word that the standbys have taken over', {
       volumes: this.leavingVolumes,
     });
   }

@@ -486,4 +486,15 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect(cluster.home).to.equal('n2');
     expect(JSON.stringify(items)).to.contain('"isOnlyWay":true');
   });
+
+  it('keeps a home that is switched off waiting while its node reconnects to a new leader', async () => {
+    await start(automatic);
+    const isAwaited = (id: string, status: object): boolean => {
+      cluster.world.patchNode(id as NodeId, { status: { ...view().nodes.get(id)!.status, ...status } });
+      return [...dueHandovers.ids(view())].some((each) => dueHandovers.build(view(), each));
+    };
+    expect(isAwaited('n1', { stopping: 'poweroff' })).to.equal(true);
+    expect(isAwaited('n2', { state: 'unknown' })).to.equal(true);
+    expect(isAwaited('n2', { state: 'down' })).to.equal(false);
+  });
 });

@@ -1,10 +1,11 @@
 /** Tells a home which handovers its shutdown must wait for. With an automatic failover, its leases say that too. */
-import { isWanted, standbysFeature, type ClusterView, type HandoverItem } from '#libs/model';
+import { isWanted, standbysFeature, type ClusterView, type HandoverItem, type Node } from '#libs/model';
 import { dataNodesOf, promotions, resolveNode, standbys, type Promotion } from '#libs/orchestrator';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
+import { ageOf } from './copy-ages.js';
 import { confirmedLeaseOf, failoverMs } from './failover-rules.js';
 import { isSwitchedOffWithFailover, stretchedIntervalMs } from './plan-standbys.js';
-import { obstacleOf, sparesMainServices, takesTasks } from './standby-nodes.js';
+import { obstacleOf, sparesMainServices } from './standby-nodes.js';
 import { groupsIn, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
 
 /** A manager may take the quorum with it, and the services would then get no traffic on their new home. */
@@ -17,6 +18,10 @@ function isArriving(view: ClusterView, promotion: Readonly<Promotion>): boolean 
     .flatMap((group) => mainServicesOf(view, group))
     .some(({ id }) => id in arrivals && view.tasksOfService(id).some(isWanted));
 }
+
+/** A node that only reconnects counts, or a new leader would let the home go off in the middle of its handover. */
+const mayTakeTasks = (node: Readonly<Node> | undefined): boolean =>
+  node?.spec.Availability === 'active' && node.status.state !== 'down' && node.status.stopping === undefined;
 
 export const dueHandovers: ItemKind = {
   kind: 'volume-standbys/handover',
@@ -34,17 +39,16 @@ export const dueHandovers: ItemKind = {
     const isDue =
       home?.spec.Availability === 'drain' ||
       promotion?.state === 'running' ||
-      (!row.failure && isSwitchedOffWithFailover(view, home, row.volumes));
+      (!row.failure?.isFull && isSwitchedOffWithFailover(view, home, row.volumes));
+    const ageMs = ageOf(row.copy, promotion?.updatedAtMs ?? 0);
     const hasTimeToFailOver = (group: VolumeGroup): boolean =>
       home !== undefined &&
       confirmedLeaseOf(view, row.volumes, home) !== undefined &&
-      group.maxLossMs! >= stretchedIntervalMs(row, group) + 2 * failoverMs;
+      (group.maxLossMs ?? 0) >= Math.max(ageMs, stretchedIntervalMs(row, group)) + 2 * failoverMs;
     const isOnlyWay =
       promotion?.state === 'running' &&
-      groupsIn(view).some(
-        (group) => overlap(group, row) && group.maxLossMs !== undefined && !hasTimeToFailOver(group),
-      );
-    return home && isDue && takesTasks(resolveNode(view, row.node))
+      groupsIn(view).some((group) => overlap(group, row) && !hasTimeToFailOver(group));
+    return home && isDue && mayTakeTasks(resolveNode(view, row.node))
       ? {
           kind: 'volume-standbys/handover',
           id,

@@ -1,0 +1,38 @@
+/** Decides how long a machine that shuts down waits for its standbys to take over. Pure. */
+import type { MachineStop } from '#libs/model';
+
+/** The usual time does not run while a handover does that no failover could replace. */
+const waitsMs = { usual: 60_000, max: 300_000 };
+/** Then the leases are left to run out, so that a failover need not wait for them if the handover fails. */
+const renewedMs = 20_000;
+/** Longer than an election. */
+const leaderWaitMs = 10_000;
+
+export class HandoverWait {
+  readonly #isPoweroff: boolean;
+  #totalMs = 0;
+  #usualMs = 0;
+  #leaderlessMs = 0;
+
+  constructor(stop: MachineStop | undefined) {
+    this.#isPoweroff = stop === 'poweroff';
+  }
+
+  /** Without a leader, `isOnlyWay` is what the last one said. */
+  add(ms: number, { hasLeader, isOnlyWay }: Record<'hasLeader' | 'isOnlyWay', boolean>): void {
+    const isPatient = isOnlyWay && this.#isPoweroff;
+    this.#totalMs += ms;
+    if (!isPatient || !hasLeader) this.#usualMs += ms;
+    this.#leaderlessMs = hasLeader || isPatient ? 0 : this.#leaderlessMs + ms;
+  }
+
+  get isOver(): boolean {
+    return (
+      this.#totalMs >= waitsMs.max || this.#usualMs >= waitsMs.usual || this.#leaderlessMs >= leaderWaitMs
+    );
+  }
+
+  get letsLeasesLapse(): boolean {
+    return this.#isPoweroff && this.#totalMs >= renewedMs;
+  }
+}
