@@ -19,6 +19,12 @@ const look = (...connections: Counts[]): ServerSocket[] =>
 const cases: Record<string, [looks: ServerSocket[][], areAll: boolean]> = {
   'no connections': [[look(), look(), look(), look()], false],
   'requests one after the other': [[look([1, 1]), look([5, 5]), look([9, 9]), look([12, 12])], true],
+  'requests that are rarer than the samples': [[1, 2, 2, 3, 3, 4].map((count) => look([count, count])), true],
+  'a request, and a pause in its answer': [[1, 2, 2, 2].map((count) => look([count, count])), false],
+  'requests, and then a slow download': [
+    [1, 2, 3, 3, 4, 4, 4, 4].map((count) => look([Math.min(count, 3), count])),
+    false,
+  ],
   'requests for less than a second': [[look([1, 1]), look([5, 5]), look([9, 9])], false],
   'requests, and a client that keeps silent': [
     [1, 5, 9, 12].map((count) => look([count, count], [3, 3, 8000])),
