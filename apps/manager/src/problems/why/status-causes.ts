@@ -1,9 +1,18 @@
 /** The problems of `enxame status` that do not show in a service's tasks, as causes for `enxame why`. Pure. */
 import type { ClusterView, Service } from '#libs/model';
-import { displacedVolumes, forLogin, gateway, splitVolumes, type Identified } from '#libs/status';
+import {
+  about,
+  displacedVolumes,
+  forLogin,
+  gateway,
+  problem,
+  splitVolumes,
+  type Identified,
+} from '#libs/status';
 import { storedMachineFacts } from '../health/node-poll.js';
 import { routeAndVolumeFacts } from '../health/route-and-volume-facts.js';
 import type { VolumeHomeDto } from '../../data/volumes/volumes.dto.js';
+import { isStillFailing } from '../../releases/deployments/failing-sites.js';
 import { cause, suggest } from './cause.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
 
@@ -50,6 +59,10 @@ export function statusCauses(
     ...splitVolumes(facts),
     ...displacedVolumes(facts),
   ];
+  if (isStillFailing(view, service) && !found.some(({ check }) => check === 'requests')) {
+    const what = `The latest requests to service ${name} have failed.`;
+    found.push(about('requests', { type: 'service', name }, problem(what, `enxame logs ${name} --tail 20`)));
+  }
   return forLogin(found, 'root')
     .filter(({ kind }) => kind === 'wrong')
     .map(({ check, object, what, details = [], commands }) =>

@@ -126,4 +126,17 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     troubleAfter('undo', 'run 60');
     expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'failed' });
   });
+
+  it('fails an undo that only takes back a later change of another service', () => {
+    let answer: Answer = 'error';
+    troubleAfter('deploy api:1 side:1 web:1,site,after=api', 'run 30');
+    stage.visitors = new Visitors(4, () => answer);
+    stage.run('run 10');
+    answer = 'avoided';
+    troubleAfter('run 70', 'deploy api:1 side:2 web:1,site,after=api', 'run 90', 'undo', 'run 90');
+    expect(historyOf(stage.world.view, 'shop').findLast(({ causedBy }) => !causedBy)).to.include({
+      kind: 'undo',
+      state: 'failed',
+    });
+  });
 });

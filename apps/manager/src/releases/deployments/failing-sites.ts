@@ -40,22 +40,26 @@ function failingAfter(view: ClusterView, { id, revisionId }: Readonly<Service>):
 /** True if the service has failed its latest requests, and no deployment since has changed anything that it is known to need. */
 export function isStillFailing(view: ClusterView, service: Readonly<Service>): boolean {
   const [after, { Name, Labels }] = [failingAfter(view, service), service.spec];
-  const mayHaveCured = ({ kind, content, steps, changes }: Readonly<Deployment>): boolean => {
+  if (after === undefined) return false;
+  const later = historyOf(view, Labels?.[stackLabel] ?? '').filter(({ number }) => number > after);
+  const mayHaveCured = ({ kind, restores = 0, content, steps, changes }: Readonly<Deployment>): boolean => {
     const needed = reachedFrom(Name, new Map(content.services.map((each) => [each.spec.Name, each.after])));
     const isOnlyScaled = changes
       .find(({ name }) => name === Name)
       ?.differences.every(({ field }) => field === 'replicas');
+    // An undo may cure through a dependency that nobody has declared, unless it only takes back what came after the failure.
+    const mayBeCause = (name: string): boolean =>
+      kind === 'undo' &&
+      (restores < after ||
+        changes.some(
+          (each) => each.name === name && (each.overwrites?.length || each.differences.length === 0),
+        ));
     return steps.some(
       ({ name, hasWritten, isJob }) =>
-        hasWritten && (name === Name ? !isOnlyScaled : kind === 'undo' || isJob || needed.has(name)),
+        hasWritten && (name === Name ? !isOnlyScaled : mayBeCause(name) || isJob || needed.has(name)),
     );
   };
-  return (
-    after !== undefined &&
-    !historyOf(view, Labels?.[stackLabel] ?? '').some(
-      (row) => row.number > after && (row.data?.action === 'restore' || mayHaveCured(row)),
-    )
-  );
+  return !later.some((row) => row.data?.action === 'restore' || mayHaveCured(row));
 }
 
 /** `suspects` are the services that have had a failed request since the last call. */
