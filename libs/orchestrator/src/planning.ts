@@ -43,6 +43,8 @@ export interface PlanningInput {
   isBeingDeployed?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. */
   holdOnRollout?(view: ClusterView, service: Readonly<Service>): RolloutHold | undefined;
+  /** True if waiting costs requests. A rollback then replaces all tasks at once, and a check allows only one try. */
+  isRolloutUrgent?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True for a job whose run a deployment is watching, such as a migration. */
   isDeployedJob?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True while such a job runs and depends on the service. */

@@ -122,7 +122,8 @@ function judgeWatchedSlot(
   if (latestOf(board.service).kind === 'check' && wanted.length > 0 && wanted.every(isDisplaced))
     return 'empty';
   const tries = ended.filter((task) => isOfRollout(board, task));
-  return tries.length >= triesMax ? last! : judgeUnproven(board, slot);
+  const isUrgent = tries.length > 0 && board.input.isRolloutUrgent?.(board.input.view, board.service);
+  return isUrgent || tries.length >= triesMax ? last! : judgeUnproven(board, slot);
 }
 
 function judgeUnproven(board: ServiceBoard, slot: Slot): SlotVerdict {

@@ -77,6 +77,15 @@ function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
 export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: RolloutHold | undefined): void {
   const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
+  if (hold === undefined && board.input.isRolloutUrgent?.(board.input.view, board.service)) {
+    // Tasks that hang take long to stop. Replicas already run side by side, but a sole or global task may have to be alone.
+    const order =
+      (wantedReplicas(board.service) ?? 0) > 1 && !board.service.spec.UpdateConfig?.Order
+        ? 'start-first'
+        : rules.order;
+    for (const slot of dirty) beginSlot(board, slot, { ...rules, order });
+    return;
+  }
   const busy = board.tasks().filter((task) => isBusy(board, task, rules));
   // Slots without a running task go first, because replacing them costs nothing and may fix them. Next come slots whose
   // replacement has already begun.

@@ -36,6 +36,7 @@ import {
   isDeployedJob,
   isNeededByJob,
   holdOnRollout,
+  isRolloutUrgent,
 } from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
@@ -86,6 +87,7 @@ export const leaderLoops: readonly Planner[] = [
           isDeployedJob,
           isNeededByJob,
           holdOnRollout,
+          isRolloutUrgent,
         },
         services,
       );

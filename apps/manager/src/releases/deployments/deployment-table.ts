@@ -115,6 +115,8 @@ export interface Step {
   withheldSites?: string[];
   /** In an undo: the step starts only once all others are done and the site works. */
   goesLast?: true;
+  /** The ID of a rollout of the step for which waiting costs requests. */
+  urgentRolloutId?: string;
   /** The service had 0 replicas when the step wrote it. */
   wasStopped?: true;
   /** The `programOf` the version that the step found, if that had run once and exited. */
@@ -396,6 +398,11 @@ export function holdOnRollout(
     ({ rolloutId }) => rolloutId === rollouts?.at(-1)?.id,
   );
   return step && holdOfStep(step);
+}
+
+export function isRolloutUrgent(view: ClusterView, { spec, rollouts }: Readonly<Service>): boolean {
+  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
+  return steps.some(({ urgentRolloutId }) => urgentRolloutId && urgentRolloutId === rollouts?.at(-1)?.id);
 }
 
 /** True while a deployment waits for the job's run to end. */

@@ -485,4 +485,48 @@ describe('a release of a site with visitors', () => {
     stage.run('run 25');
     expect([historyOf(stage.world.view, 'shop')[1]!.state, countOf(2)]).to.deep.equal(['failed', 0]);
   });
+
+  for (const [answer, left] of [
+    ['error', 0],
+    ['none', 0],
+    ['ok', 5],
+  ] as const)
+    it(`is undone all at once only if the site is down (${answer})`, () => {
+      let isLate = false;
+      release(
+        'api:V,replicas=6,one-by-one web:0,site',
+        new Visitors(4, (_, api) => (isLate && api === '2' ? answer : 'ok')),
+      );
+      finish();
+      isLate = true;
+      for (const line of ['run 5', 'undo', 'run 3']) stage.run(line);
+      expect(countOf(2)).to.be.within(left, left && 6);
+    });
+
+  for (const [others, outcome] of [
+    ['', 'failed'],
+    [' db:1', 'running'],
+  ])
+    it(`is ${outcome} after a second crash, if it adds${others || ' nothing'}`, () => {
+      release('api:1 web:1,site', new Visitors(4, () => 'ok'));
+      finish();
+      stage.run(`deploy api:2 web:2,site,after=api${others}`);
+      for (const line of ['run 8', 'crash api', 'run 13', 'crash api', 'run 2']) stage.run(line);
+      expect(state()).to.equal(outcome);
+    });
+
+  for (const [web, answer] of [
+    ['0', 'error'],
+    ['V', 'error'],
+    ['0', 'none'],
+    ['V', 'none'],
+  ] as const)
+    it(`ends the outage of a back end soon (web:${web}, ${answer})`, () => {
+      release(
+        `api:V,replicas=2,one-by-one web:${web},site,replicas=2,one-by-one,after=api on-failure=rollback`,
+        new Visitors(4, (_, api) => (api === '2' ? answer : 'ok')),
+      );
+      stage.run(answer === 'error' ? 'run 24' : 'run 34');
+      expect([historyOf(stage.world.view, 'shop')[1]!.state, countOf(2)]).to.deep.equal(['failed', 0]);
+    });
 });

@@ -10,7 +10,7 @@ import { isTerminal, isWanted, settingsOf, stackLabel, type ClusterView, type Se
 import { latestRollout, rolloutRules } from '#libs/orchestrator';
 import { historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
-import { failingShare, type RequestInput, type Requests } from './request-outcome.js';
+import { failingShare, mayStartSlowly, type RequestInput, type Requests } from './request-outcome.js';
 import {
   countMin,
   hasRecovered,
@@ -27,7 +27,7 @@ import { isRouted, servicesOf } from './route-outcome.js';
 import { servedBefore } from './served-before.js';
 
 /** Visitors see errors for as long as a hold lasts, and more of them once a gateway cannot avoid the new tasks. */
-const holdsMs = { usual: 30_000, exposed: 10_000, recovering: 90_000 };
+const holdsMs = { usual: 30_000, exposed: 10_000, recovering: 90_000, down: 3_000 };
 /**
  * How long a trial waits for enough requests, and how long if some have failed or wait. Only the gateway's timeout of a
  * minute tells a request that hangs from a long poll.
@@ -45,7 +45,6 @@ const bothFail: Verdict = {
   state: 'running',
   text: 'requests to its old and new tasks fail, perhaps because of a service that it needs',
   isBlocked: true,
-  blockedMsMax: holdsMs.usual,
 };
 
 export interface Hold {
@@ -63,6 +62,7 @@ interface Evidence {
   fault: 'errors' | 'hangs' | undefined;
   /** Undefined if that is not known. */
   olderServe: boolean | undefined;
+  olderHang: boolean;
   /** Visitors reach the old tasks but not the new ones, whose node may be lost without the leader knowing yet. */
   isBypassed: boolean;
   /** The latest errors came while a job ran, or another service had no task. */
@@ -132,15 +132,13 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
     const isOnTrial =
       (step.text.endsWith(trialNote) || (wasHeld && !isUndo)) &&
       !isTrialOver(evidence, tasks, { ageMs, monitorMs: rolloutRules(service).monitorMs });
-    const isDown = evidence.olderServe === false && fault === 'errors' && !hasSuccess(batches);
+    const olderFail = fault === 'hangs' ? evidence.olderHang : evidence.olderServe === false;
+    const isDown = fault !== undefined && olderFail && !hasSuccess(batches);
     return {
       step: released,
       sinceMs,
       isOnTrial,
-      ...(isOnTrial &&
-        isDown &&
-        !evidence.isBesideOutage &&
-        undoMayHelp(view, service) && { verdict: bothFail }),
+      ...(isOnTrial && isDown && !evidence.isBesideOutage && verdictForUndo(view, service)),
     };
   }
   const isExposed = fault !== 'hangs' && tasks.current > tasks.older;
@@ -167,15 +165,16 @@ function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service
   return successesIn(visits) >= visitsMin && total(visits, 'errors') < countMin;
 }
 
-/** True if another service has changed, and would be taken back too. After a migration, only the new version may fit the data. */
-function undoMayHelp(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
+/** Gives up if another service has changed, and would be taken back too. After a migration, only the new version may fit the data. */
+function verdictForUndo(view: ClusterView, { id, spec }: Readonly<Service>): Pick<Hold, 'verdict'> {
   const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
   const written = history
     .slice(history.findLastIndex(({ state, kind }) => state === 'succeeded' && kind !== 'undo') + 1)
     .flatMap(({ steps }) => steps.filter(({ hasWritten, objectId }) => hasWritten && objectId !== id));
-  return (
-    history.at(-1)?.onFailure === 'rollback' && written.length > 0 && !written.some(({ isJob }) => isJob)
-  );
+  if (history.at(-1)?.onFailure !== 'rollback' || written.length === 0 || written.some(({ isJob }) => isJob))
+    return {};
+  const isSettled = written.every(({ state }) => state === 'done') && !mayStartSlowly(view, written);
+  return { verdict: { ...bothFail, blockedMsMax: isSettled ? holdsMs.down : holdsMs.usual } };
 }
 
 /** Canary and blue-green rollouts compare their versions themselves, unless their label has been removed. */
@@ -248,6 +247,7 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
         : hangs
           ? 'hangs'
           : undefined,
+    olderHang: ageMs >= trialsMs.usual && total(older, 'stuck') >= countMin && !hasSuccess(older),
     olderServe: total(older, 'requests') < countMin ? undefined : serves(older),
   };
 }

@@ -71,6 +71,7 @@ import { takeBack } from './take-back.js';
 import { hasLostPorts, returnPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { withRunningImages } from './unpinned-images.js';
+import { withoutNeedlessWaits, withUrgency } from './urgent-rollouts.js';
 
 /** When each wait of a deployment began. Kept only in the current leader's memory. */
 export type Watches = ReadonlyMap<string, number>;
@@ -112,7 +113,7 @@ export function planDeployment(
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
   const watched = deployment.steps.map((stored) => {
-    if (!isWatched(stored)) return stored;
+    if (!isWatched(stored)) return withoutNeedlessWaits(input, deployment, stored);
     const startKey = `${stored.rolloutId} started`;
     const { step, verdict: held, isOnTrial, sinceMs } = holdOf(input, stored, earlier.get(startKey));
     if (sinceMs !== undefined) watches.set(startKey, sinceMs);
@@ -162,9 +163,15 @@ export function planDeployment(
     ? cancel(transaction, deployment, judged, trafficFault)
     : unanswered
       ? judged
-      : advance(transaction, deployment, judged).map((step, at) =>
-          step.hasWritten && !judged[at]!.hasWritten ? withTrial(input, transaction.view, step) : step,
-        );
+      : advance(transaction, deployment, judged)
+          .map((step, at) =>
+            step.hasWritten && !judged[at]!.hasWritten ? withTrial(input, transaction.view, step) : step,
+          )
+          .map((step, at) =>
+            step.rolloutId === judged[at]!.rolloutId
+              ? step
+              : withUrgency(input, transaction.view, deployment, step),
+          );
   const steps =
     transaction.changes.length > 0
       ? advanced

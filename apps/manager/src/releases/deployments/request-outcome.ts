@@ -37,7 +37,7 @@ export interface RequestInput {
 }
 
 /** How long a service gets to recover. One that is unchanged may depend on another that is still starting. */
-const waitsMs = { usual: 10_000, long: 45_000 };
+const waitsMs = { short: 3_000, usual: 10_000, long: 45_000 };
 /** A little longer than the gateway's usual timeout, which turns a request that hangs into an error. */
 const answerMsMax = 65_000;
 /** How long after a failed request its gateway may report it. */
@@ -83,6 +83,15 @@ function failureOf(
   });
   const history = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
   const hasFailedBefore = !isUndo && hasUnansweredFailure(history, steps, step);
+  const written = steps.filter((each) => each.hasWritten);
+  const mayBeStarting = (): boolean =>
+    history.at(-1)?.onFailure !== 'rollback' || mayStartSlowly(view, written);
+  // The new tasks have had the monitor time to warm up, and an undo can end the outage.
+  const isOutage = (): boolean =>
+    !isUndo &&
+    written.length > 0 &&
+    !mayBeStarting() &&
+    !hasSuccess(counted.recent.filter(({ atMs }) => atMs > sinceMs - waitsMs.short));
   const silence = whySilent(service, counted);
   const worse = silence ?? whyBroken(service, counted, failingShare(input));
   // A site that was dead and is left alone must not block the releases of those that work.
@@ -92,21 +101,14 @@ function failureOf(
   if (what === undefined) {
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
-    if (hang !== undefined && !(isUndo && answers)) return failure(hang, waitsMs.long, false);
+    if (hang !== undefined && !(isUndo && answers))
+      return failure(hang, isOutage() ? waitsMs.usual : waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     return isStored && !hasSuccess(counted.recent)
       ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitsMs.usual, !isCertain)
       : undefined;
   }
-  const written = steps.filter((each) => each.hasWritten);
-  // A database may need long to recover, and a new service to start. Others get as long as a site, if an undo is waiting.
-  const mayBeStarting = (): boolean =>
-    history.at(-1)?.onFailure !== 'rollback' ||
-    written.some(
-      ({ action, isJob, isNew, wasStopped }) => action !== 'update' || isJob || isNew || wasStopped,
-    ) ||
-    servicesOf(view, written).some(({ id }) => view.tasksOfService(id).some((task) => isWriter(view, task)));
   const isPatient = isRescue || (written.length > 0 && !step.hasWritten && mayBeStarting());
   const waitMs = silence === undefined && isPatient ? waitsMs.long : waitsMs.usual;
   const failed = counted.recent.find(({ errors }) => errors > 0)!;
@@ -130,8 +132,19 @@ function failureOf(
       ...failure(`${what}, as before this deployment`, waitMs, true),
       whyNoUndo: 'the requests had failed before too',
     };
-  return failure(what + (mayBeCured || nowMs - failed.atMs > waitMs ? unrefuted : ''), waitMs, mayBeCured);
+  const isStale = mayBeCured || nowMs - failed.atMs > waitMs;
+  const isCertain = !isStale && !isInherited && nowMs - failed.atMs < roundMs && isOutage();
+  return failure(what + (isStale ? unrefuted : ''), isCertain ? waitsMs.short : waitMs, mayBeCured);
 }
+
+/** A database may need long to recover, and a new service to start. */
+export const mayStartSlowly = (view: ClusterView, written: readonly Step[]): boolean =>
+  written.some(
+    ({ action, isJob, isNew, wasStopped }) => action !== 'update' || isJob || isNew || wasStopped,
+  ) || servicesOf(view, written).some((each) => keepsData(view, each));
+
+export const keepsData = (view: ClusterView, { id }: Readonly<Service>): boolean =>
+  view.tasksOfService(id).some((task) => isWriter(view, task) || task.status.container?.hasAnonymousVolumes);
 
 /** The counts end with their leader, so the step's warning keeps what they showed. It also tells the user at once. */
 export function withFailingWarning({ view, nowMs, requests, isUndo }: RequestInput, step: Step): Step {
