@@ -63,6 +63,7 @@ export async function moveVolumes(
   const client = apiClient();
   const haveStarted = await startTogether(client, names, body);
   const all = new Set(names);
+  let hasMoved = false;
   // The loop also visits the volumes that it adds.
   for (const name of all) {
     const isNamed = names.includes(name);
@@ -79,6 +80,7 @@ export async function moveVolumes(
         `The move continues if you interrupt this command. To cancel the move: enxame volume cancel ${name}`,
       );
       move = await showProgress(client, move);
+      hasMoved = true;
     }
     if (move.state === 'failed') {
       const again = isNamed
@@ -91,7 +93,9 @@ export async function moveVolumes(
     console.log(`Volume ${name} is now on ${move.to}.`);
     if (move.replacedVolume)
       console.log(`The volume that was already on ${move.to} has been renamed to ${move.replacedVolume}.`);
-    console.log(`The source volume is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
+    // A standby's handover is recorded as a move without bytes, and turns its source into the next standby.
+    if (hasMoved && move.totalBytes > 0)
+      console.log(`The source volume is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
   }
   for (const name of all) await untilStarted(client, name);
 }

@@ -24,7 +24,7 @@ import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
 import { holdOn } from './stack-snapshots.js';
 import { standbyOwners } from './standby-groups.js';
-import { hasStandbyOrLease, leaseOn, standbys } from './standbys.js';
+import { hasStandbyOrLease, leaseOn, standbys, urgentPromotionOf } from './standbys.js';
 import {
   hasHomes,
   homeOf,
@@ -291,9 +291,18 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
     waitsFor: `waiting for ${hostname}, which has ${tie.kind} ${tie.name}`,
     wayOut: isGone(view, tie.node)
       ? howToDoWithoutNode(view, tie)
-      : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
+      : home?.status.stopping !== undefined
+        ? howToAwaitShutdown(view, tie)
+        : `Make sure that the node can run the task, or ${howToMove(tie, 'NODE')}`,
     ...(isHandingOver(view, task, home?.id) && { ignoresDrain: true }),
   };
+}
+
+/** A move would not end before the machine is off. */
+function howToAwaitShutdown(view: ClusterView, { name }: Tie): string {
+  return (leaseOn(view, name) ?? urgentPromotionOf(view, [name]))
+    ? 'Wait for its standby to take over: enxame volume ls'
+    : 'Wait until the node is back';
 }
 
 const isGone = (view: ClusterView, node: NodeReference): boolean =>

@@ -1,6 +1,7 @@
 import { copyDamage, isWanted, type NodeId } from '#libs/model';
-import { leases, promotions, standbys, volumeHomes } from '#libs/orchestrator';
+import { leases, promotions, referenceTo, standbys, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
+import { checkNodes } from '../volumes/move-rules.js';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
 import { diskLoss } from './failed-disks.js';
 import { isNeeded } from './failover-rules.js';
@@ -496,5 +497,26 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect(isAwaited('n1', { stopping: 'poweroff' })).to.equal(true);
     expect(isAwaited('n2', { state: 'unknown' })).to.equal(true);
     expect(isAwaited('n2', { state: 'down' })).to.equal(false);
+  });
+
+  it('goes before a move while its home shuts down', async () => {
+    await start(automatic);
+    const [from, to] = ['n1', 'n2'].map((id) => referenceTo(view().nodes.get(id)!));
+    const id = [...leases.rows(view()).all()][0]!.volumes[0]!;
+    let refusal: unknown;
+    cluster.disturb = () => {
+      try {
+        checkNodes(view(), { id, moveId: 'move', from: from!, to: to!, replace: false });
+      } catch (error) {
+        refusal = error;
+      }
+    };
+    await cluster.runFor(70_000);
+    expect(refusal).to.equal(undefined);
+    cluster.world.patchNode('n1' as NodeId, {
+      status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
+    });
+    await cluster.runFor(20_000);
+    expect(String(refusal)).to.contain('must first take over');
   });
 });

@@ -29,6 +29,7 @@ import {
   locationsOfVolume,
   volumeLocations,
   transfersFeature,
+  urgentPromotionOf,
   volumeMoves,
   volumesFeature,
   referenceTo,
@@ -94,6 +95,12 @@ export function checkNodes(view: ClusterView, move: MoveRequest): void {
         `cannot move volume ${move.id} ${id === move.from.id ? 'from' : 'to'} node ${hostname}: ${reason}`,
       );
   }
+  // A move copies everything, and the machine would go off before the standby had its turn.
+  const urgent = urgentPromotionOf(view, [move.id]);
+  if (urgent !== undefined)
+    throw refuse(
+      `cannot move volume ${move.id} now: its standby on ${urgent.to.hostname} must first take over from ${urgent.from.hostname}`,
+    );
 }
 
 /** Throws unless the volume's tasks can follow it to the target node. */

@@ -123,12 +123,21 @@ function busy({ volume, operation }: { volume: string; operation: VolumeOperatio
   );
 }
 
-/** A backup or an export only reads, and may take hours or wait for ever for a lost node. So a failover goes first. */
+/**
+ * A backup or an export only reads, and may take hours or wait for ever for a lost node. So a failover goes first.
+ * An import, or a restore from a backup, makes way for a shutdown's handover until it begins to replace the data.
+ */
 function promotionBefore(
   view: ClusterView,
-  { operation, volumes }: Pick<LockRequest, 'operation' | 'volumes'>,
+  { operation, volumes, turnId }: Pick<LockRequest, 'operation' | 'volumes' | 'turnId'>,
 ): ReturnType<typeof urgentPromotionOf> {
-  return ['backup', 'export'].includes(operation) ? urgentPromotionOf(view, volumes) : undefined;
+  const urgent = urgentPromotionOf(view, volumes);
+  const isStaging =
+    (operation === 'import' || (operation === 'restore' && turnId !== undefined)) &&
+    !volumes.some((name) => volumeLocks.rows(view).get(name)?.stopsTasksOn);
+  return ['backup', 'export'].includes(operation) || (isStaging && urgent?.cause !== 'failover')
+    ? urgent
+    : undefined;
 }
 
 @Injectable()
@@ -167,7 +176,7 @@ export class VolumeLocks {
         );
     };
     const makeWay = (): void => {
-      const urgent = promotionBefore(this.store.view(), { operation, volumes });
+      const urgent = promotionBefore(this.store.view(), request);
       if (urgent)
         lost.abort(
           new EnxameError(
