@@ -15,7 +15,7 @@ import {
   type Task,
 } from '#libs/model';
 import { isRescue, isWriter, portSpecOf } from '#libs/orchestrator';
-import { greetingsOf, portsLike, type Model } from './entry-ports.js';
+import { greetingsOf, portsLike, usualPortsOf, type Model } from './entry-ports.js';
 
 /** The tasks that start together share one answer from the running task's node. */
 const answerLifeMs = 1_000;
@@ -62,6 +62,8 @@ export class PortAdviser {
     const old =
       task.cause === 'update' && (peer || !isSole) ? this.#options.oldVersionOf(service) : undefined;
     const model = old ?? (peer && (await this.#modelOf(peer, service)));
+    if (model?.open && task.cause === 'update')
+      model.open = usualPortsOf(view, service, model.task, model.open);
     if (model === undefined || model.open?.length === 0) return none;
     const { routed, published, others } = portsLike(view, service, model, {
       exposedPort: query.exposedPort,

@@ -107,6 +107,25 @@ export function provenPortsOf(view: ClusterView, service: Readonly<Service>): Re
   return last?.servedPorts ?? {};
 }
 
+/**
+ * The ports that an old task stands for. One that has just started or exited listens nowhere, like one that has lost an
+ * election, so it counts with the ports that all tasks of its version have served.
+ */
+export function usualPortsOf(
+  view: ClusterView,
+  { rollouts }: Readonly<Service>,
+  { revisionId, status }: Readonly<Task>,
+  open: readonly number[],
+): readonly number[] {
+  if (open.length > 0) return open;
+  const all = rolloutsAround(view, rollouts?.at(-1)?.id ?? '')?.rollouts ?? [];
+  const last = all.findLast(({ state, to }) => state === 'succeeded' && to.revisionId === revisionId);
+  return Object.entries(last?.servedPorts ?? {}).flatMap(([key, servedBy]) => {
+    const port = key === 'exposed' ? status.container?.exposedPorts?.[0] : Number(key);
+    return port && servedBy === 'every' ? port : [];
+  });
+}
+
 /** The key in `Rollout.servedPorts` that a route's or a published port's target had in the previous spec. */
 export function formerKeyOf(view: ClusterView, service: Readonly<Service>, target: Target | number): string {
   if (typeof target !== 'number')

@@ -376,4 +376,17 @@ describe("the ports in a rollout's proof", () => {
       expect(await cluster.release('late')).to.equal('succeeded');
       expect(cluster.refusingS).to.equal(0);
     });
+
+  it('do not mistake a replica that has just restarted for one that has lost an election', async () => {
+    const cluster = await running('good', { replicas: 3 });
+    await cluster.release('late1');
+    await cluster.restartAll(45);
+    expect([await cluster.release('late2'), cluster.downS]).to.deep.equal(['succeeded', 0]);
+  });
+
+  it('let restarted replicas that hold an election be updated', async () => {
+    const cluster = await running('elected1', { replicas: 3 });
+    await cluster.restartAll(125);
+    expect(await cluster.release('elected2')).to.equal('succeeded');
+  });
 });

@@ -30,6 +30,7 @@ import {
   publishedTargetsOf,
   routedPortOf,
   routedTargets,
+  usualPortsOf,
   type Model,
 } from './entry-ports.js';
 
@@ -163,7 +164,10 @@ export class PortWatch {
     const old = watch?.revisionId === revisionId ? (watch.old?.filter(({ open }) => open) ?? []) : [];
     const model = old.find(({ open }) => open!.length > 0);
     // While an earlier update is unfinished, the old tasks may rightly differ.
-    const peers = old.filter(({ task }) => task.revisionId === model?.task.revisionId);
+    const peers = old.filter(
+      ({ task, open }) =>
+        task.revisionId === model?.task.revisionId && (open!.length > 0 || task.cause !== 'restart'),
+    );
     return (
       model && {
         ...model,
@@ -205,7 +209,10 @@ export class PortWatch {
       return this.#options.replan(service.id, pauseMs.min);
     watch.old = answers.map(({ answer, ...facts }, at) => ({
       task: old[at]!,
-      open: typeof answer === 'string' ? undefined : reachablePorts(answer),
+      open:
+        typeof answer === 'string'
+          ? undefined
+          : usualPortsOf(view, service, old[at]!, reachablePorts(answer)),
       answering: [...spokenIn(facts), ...(facts.spoke ?? [])].map((key) => Number(key.split(':')[1])),
       isEarlier: true,
     }));

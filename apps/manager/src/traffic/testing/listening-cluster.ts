@@ -388,6 +388,15 @@ export class Cluster {
     this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { rollouts } }]);
   }
 
+  async restartAll(seconds: number): Promise<void> {
+    for (const task of this.#alive()) this.#world.failTask(task);
+    this.#world.settle();
+    for (const step of [7, seconds]) {
+      this.wait(step);
+      await this.#advanceStartingTasks();
+    }
+  }
+
   wait(seconds: number): void {
     this.#world.runFor(seconds * 1_000);
   }
