@@ -121,7 +121,7 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     stage.visitors = new Visitors(4, () => answer);
     stage.run('run 10');
     answer = 'avoided';
-    troubleAfter('deploy api:1 web:1,site,after=api,replicas=2', 'run 60');
+    troubleAfter('deploy api:1 web:1,site,after=api,replicas=2,one-by-one', 'run 60', 'undo', 'run 60');
     stage.visitors.requests = new RecentRequests(stage.world.nowMs);
     troubleAfter('undo', 'run 60');
     expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'failed' });

@@ -44,9 +44,10 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
   const later = historyOf(view, Labels?.[stackLabel] ?? '').filter(({ number }) => number > after);
   const mayHaveCured = ({ kind, restores = 0, content, steps, changes }: Readonly<Deployment>): boolean => {
     const needed = reachedFrom(Name, new Map(content.services.map((each) => [each.spec.Name, each.after])));
-    const isOnlyScaled = changes
+    // The program is the same, so only the way to it can have been repaired.
+    const isRerouted = changes
       .find(({ name }) => name === Name)
-      ?.differences.every(({ field }) => field === 'replicas');
+      ?.differences.some(({ field }) => /^(label (enxame\.http|traefik)|port)/i.test(field));
     // An undo may cure through a dependency that nobody has declared, unless it only takes back what came after the failure.
     const mayBeCause = (name: string): boolean =>
       kind === 'undo' &&
@@ -56,7 +57,7 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
         ));
     return steps.some(
       ({ name, hasWritten, isJob }) =>
-        hasWritten && (name === Name ? !isOnlyScaled : mayBeCause(name) || isJob || needed.has(name)),
+        hasWritten && (name === Name ? isRerouted : mayBeCause(name) || isJob || needed.has(name)),
     );
   };
   return !later.some((row) => row.data?.action === 'restore' || mayHaveCured(row));

@@ -82,7 +82,8 @@ function failureOf(
     ...(isDoubt && { isDoubt }),
   });
   const history = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
-  const hasFailedBefore = !isUndo && hasUnansweredFailure(history, steps, step);
+  const hasFailedBefore =
+    !(isUndo && steps.some(({ hasWritten }) => hasWritten)) && hasUnansweredFailure(history, steps, step);
   const written = steps.filter((each) => each.hasWritten);
   const mayBeStarting = (): boolean =>
     history.at(-1)?.onFailure !== 'rollback' || mayStartSlowly(view, written);
