@@ -529,4 +529,47 @@ describe('a release of a site with visitors', () => {
       stage.run(answer === 'error' ? 'run 24' : 'run 34');
       expect([historyOf(stage.world.view, 'shop')[1]!.state, countOf(2)]).to.deep.equal(['failed', 0]);
     });
+
+  for (const other of ['site=other', 'port=81'])
+    it(`is undone in the safe order while a service with ${other} may work`, () => {
+      let answer: Answer = 'ok';
+      release(
+        `api:V,replicas=2,one-by-one web:0,site other:V,${other},replicas=4,one-by-one,after=api`,
+        new Visitors(4, () => answer),
+      );
+      finish();
+      answer = 'error';
+      for (const line of ['run 5', 'undo', 'run 3']) stage.run(line);
+      expect(countOf(2)).to.be.at.least(5);
+    });
+
+  for (const [failing, outcome] of [
+    ['2', 'failed'],
+    ['1', 'succeeded'],
+  ])
+    it(`has ${outcome} soon after its back end's last old task has gone, if version ${failing} fails`, () => {
+      let hasBegun = false;
+      release(
+        'api:V,replicas=2,one-by-one web:0,site,after=api on-failure=rollback',
+        new Visitors(4, (_, api) => ((hasBegun ||= api === '2') && api === failing ? 'error' : 'ok')),
+      );
+      while (countOf(1) > 0) stage.run('run 0.5');
+      stage.run(failing === '2' ? 'run 4' : 'run 30');
+      expect(historyOf(stage.world.view, 'shop')[1]!.state).to.equal(outcome);
+    });
+
+  it('takes a failing site back at once, although its back end must wait for a working one', () => {
+    release('api:V web:V,site,after=api admin:V,site=admin,after=api', new Visitors(4, () => 'ok'));
+    finish();
+    const { view, leaderMs } = stage.world;
+    const { id, revisionId } = view.serviceByName('shop_admin')!;
+    const failed = { ...emptyTraffic(), requests: 9, errors: 9 };
+    const services = { [id]: { open: 0, held: 0, revisions: { [revisionId]: failed }, routes: { failed } } };
+    stage.visitors!.requests.add(view, 'n2' as NodeId, { periodMs: 500, services }, leaderMs);
+    stage.run('undo');
+    const waits = historyOf(stage.world.view, 'shop')
+      .at(-1)!
+      .steps.flatMap(({ name, after = [] }) => after.map((first) => [first.name, name]));
+    expect(waits).to.deep.equal([['shop_web', 'shop_api']]);
+  });
 });

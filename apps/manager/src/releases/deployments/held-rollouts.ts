@@ -3,7 +3,7 @@
  * tasks get a trial, because a rollout is often faster than the first report of an error. The step's text and warning
  * are the trial and the hold, so both outlast a leader.
  *
- * A service without a route is only watched for a crash. The errors of a site in front of it do not show whether its new tasks fail or
+ * A service without a route is only watched for a crash while it has old tasks. The errors of a site in front of it do not show whether its new tasks fail or
  * its old ones, as they do when the new version migrates the database at its start. Pure.
  */
 import { isTerminal, isWanted, settingsOf, stackLabel, type ClusterView, type Service } from '#libs/model';
@@ -15,6 +15,7 @@ import {
   countMin,
   hasRecovered,
   hasSuccess,
+  roundMs,
   shares,
   successesIn,
   total,
@@ -115,6 +116,7 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
       step,
       sinceMs,
       isOnTrial: step.text.endsWith(trialNote) && isEarly && sitesServe(input, service),
+      ...(ageMs >= rolloutRules(service).monitorMs && !isUndo && brokenSiteVerdict(input, step, service)),
     };
   }
   const evidence = evidenceOf(input, service, ageMs);
@@ -153,6 +155,30 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
       blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },
   };
+}
+
+/** Once a back end's last old task has gone and nothing else is to change, a site's outage can only be its new version's. */
+function brokenSiteVerdict(
+  input: Input,
+  step: Step,
+  { id, revisionId, spec }: Readonly<Service>,
+): Pick<Hold, 'verdict'> {
+  const { view, nowMs, requests } = input;
+  const { onFailure, steps = [] } = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1) ?? {};
+  const others = steps.filter(({ name }) => name !== step.name);
+  if (onFailure !== 'rollback' || mayStartSlowly(view, [step])) return {};
+  if (others.some(({ action, hasWritten }) => action !== 'keep' || hasWritten)) return {};
+  if (
+    view.tasksOfService(id).some((task) => task.revisionId !== revisionId && task.status.state === 'running')
+  )
+    return {};
+  const site = servicesOf(view, others).find((each) => {
+    const { recent, before } = requests.of(view, each, nowMs);
+    const isNow = nowMs - (recent[0]?.atMs ?? 0) < roundMs && !recent.some((batch) => batch.isBesideOutage);
+    return isNow && hasSuccess(before) && whyBroken(each, { recent, before }, 1) !== undefined;
+  });
+  const text = `all requests to service ${site?.spec.Name} fail since its tasks were replaced`;
+  return site ? { verdict: { state: 'running', text, isBlocked: true, blockedMsMax: roundMs } } : {};
 }
 
 /** True if the service's stack has visitors, and they get answers. Otherwise keeping its old tasks helps nobody. */

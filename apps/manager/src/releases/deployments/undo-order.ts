@@ -12,6 +12,7 @@ import { reachedFrom } from './handover-order.js';
 import { isProven, isUp } from './judge-service.js';
 import { isParked } from './parked-services.js';
 import { failsEveryRequest, servesSomeRequests, type Requests } from './request-outcome.js';
+import { isRouted } from './route-outcome.js';
 
 /** A replica is in a crash loop if it has crashed twice within this time. */
 const crashLoopMs = 120_000;
@@ -82,8 +83,22 @@ export function withUndoOrder(
       return down.has(step) ? !isProven(view, live) : failsEveryRequest({ view, nowMs, requests }, live);
     }),
   );
+  // Such a dependency goes back late, and is unlikely to be the cause.
+  const hasWorkingUser = (dependency: Step): boolean =>
+    changing.some(
+      (user) =>
+        user !== dependency &&
+        !down.has(user) &&
+        !urgent.has(user) &&
+        needs.get(user.name)!.has(dependency.name) &&
+        isRouted(view, view.serviceByName(user.name)!),
+    );
   const goesBeside = (dependent: Step, dependency: Step): boolean =>
-    urgent.has(dependent) && staysUpInUndo(changeOf(dependency).after) && !down.has(dependency);
+    !down.has(dependency) &&
+    ((urgent.has(dependent) && staysUpInUndo(changeOf(dependency).after)) ||
+      ((urgent.has(dependent) || down.has(dependent)) &&
+        !missing.has(dependent) &&
+        hasWorkingUser(dependency)));
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
   // Recreate pruned services early. If one of them fails, the versions that work without it stay.

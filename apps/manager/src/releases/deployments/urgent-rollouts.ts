@@ -3,13 +3,7 @@ import type { ClusterView, Service } from '#libs/model';
 import { crashCause, findRollout } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
-import {
-  failsEveryRequest,
-  keepsData,
-  mayStartSlowly,
-  servesSomeRequests,
-  type RequestInput,
-} from './request-outcome.js';
+import { failsEveryRequest, keepsData, mayStartSlowly, type RequestInput } from './request-outcome.js';
 import { latest } from './request-shares.js';
 import { isRouted, servicesOf } from './route-outcome.js';
 
@@ -21,10 +15,15 @@ export function withUrgency(
   step: Step,
 ): Step {
   const [rollout, [service]] = [findRollout(after, step.rolloutId ?? ''), servicesOf(after, [step])];
-  if (rollout === undefined || service === undefined || !step.hasWritten || step.isJob) return step;
+  if (rollout === undefined || service === undefined || step.isJob) return step;
+  const isDeadEnd = (): boolean =>
+    servicesOf(input.view, [step]).some((each) => fails(input, each)) &&
+    !deployment.content.services.some((each) => each.after.some(({ name }) => name === step.name));
   const isUrgent = input.isUndo
-    ? rollout.stage === 'replacing' && mayStopAtOnce(after, service) && isDown(input, deployment)
-    : rollout.cause === crashCause && isToBlame(after, deployment, step);
+    ? rollout.kind === 'rollback' &&
+      mayStopAtOnce(after, service) &&
+      (isDown(input, deployment) || isDeadEnd())
+    : step.hasWritten && rollout.cause === crashCause && isToBlame(after, deployment, step);
   return isUrgent ? { ...step, urgentRolloutId: rollout.id } : step;
 }
 
@@ -42,7 +41,11 @@ export function withoutNeedlessWaits(
   const isPlain = (each: Step): boolean =>
     !each.keepsSites && servicesOf(view, [each]).some((service) => mayStopAtOnce(view, service));
   const users = steps.filter(
-    (each) => each.state !== 'queued' && isPlain(each) && reachedFrom(each.name, needs).has(step.name),
+    (each) =>
+      each.state !== 'queued' &&
+      servicesOf(view, [each]).some((user) => fails(input, user)) &&
+      isPlain(each) &&
+      reachedFrom(each.name, needs).has(step.name),
   );
   const after = step.after.filter(({ name }) => !users.some((each) => each.name === name));
   const isBackEnd = isPlain(step) && !servicesOf(view, [step]).some((each) => isRouted(view, each));
@@ -58,13 +61,19 @@ const mayStopAtOnce = (view: ClusterView, service: Readonly<Service>): boolean =
   !service.spec.EndpointSpec?.Ports?.length &&
   !keepsData(view, service);
 
+const fails = (input: RequestInput, service: Readonly<Service>): boolean =>
+  failsEveryRequest(input, service) ||
+  latest(input.requests?.of(input.view, service, input.nowMs).recent ?? [], 'stuck', 1) !== undefined;
+
+/** Every way in must be seen to fail, except a database's port. A site without counts, as just after its update, may work. */
 function isDown(input: RequestInput, { content }: Readonly<Deployment>): boolean {
-  const { view, nowMs, requests } = input;
-  const services = content.services.flatMap(({ spec }) => view.serviceByName(spec.Name) ?? []);
-  const fails = (service: Readonly<Service>): boolean =>
-    failsEveryRequest(input, service) ||
-    latest(requests?.of(view, service, nowMs).recent ?? [], 'stuck', 1) !== undefined;
-  return services.some(fails) && services.every((each) => fails(each) || !servesSomeRequests(input, each));
+  const { view } = input;
+  const entrances = content.services
+    .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])
+    .filter(
+      (each) => isRouted(view, each) || (each.spec.EndpointSpec?.Ports?.length && !keepsData(view, each)),
+    );
+  return entrances.length > 0 && entrances.every((each) => fails(input, each));
 }
 
 /** In a new stack, or beside a service that is new or has data to recover, a program may crash only until that is up. */
