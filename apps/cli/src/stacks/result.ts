@@ -183,9 +183,15 @@ const anotherVersion = (stack: string): string =>
 
 export function undoAdvice(
   stack: string,
-  history: readonly Pick<Deployment, 'number' | 'state' | 'restores'>[],
+  history: readonly Pick<Deployment, 'number' | 'state' | 'restores' | 'reason'>[],
 ): string {
   const served = history.findLast(({ state }) => state === 'succeeded')?.number;
+  if (
+    history.some(
+      ({ number, reason }) => number > (served ?? Infinity) && reason?.includes('as before this deployment'),
+    )
+  )
+    return `Deployment ${served} was the last to succeed, but its requests have failed too. ${anotherVersion(stack)}`;
   return history.some(({ state, restores }) => state === 'failed' && restores === served)
     ? `Deployment ${served} was the last to succeed, but an undo to it has failed. ${anotherVersion(stack)}`
     : `To return to the last version that succeeded, run: enxame stack undo ${stack}`;

@@ -302,7 +302,7 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
 function howToAwaitShutdown(view: ClusterView, { name }: Tie): string {
   return (leaseOn(view, name) ?? urgentPromotionOf(view, [name]))
     ? 'Wait for its standby to take over: enxame volume ls'
-    : 'Wait until the node is back';
+    : `Wait until the node is back${hasStandbyOrLease(view, name) ? ', or see whether its standby takes over: enxame volume ls' : ''}`;
 }
 
 const isGone = (view: ClusterView, node: NodeReference): boolean =>

@@ -319,7 +319,9 @@ export function planCancel(view: ClusterView, volume: string): Change[] {
   if (promotion.cause === 'drain')
     throw new EnxameError(
       'conflict',
-      `the standby of volume ${volume} is taking over from a drained node. To end that, run "docker node update --availability active ${promotion.from.hostname}"`,
+      view.nodes.get(promotion.from.id)?.status.stopping
+        ? `the standby of volume ${volume} must take over, because ${promotion.from.hostname} is shutting down`
+        : `the standby of volume ${volume} is taking over from a drained node. To end that, run "docker node update --availability active ${promotion.from.hostname}"`,
     );
   if (promotion.isAutomatic)
     throw new EnxameError(

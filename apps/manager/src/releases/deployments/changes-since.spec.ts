@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { troubleSince } from './changes-since.js';
+import { deploymentFindings } from './deployment-findings.js';
 import { historyOf } from './deployment-table.js';
 import { RecentRequests } from './recent-requests.js';
 import { Stage } from './testing/stage.js';
@@ -138,5 +139,13 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
       kind: 'undo',
       state: 'failed',
     });
+  });
+
+  it('is not the version that the advised undo returns to', () => {
+    troubleAfter('deploy api:1 web:2,site,after=api', 'run 30');
+    stage.visitors = new Visitors(4, () => 'error');
+    troubleAfter('run 10', 'deploy api:1 web:2,site,after=api,replicas=2', 'run 60');
+    const [found] = deploymentFindings(stage.world.view, stage.world.nowMs);
+    expect(found!.commands.join()).to.contain('undo shop --to 1');
   });
 });

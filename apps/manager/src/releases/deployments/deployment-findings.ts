@@ -7,6 +7,7 @@ import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { finishCommand, hasOwnSnapshot, mustFinish } from './data-undo.js';
 import { historyOf, isUndoneJob, latestDeployments, type Deployment } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
+import { failedBefore } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { isSameContent, isSameSpec, servicesOf } from './stack-content.js';
 import { originOf } from './undo-order.js';
@@ -134,9 +135,22 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
     failedContent !== undefined &&
     (originOf(history, number) === originOf(history, failedTarget!) ||
       isSameContent(view, content, failedContent));
-  const other = history.findLast((each) => each.state === 'succeeded' && !isFailedVersion(each));
+  // A release can succeed before it has had a request. A later deployment then finds it failing.
+  const foundDead = history.flatMap(({ reason }, at) =>
+    reason?.includes(failedBefore)
+      ? (history.slice(0, at).findLast(({ state }) => state === 'succeeded') ?? [])
+      : [],
+  );
+  const other = history.findLast(
+    (each) =>
+      each.state === 'succeeded' &&
+      !isFailedVersion(each) &&
+      !foundDead.some(
+        ({ number, content }) => number >= each.number && isSameContent(view, content, each.content),
+      ),
+  );
   if (other === undefined || (isWithData && !hasOwnSnapshot(view, stack, other.number))) return [];
-  const options = `${failedContent ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
+  const options = `${failedContent || foundDead.some(({ number }) => number > other.number) ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
   const hasMigrated = history.some(
     (each) => each.number > other.number && each.steps.some(({ isJob, hasWritten }) => isJob && hasWritten),
   );

@@ -42,6 +42,7 @@ const waitsMs = { short: 3_000, usual: 10_000, long: 45_000 };
 const answerMsMax = 65_000;
 /** How long after a failed request its gateway may report it. */
 const lateMs = 3_000;
+export const failedBefore = 'as before this deployment';
 const unrefuted = ', and no later request shows that it works';
 /** A step's warning about its requests: for errors that are the service's own, and for those that may have another cause. */
 const warningsOf = { own: 'its requests are failing', other: 'its latest requests have failed' };
@@ -130,7 +131,7 @@ function failureOf(
   // The version is not to blame for certain, and the one before it was no better.
   if (worse === undefined)
     return {
-      ...failure(`${what}, as before this deployment`, waitMs, true),
+      ...failure(`${what}, ${failedBefore}`, waitMs, true),
       whyNoUndo: 'the requests had failed before too',
     };
   const isStale = mayBeCured || nowMs - failed.atMs > waitMs;
