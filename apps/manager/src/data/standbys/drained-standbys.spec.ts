@@ -519,4 +519,19 @@ describe('drains and the standby on n2 of a database on n1', () => {
     await cluster.runFor(20_000);
     expect(String(refusal)).to.contain('must first take over');
   });
+
+  it('keeps its lease in a shutdown if only the last changes do not fit', async () => {
+    await start(automatic);
+    const [lease] = leases.rows(view()).all();
+    const { nowMs } = cluster.world;
+    const failure = { atMs: nowMs, error: 'not enough space', isFull: true } as const;
+    cluster.world.commit([standbys.patch(standbys.rows(view()).get(lease!.standbyId)!, { failure })]);
+    expect(isNeeded(view(), lease!, nowMs)).to.equal(false);
+    cluster.world.patchNode('n1' as NodeId, {
+      status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
+    });
+    expect(isNeeded(view(), lease!, nowMs)).to.equal(true);
+    await cluster.runFor(50_000);
+    expect(cluster.home).to.equal('n3');
+  });
 });

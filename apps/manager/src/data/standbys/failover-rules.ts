@@ -189,6 +189,9 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
   const row = standbys.rows(view).get(lease.standbyId);
   // A machine that shuts down waits for its handover to another standby only while it has a lease.
   if (source.node.status.stopping && row && isCutOff(view, row, { group, home: source.node })) return true;
+  // The last changes may not fit beside a copy that could still take over.
+  if (source.node.status.stopping && row?.failure?.isFull && !isDiskFailure(row.failure.error))
+    return takesTasks(witnessOf(view, lease));
   // The former home is turning its volumes into the copy.
   const { handedOver, isDiscarded, failure } = row ?? {};
   if (handedOver && !isDiscarded && !failure) return takesTasks(witnessOf(view, lease));

@@ -39,7 +39,7 @@ export const dueHandovers: ItemKind = {
     const isDue =
       home?.spec.Availability === 'drain' ||
       promotion?.state === 'running' ||
-      (!row.failure?.isFull && isSwitchedOffWithFailover(view, home, row.volumes));
+      isSwitchedOffWithFailover(view, home, row.volumes);
     const ageMs = ageOf(row.copy, promotion?.updatedAtMs ?? 0);
     const hasTimeToFailOver = (group: VolumeGroup): boolean =>
       home !== undefined &&

@@ -393,7 +393,9 @@ function planGroup(
   const active =
     (chosen?.copy
       ? undefined
-      : rows.find((row) => row.id === successorId && !isCutOff(view, row, { group, home }))) ?? chosen;
+      : rows.find(
+          (row) => row.id === successorId && !row.failure?.isFull && !isCutOff(view, row, { group, home }),
+        )) ?? chosen;
   if (active === undefined) {
     const epoch = Math.max(1, ...rows.map((row) => row.epoch));
     // The next node may be as full as the last one, so the failure of a first copy stands until one succeeds.
