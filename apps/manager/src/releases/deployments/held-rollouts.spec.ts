@@ -526,7 +526,7 @@ describe('a release of a site with visitors', () => {
         `api:V,replicas=2,one-by-one web:${web},site,replicas=2,one-by-one,after=api on-failure=rollback`,
         new Visitors(4, (_, api) => (api === '2' ? answer : 'ok')),
       );
-      stage.run(answer === 'error' ? 'run 24' : 'run 34');
+      stage.run(answer === 'error' ? 'run 31' : 'run 41');
       expect([historyOf(stage.world.view, 'shop')[1]!.state, countOf(2)]).to.deep.equal(['failed', 0]);
     });
 
@@ -543,21 +543,6 @@ describe('a release of a site with visitors', () => {
       expect(countOf(2)).to.be.at.least(5);
     });
 
-  for (const [failing, outcome] of [
-    ['2', 'failed'],
-    ['1', 'succeeded'],
-  ])
-    it(`has ${outcome} soon after its back end's last old task has gone, if version ${failing} fails`, () => {
-      let hasBegun = false;
-      release(
-        'api:V,replicas=2,one-by-one web:0,site,after=api on-failure=rollback',
-        new Visitors(4, (_, api) => ((hasBegun ||= api === '2') && api === failing ? 'error' : 'ok')),
-      );
-      while (countOf(1) > 0) stage.run('run 0.5');
-      stage.run(failing === '2' ? 'run 4' : 'run 30');
-      expect(historyOf(stage.world.view, 'shop')[1]!.state).to.equal(outcome);
-    });
-
   it('takes a failing site back at once, although its back end must wait for a working one', () => {
     release('api:V web:V,site,after=api admin:V,site=admin,after=api', new Visitors(4, () => 'ok'));
     finish();
@@ -571,5 +556,32 @@ describe('a release of a site with visitors', () => {
       .at(-1)!
       .steps.flatMap(({ name, after = [] }) => after.map((first) => [first.name, name]));
     expect(waits).to.deep.equal([['shop_web', 'shop_api']]);
+  });
+
+  for (const policy of [
+    'web:1,site,replicas=2,one-by-one',
+    'web:V,site,replicas=2,one-by-one,after=api on-failure=rollback',
+  ])
+    it(`fails soon for a broken back end, also after an earlier failure (${policy})`, () => {
+      const api = 'api:V,replicas=2,one-by-one';
+      release(
+        `${api} web:1,site,replicas=2,one-by-one on-failure=rollback`,
+        new Visitors(4, (_, tag) => (tag > '1' ? 'error' : 'ok')),
+      );
+      stage.run('run 70');
+      stage.run(`deploy ${`${api} ${policy}`.replaceAll('V', '3')}`);
+      stage.run('run 31');
+      expect(historyOf(stage.world.view, 'shop')[3]!.state).to.equal('failed');
+    });
+
+  it('lets a back end warm up for some seconds after its last old task has gone', () => {
+    let warmAtMs = Infinity;
+    release(
+      'api:V,replicas=2,one-by-one web:0,site,after=api on-failure=rollback',
+      new Visitors(4, (_, api) => (api === '2' && stage.world.nowMs < warmAtMs ? 'error' : 'ok')),
+    );
+    while (countOf(1) > 0) stage.run('run 0.5');
+    warmAtMs = stage.world.nowMs + 11_000;
+    expect([finish(), state(), countOf(2)]).to.deep.equal([2, 'succeeded', 2]);
   });
 });

@@ -3,7 +3,7 @@
  * tasks get a trial, because a rollout is often faster than the first report of an error. The step's text and warning
  * are the trial and the hold, so both outlast a leader.
  *
- * A service without a route is only watched for a crash while it has old tasks. The errors of a site in front of it do not show whether its new tasks fail or
+ * A service without a route is only watched for a crash. The errors of a site in front of it do not show whether its new tasks fail or
  * its old ones, as they do when the new version migrates the database at its start. Pure.
  */
 import { isTerminal, isWanted, settingsOf, stackLabel, type ClusterView, type Service } from '#libs/model';
@@ -15,7 +15,6 @@ import {
   countMin,
   hasRecovered,
   hasSuccess,
-  roundMs,
   shares,
   successesIn,
   total,
@@ -28,7 +27,7 @@ import { isRouted, servicesOf } from './route-outcome.js';
 import { servedBefore } from './served-before.js';
 
 /** Visitors see errors for as long as a hold lasts, and more of them once a gateway cannot avoid the new tasks. */
-const holdsMs = { usual: 30_000, exposed: 10_000, recovering: 90_000, down: 3_000 };
+const holdsMs = { usual: 30_000, exposed: 10_000, recovering: 90_000 };
 /**
  * How long a trial waits for enough requests, and how long if some have failed or wait. Only the gateway's timeout of a
  * minute tells a request that hangs from a long poll.
@@ -116,7 +115,6 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
       step,
       sinceMs,
       isOnTrial: step.text.endsWith(trialNote) && isEarly && sitesServe(input, service),
-      ...(ageMs >= rolloutRules(service).monitorMs && !isUndo && brokenSiteVerdict(input, step, service)),
     };
   }
   const evidence = evidenceOf(input, service, ageMs);
@@ -157,30 +155,6 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
   };
 }
 
-/** Once a back end's last old task has gone and nothing else is to change, a site's outage can only be its new version's. */
-function brokenSiteVerdict(
-  input: Input,
-  step: Step,
-  { id, revisionId, spec }: Readonly<Service>,
-): Pick<Hold, 'verdict'> {
-  const { view, nowMs, requests } = input;
-  const { onFailure, steps = [] } = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1) ?? {};
-  const others = steps.filter(({ name }) => name !== step.name);
-  if (onFailure !== 'rollback' || mayStartSlowly(view, [step])) return {};
-  if (others.some(({ action, hasWritten }) => action !== 'keep' || hasWritten)) return {};
-  if (
-    view.tasksOfService(id).some((task) => task.revisionId !== revisionId && task.status.state === 'running')
-  )
-    return {};
-  const site = servicesOf(view, others).find((each) => {
-    const { recent, before } = requests.of(view, each, nowMs);
-    const isNow = nowMs - (recent[0]?.atMs ?? 0) < roundMs && !recent.some((batch) => batch.isBesideOutage);
-    return isNow && hasSuccess(before) && whyBroken(each, { recent, before }, 1) !== undefined;
-  });
-  const text = `all requests to service ${site?.spec.Name} fail since its tasks were replaced`;
-  return site ? { verdict: { state: 'running', text, isBlocked: true, blockedMsMax: roundMs } } : {};
-}
-
 /** True if the service's stack has visitors, and they get answers. Otherwise keeping its old tasks helps nobody. */
 function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service>): boolean {
   const visits = (historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.content.services ?? [])
@@ -199,8 +173,9 @@ function verdictForUndo(view: ClusterView, { id, spec }: Readonly<Service>): Pic
     .flatMap(({ steps }) => steps.filter(({ hasWritten, objectId }) => hasWritten && objectId !== id));
   if (history.at(-1)?.onFailure !== 'rollback' || written.length === 0 || written.some(({ isJob }) => isJob))
     return {};
-  const isSettled = written.every(({ state }) => state === 'done') && !mayStartSlowly(view, written);
-  return { verdict: { ...bothFail, blockedMsMax: isSettled ? holdsMs.down : holdsMs.usual } };
+  const own = written.filter((step) => history.at(-1)!.steps.includes(step));
+  const isSettled = own.every(({ state }) => state === 'done') && !mayStartSlowly(view, own);
+  return { verdict: { ...bothFail, blockedMsMax: isSettled ? holdsMs.exposed : holdsMs.usual } };
 }
 
 /** Canary and blue-green rollouts compare their versions themselves, unless their label has been removed. */

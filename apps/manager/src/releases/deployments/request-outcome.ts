@@ -37,7 +37,7 @@ export interface RequestInput {
 }
 
 /** How long a service gets to recover. One that is unchanged may depend on another that is still starting. */
-const waitsMs = { short: 3_000, usual: 10_000, long: 45_000 };
+const waitsMs = { usual: 10_000, long: 45_000 };
 /** A little longer than the gateway's usual timeout, which turns a request that hangs into an error. */
 const answerMsMax = 65_000;
 /** How long after a failed request its gateway may report it. */
@@ -86,14 +86,13 @@ function failureOf(
   const hasFailedBefore =
     !(isUndo && steps.some(({ hasWritten }) => hasWritten)) && hasUnansweredFailure(history, steps, step);
   const written = steps.filter((each) => each.hasWritten);
-  const mayBeStarting = (): boolean =>
-    history.at(-1)?.onFailure !== 'rollback' || mayStartSlowly(view, written);
+  const mayBeStarting = (): boolean => isUndo || mayStartSlowly(view, written);
   // The new tasks have had the monitor time to warm up, and an undo can end the outage.
   const isOutage = (): boolean =>
     !isUndo &&
     written.length > 0 &&
     !mayBeStarting() &&
-    !hasSuccess(counted.recent.filter(({ atMs }) => atMs > sinceMs - waitsMs.short));
+    !hasSuccess(counted.recent.filter(({ atMs }) => atMs > sinceMs - lateMs));
   const silence = whySilent(service, counted);
   const worse = silence ?? whyBroken(service, counted, failingShare(input));
   // A site that was dead and is left alone must not block the releases of those that work.
@@ -135,8 +134,7 @@ function failureOf(
       whyNoUndo: 'the requests had failed before too',
     };
   const isStale = mayBeCured || nowMs - failed.atMs > waitMs;
-  const isCertain = !isStale && !isInherited && nowMs - failed.atMs < roundMs && isOutage();
-  return failure(what + (isStale ? unrefuted : ''), isCertain ? waitsMs.short : waitMs, mayBeCured);
+  return failure(what + (isStale ? unrefuted : ''), waitMs, mayBeCured);
 }
 
 /** A database may need long to recover, and a new service to start. */
