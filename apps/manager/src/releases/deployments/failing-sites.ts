@@ -51,10 +51,7 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
     // An undo may cure through a dependency that nobody has declared, unless it only takes back what came after the failure.
     const mayBeCause = (name: string): boolean =>
       kind === 'undo' &&
-      (restores < after ||
-        changes.some(
-          (each) => each.name === name && (each.overwrites?.length || each.differences.length === 0),
-        ));
+      (restores < after || changes.some((each) => each.name === name && each.overwrites?.length));
     return steps.some(
       ({ name, hasWritten, isJob }) =>
         hasWritten && (name === Name ? isRerouted : mayBeCause(name) || isJob || needed.has(name)),

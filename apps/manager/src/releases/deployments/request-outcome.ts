@@ -83,13 +83,11 @@ function failureOf(
     ...(isDoubt && { isDoubt }),
   });
   const history = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
-  const hasFailedBefore =
-    !(isUndo && steps.some(({ hasWritten }) => hasWritten)) && hasUnansweredFailure(history, steps, step);
   const written = steps.filter((each) => each.hasWritten);
+  const hasFailedBefore = !(isUndo && written.length > 0) && hasUnansweredFailure(history, steps, step);
   const mayBeStarting = (): boolean => isUndo || mayStartSlowly(view, written);
   // The new tasks have had the monitor time to warm up, and an undo can end the outage.
   const isOutage = (): boolean =>
-    !isUndo &&
     written.length > 0 &&
     !mayBeStarting() &&
     !hasSuccess(counted.recent.filter(({ atMs }) => atMs > sinceMs - lateMs));
