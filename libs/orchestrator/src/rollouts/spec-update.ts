@@ -128,8 +128,9 @@ function patchOf(
   const { id, version: ifVersion } = service;
   const all = fields.rollouts!;
   const { rollouts, rows } = archives ? archiveOldest(view, service, all) : { rollouts: all, rows: [] };
-  // A halted job runs again only with a new revision.
-  const resumed = service.haltedRevisionId && !isJob(service.spec) && { haltedRevisionId: undefined };
+  // A halted job runs again only with a new revision, and the record of a failure starts nothing.
+  const mayResume = !isJob(service.spec) && all.at(-1)!.state !== 'failed';
+  const resumed = service.haltedRevisionId && mayResume && { haltedRevisionId: undefined };
   return {
     changes: [
       { op: 'patch', table: 'services', id, ifVersion, fields: { ...fields, ...resumed, rollouts } },

@@ -36,3 +36,21 @@ describe('an undo to a version that kept crashing after its monitor time', () =>
     ).to.contain('--to 3');
   });
 });
+
+describe('a new service that crashes after its proof, while its deployment still runs', () => {
+  it('stays stopped once it is reported as failed', () => {
+    const stage = new Stage();
+    for (const line of [
+      'deploy web:1,site',
+      'run 20',
+      'deploy front:2,site prune=service:web',
+      'run 7',
+      'crash front',
+      'run 9',
+    ])
+      stage.run(line);
+    expect(stage.run('crash front')).to.include('it is stopped until the next deployment');
+    stage.run('run 4');
+    expect(stage.run('show')).to.include('demo:1 running').and.not.include('demo:2 running');
+  });
+});
