@@ -531,7 +531,13 @@ describe('drains and the standby on n2 of a database on n1', () => {
       status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
     });
     expect(isNeeded(view(), lease!, nowMs)).to.equal(true);
+    let awaited: unknown;
+    cluster.disturb = () => {
+      const first = rowOn('n3');
+      if (first && !first.copy) awaited ??= dueHandovers.build(view(), first.id);
+    };
     await cluster.runFor(50_000);
     expect(cluster.home).to.equal('n3');
+    expect(awaited).to.include({ nodeId: 'n1', isOnlyWay: true });
   });
 });

@@ -34,29 +34,27 @@ export const dueHandovers: ItemKind = {
       return { kind: 'volume-standbys/handover', id, nodeId: promotion.from.id, volumes: promotion.volumes };
     const row = standbys.rows(view).get(id);
     const isBlocked = row && obstacleOf(row)?.endsWith(sparesMainServices) === false;
-    if (!row?.copy || !row.node || row.isDiscarded || isBlocked) return undefined;
+    if (!row?.node || row.isDiscarded || isBlocked) return undefined;
     const home = view.nodes.get(dataNodesOf(view, row.volumes[0]!)[0]?.id ?? '');
+    if (home === undefined || !mayTakeTasks(resolveNode(view, row.node))) return undefined;
+    const item = { kind: 'volume-standbys/handover', id, nodeId: home.id, volumes: row.volumes } as const;
+    // A shutdown goes on with a first copy only if no standby could take over.
+    if (row.copy === undefined)
+      return !row.failure && !row.handedOver && isSwitchedOffWithFailover(view, home, row.volumes)
+        ? { ...item, isOnlyWay: true }
+        : undefined;
     const isDue =
-      home?.spec.Availability === 'drain' ||
+      home.spec.Availability === 'drain' ||
       promotion?.state === 'running' ||
       isSwitchedOffWithFailover(view, home, row.volumes);
     const ageMs = ageOf(row.copy, promotion?.updatedAtMs ?? 0);
     const hasTimeToFailOver = (group: VolumeGroup): boolean =>
-      home !== undefined &&
       confirmedLeaseOf(view, row.volumes, home) !== undefined &&
       (group.maxLossMs ?? 0) >= Math.max(ageMs, stretchedIntervalMs(row, group)) + 2 * failoverMs;
     const isOnlyWay =
       promotion?.state === 'running' &&
       groupsIn(view).some((group) => overlap(group, row) && !hasTimeToFailOver(group));
-    return home && isDue && mayTakeTasks(resolveNode(view, row.node))
-      ? {
-          kind: 'volume-standbys/handover',
-          id,
-          nodeId: home.id,
-          volumes: row.volumes,
-          ...(isOnlyWay && { isOnlyWay }),
-        }
-      : undefined;
+    return isDue ? { ...item, ...(isOnlyWay && { isOnlyWay }) } : undefined;
   },
   onChange({ table, id }, view, rebuild) {
     if (table === standbys.name || table === promotions.name) rebuild(id);

@@ -17,6 +17,7 @@ import {
   latestOf,
   recordedLossOf,
   servicesMounting,
+  standbys,
   usesAnonymousVolumes,
   volumeDataOf,
   type Doubt,
@@ -93,8 +94,9 @@ function* ofUnscheduled(
     ];
   } else if (!labels.schedule.isSetOn(spec)) {
     const { commands, details } = schedule(service, '@daily');
+    const hasStandby = [...standbys.rows(view).all()].some(({ copy }) => copy?.volumes[volume]);
     const found = advice(
-      `Volume ${volume} has no scheduled backup, and its data is on one disk.`,
+      `Volume ${volume} has no scheduled backup, and ${hasStandby ? 'its standby copies deletions and damage too' : 'its data is on one disk'}.`,
       ...(targetOf(view) ? [] : [setTarget]),
       ...commands,
     );
