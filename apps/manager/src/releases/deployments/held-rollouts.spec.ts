@@ -477,6 +477,13 @@ describe('a release of a site with visitors', () => {
     expect([finish(), state()]).to.deep.equal([2, 'succeeded']);
   });
 
+  it('watches its back end just after an outage too', () => {
+    const answer = (): Answer => (++draws > 130 && draws < 160 ? 'error' : 'ok');
+    release('api:V,replicas=2,one-by-one web:9,site', new Visitors(4, answer));
+    stage.run('run 5');
+    expect(countOf(2)).to.equal(1);
+  });
+
   it('is undone soon if only its back end has changed, and fails the requests', () => {
     release(
       'api:V web:0,site on-failure=rollback',

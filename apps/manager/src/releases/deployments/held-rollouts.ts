@@ -160,7 +160,10 @@ function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service
   const visits = (historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.content.services ?? [])
     .flatMap((each) => view.serviceByName(each.spec.Name) ?? [])
     .filter((each) => isRouted(view, each))
-    .flatMap((each) => requests.of(view, each, nowMs).recent)
+    .flatMap((each) => {
+      const { recent } = requests.of(view, each, nowMs);
+      return hasRecovered(recent) ? recent.filter(({ errors }) => errors === 0) : recent;
+    })
     .filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
   return successesIn(visits) >= visitsMin && total(visits, 'errors') < countMin;
 }
