@@ -119,6 +119,35 @@ secrets: {pw: {environment: PW}}`,
     expect(lines()).to.deep.equal([]);
   });
 
+  it('has a plan that warns of unchecked back ends, and of a global service without a node', () => {
+    const stack = stackOf({
+      'compose.yaml': `services:
+  web: {image: a, depends_on: [checked, scaled], deploy: {labels: {enxame.http: "a.test:80"}}}
+  checked: {image: a, depends_on: [api], healthcheck: {test: "true"}}
+  scaled: {image: a}
+  api: {image: a}
+  agent: {image: a, deploy: {mode: global}}`,
+    });
+    const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
+    const plan = planStack(stack, { services: [], tasks: [], networks: [], payloads: [] }, images);
+    const name = `${stack.name}_agent`;
+    const fit = {
+      fits: true,
+      services: [{ name, fits: true, wanted: 0, placed: 0, nodes: [], details: [] }],
+    };
+    const text = () =>
+      planLines({ stack, plan, buildCount: 0, prunes: false, warnings: [], fit }, true).join('\n');
+    expect(text())
+      .to.include(`${name} does not fit`)
+      .and.not.match(/All tasks fit|health check/);
+    for (const each of plan.services)
+      Object.assign(each, {
+        action: 'update',
+        live: { Spec: each.service.key === 'scaled' ? each.spec : structuredClone(each.spec) },
+      });
+    expect(text()).to.include('a version of api that answers with errors');
+  });
+
   it("sends a registry's login only for its images, and only if asked to", () => {
     write({
       'config.json': JSON.stringify({ auths: { 'https://index.docker.io/v1/': { auth: btoa('anna:a:b') } } }),

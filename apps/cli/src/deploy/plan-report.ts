@@ -77,6 +77,12 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
       `${name} does not fit: ${placed} of ${wanted} tasks can be placed${reason ? `: ${reason}` : ''}`,
       ...details.map((line) => `  ${line}`),
     ]);
+  for (const { spec } of changing)
+    if (
+      (spec.Mode?.Global ?? spec.Mode?.GlobalJob) &&
+      fit?.services.some(({ name, wanted }) => name === spec.Name && wanted === 0)
+    )
+      misfits.push(`${spec.Name} does not fit: no active node meets its constraints`);
   return [
     `${stack.name}: ${totals.map((total) => total.join(' ')).join(', ') || 'no services'}`,
     ...services,
@@ -86,9 +92,9 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
       (image) => `  image ${image} could not be checked for a newer version, and stays as it is`,
     ),
     ...(isDetailed || changesAnything(report) ? dataLines(plan.data) : []),
-    ...uncheckedPortLines(changing),
+    ...uncheckedPortLines(report.plan.services),
     ...snapshotAdvice(plan, report.snapshot, changesAnything(report)),
-    ...(isDetailed && fit?.fits ? ['All tasks fit.'] : misfits),
+    ...(isDetailed && fit && misfits.length === 0 ? ['All tasks fit.'] : misfits),
   ];
 }
 

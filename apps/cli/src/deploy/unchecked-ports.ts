@@ -1,28 +1,47 @@
-/** The plan's line about services whose only proof is an open port, because nothing says which protocol they speak. */
+/** The plan's lines about services whose only proof is an open port, because no gateway sees their answers. */
 import type { ServicePlan } from '#libs/compose';
 import { isJob, settingsOf, type ServiceSpec } from '#libs/model';
 
-export function uncheckedPortLines(changing: readonly ServicePlan[]): string[] {
-  const names = changing.flatMap(({ service, spec }) => (hasOnlyPorts(spec) ? service.key : []));
-  if (names.length === 0) return [];
-  // Only the nodes know whether an image has a health check of its own.
+/** Only the nodes know whether an image has a health check of its own, so the lines do not claim that it has none. */
+export function uncheckedPortLines(all: readonly ServicePlan[]): string[] {
+  const unchecked = all.filter(
+    ({ action, needsBuild, spec }) => (action !== 'unchanged' || needsBuild) && isUnchecked(spec),
+  );
+  const namesOf = (plans: readonly ServicePlan[]): string =>
+    plans.map(({ service }) => service.key).join(', ');
+  const published = unchecked.filter(({ spec }) =>
+    spec.EndpointSpec?.Ports?.some(({ Protocol }) => (Protocol || 'tcp') === 'tcp'),
+  );
+  const needed = neededBySites(all);
+  const backEnds = unchecked.filter(
+    ({ service, live, spec, needsBuild }) =>
+      needed.has(service.key) && live && (needsBuild || spec.TaskTemplate !== live.Spec.TaskTemplate),
+  );
   return [
-    `Without a health check, Enxame checks only that the published ports of ${names.join(', ')} are open, not that they answer.`,
-  ];
+    published.length > 0 &&
+      `Without a health check, Enxame checks only that the published ports of ${namesOf(published)} are open, not that they answer.`,
+    backEnds.length > 0 &&
+      `Without a health check, a version of ${namesOf(backEnds)} that answers with errors replaces all its tasks, and the site fails until an undo. To catch that at the first task, add a healthcheck that tests an answer.`,
+  ].filter((line) => line !== false);
 }
 
-function hasOnlyPorts(spec: ServiceSpec): boolean {
-  const { EndpointSpec, Labels = {}, Mode, TaskTemplate } = spec;
-  const [test = 'NONE'] = TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
-  const hasRoute =
+function neededBySites(all: readonly ServicePlan[]): Set<string> {
+  const dependencies = new Map(all.map(({ service }) => [service.key, service.after]));
+  const keys = new Set(all.flatMap(({ service, spec }) => (hasRoute(spec) ? service.key : [])));
+  for (const user of keys) for (const { key } of dependencies.get(user) ?? []) keys.add(key);
+  return keys;
+}
+
+function hasRoute(spec: ServiceSpec): boolean {
+  const { Labels = {} } = spec;
+  return (
     settingsOf(spec).http.sites !== undefined ||
     (!/^false$/i.test(Labels['traefik.enable'] ?? '') &&
-      Object.keys(Labels).some((label) => /^traefik\.http\.routers\./i.test(label)));
-  return (
-    test === 'NONE' &&
-    !hasRoute &&
-    !isJob(spec) &&
-    Mode?.Replicated?.Replicas !== 0 &&
-    (EndpointSpec?.Ports ?? []).some(({ Protocol }) => (Protocol || 'tcp') === 'tcp')
+      Object.keys(Labels).some((label) => /^traefik\.http\.routers\./i.test(label)))
   );
+}
+
+function isUnchecked(spec: ServiceSpec): boolean {
+  const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
+  return test === 'NONE' && !hasRoute(spec) && !isJob(spec) && spec.Mode?.Replicated?.Replicas !== 0;
 }
