@@ -76,7 +76,7 @@ async function planAndDeploy(options: DeployOptions, terminal: Terminal): Promis
   // The first request also logs in, if the context uses ssh.
   await requireDeployments(api);
   const isPlanOnly = options.dryRun || (options.json && !options.yes);
-  const basedOn = isPlanOnly ? 0 : await awaitTurn(api, stack.name, terminal, options.timeout);
+  const basedOn = isPlanOnly ? 0 : await awaitTurn(api, stack.name, terminal, { timeout: options.timeout });
   const client = new StackClient(api, stack);
   const cluster = { ...(await client.read()), ...(await readDataPlaces(api)) };
   await images.lookUp(api, cluster, options.resolveImage);

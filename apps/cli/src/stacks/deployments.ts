@@ -39,12 +39,15 @@ export function nextVersion(api: ApiClient, { stack, number, version }: Deployme
 
 export const deadlineOf = (seconds = Infinity): number => performance.now() + seconds * 1_000;
 
-/** Waits until no deployment of the stack is running. Returns the number of the latest one, or 0. */
+/**
+ * Waits until no deployment of the stack is running. Returns the number of the latest one, or 0. `onFailing` is called
+ * once for a deployment that has a site down.
+ */
 export async function awaitTurn(
   api: ApiClient,
   stack: string,
   terminal: Terminal,
-  timeout?: number,
+  { timeout, onFailing }: { timeout?: number | undefined; onFailing?: (number: number) => Promise<void> },
 ): Promise<number> {
   const untilMs = deadlineOf(timeout);
   for (;;) {
@@ -54,10 +57,22 @@ export async function awaitTurn(
     const { number, author, message } = latest;
     const whose = `deployment ${number} of ${stack} by ${author}${message ? ` (${message})` : ''}`;
     terminal.print(`Waiting for ${whose}. To stop it, run: enxame stack cancel ${stack}`);
+    let react = onFailing;
     while (latest.state === 'running') {
       if (performance.now() >= untilMs)
         throw new UserError(`--timeout expired while ${whose} was still running. Nothing was changed`);
-      latest = await nextVersion(api, latest, untilMs);
+      if (react && (await isFailing(api, latest))) {
+        await react(number);
+        react = undefined;
+      }
+      latest = await nextVersion(api, latest, react ? deadlineOf(1) : untilMs);
     }
   }
+}
+
+async function isFailing(api: ApiClient, { stack, number }: Deployment): Promise<boolean> {
+  const { items } = await retryDuringOutage(() => api.call('listStacks'));
+  return items.some(
+    ({ name, deployment }) => name === stack && deployment?.number === number && deployment.isFailing,
+  );
 }

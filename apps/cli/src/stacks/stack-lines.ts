@@ -201,9 +201,11 @@ export function cancelResult({
       ? `To take them back, run: enxame stack undo ${stack}`
       : `To finish the undo, repeat it. To take them back, undo with --to and a number from "enxame stack history ${stack}"`;
   const kept = steps.filter(staysChanged).map(({ action, name }) => `${action} ${name}`);
-  return kept.length === 0
-    ? 'No service stays changed.'
-    : `These changes stay: ${kept.join(', ')}. ${advice}`;
+  const result =
+    kept.length === 0 ? 'No service stays changed.' : `These changes stay: ${kept.join(', ')}. ${advice}`;
+  return steps.some(({ text }) => text.endsWith('stopped and removed'))
+    ? `What the stopped job has changed stays, and a database may still finish its last statement.\n${result}`
+    : result;
 }
 
 /** A step that was cancelled or has failed says so if its change is gone. */

@@ -2,7 +2,7 @@
 import { ApiError, type ApiClient } from '#libs/api-client';
 import { apiClient } from '../api.js';
 import { Terminal } from '../deploy/terminal.js';
-import { askWhetherToGoOn } from '../machines/prompts.js';
+import { askWhetherToGoOn, offer } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
 import { retryDuringOutage, retryDuringRestart } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
@@ -95,11 +95,34 @@ interface UndoOptions {
   message?: string;
 }
 
+/** The undo would take the deployment back whatever its outcome, so waiting for that only makes the outage longer. */
+async function cancelForUndo(
+  api: ApiClient,
+  { stack, number }: Pick<Deployment, 'stack' | 'number'>,
+  { to, yes }: UndoOptions,
+  terminal: Terminal,
+): Promise<void> {
+  const { items } = await retryDuringOutage(() => api.call('listDeployments', { params: { stack } }));
+  if (!items.some((each) => each.state === 'succeeded' && each.number === (to ?? each.number))) return;
+  if (!yes && !(await offer(`A site is down. Cancel deployment ${number}?`))) return;
+  const params = { stack, number: String(number) };
+  try {
+    await retryDuringOutage(() => api.call('cancelDeployment', { params, body: {} }));
+    terminal.print(`Cancelled deployment ${number}, because a site is down.`);
+  } catch (error) {
+    // It may have ended meanwhile.
+    if ((await api.call('getDeployment', { params })).state === 'running') throw error;
+  }
+}
+
 export async function undo(stack: string, options: UndoOptions): Promise<void> {
   const api = await connect();
   const terminal = new Terminal(process.stdout);
   const params = { stack };
-  if (!options.dryRun) await awaitTurn(api, stack, terminal);
+  if (!options.dryRun)
+    await awaitTurn(api, stack, terminal, {
+      onFailing: (number) => cancelForUndo(api, { stack, number }, options, terminal),
+    });
   const withData = options.withData || undefined;
   const plan = await api.call('planStackUndo', { params, query: { to: options.to, withData } });
   if (plan.hasChanges) terminal.print(...undoPlanLines(plan));

@@ -379,6 +379,8 @@ export interface Deployment {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
+  /** In the list of stacks, while it runs: the latest requests to one of its sites have all failed */
+  isFailing?: boolean;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;
@@ -465,6 +467,8 @@ export interface DeploymentSummary {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
+  /** In the list of stacks, while it runs: the latest requests to one of its sites have all failed */
+  isFailing?: boolean;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
   author: string;

@@ -189,6 +189,12 @@ export class DeploymentSummaryDto {
     description: 'For the latest deployment, if it succeeded: why the stack is not up now',
   })
   trouble?: string;
+  @Field('boolean', {
+    optional,
+    description:
+      'In the list of stacks, while it runs: the latest requests to one of its sites have all failed',
+  })
+  isFailing?: boolean;
   @Field('string', {
     optional,
     description: 'Why it did not succeed. While it is `waiting`: what is failing now',

@@ -22,6 +22,7 @@ import type {
 import { type RequestInput } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { withoutSharingWarnings } from './shared-volumes.js';
+import { isReleaseFailing } from './urgent-rollouts.js';
 
 export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto {
   const { stack, number, kind, state, reason, author, message, commit, restores, causedBy, undoneBy } = row;
@@ -140,7 +141,11 @@ export function presentStacks(input: RequestInput): StackDto[] {
       {
         name: row.stack,
         services: 0,
-        deployment: { ...presentSummary(row), trouble: troubleSince(input, row) },
+        deployment: {
+          ...presentSummary(row),
+          trouble: troubleSince(input, row),
+          ...(isReleaseFailing(input, row) && { isFailing: true }),
+        },
       },
     ]),
   );

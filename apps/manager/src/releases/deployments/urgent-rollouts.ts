@@ -2,6 +2,7 @@
 import type { ClusterView, Service } from '#libs/model';
 import { crashCause, findRollout } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { replicasOf } from './final-verdict.js';
 import { reachedFrom } from './handover-order.js';
 import { failsEveryRequest, keepsData, mayStartSlowly, type RequestInput } from './request-outcome.js';
 import { latest } from './request-shares.js';
@@ -52,6 +53,21 @@ export function withoutNeedlessWaits(
   return after.length < step.after.length && isBackEnd && isDown(input, deployment)
     ? { ...step, after }
     : step;
+}
+
+/** True if a release that still runs has a site that is down. An outage during a job or a restart does not count. */
+export function isReleaseFailing(input: RequestInput, row: Readonly<Deployment>): boolean {
+  const { view } = input;
+  if (row.kind !== 'deploy' || row.state !== 'running' || row.cancel !== undefined) return false;
+  const written = row.steps.filter(({ hasWritten, action }) => hasWritten && action !== 'remove');
+  const isInPlace = (step: Step): boolean =>
+    step.state === 'done' ||
+    (!step.isJob && servicesOf(view, [step]).some((each) => replicasOf(view, each).running > 0));
+  return (
+    written.length > 0 &&
+    written.every(isInPlace) &&
+    servicesOf(view, row.steps).some((each) => fails(input, each))
+  );
 }
 
 /** Nothing shows whether a published port still serves, and replicas with data may need a quorum. */

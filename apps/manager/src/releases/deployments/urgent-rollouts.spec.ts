@@ -1,0 +1,39 @@
+import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
+import { Stage } from './testing/stage.js';
+import { Visitors, type Answer } from './testing/visitors.js';
+import { isReleaseFailing } from './urgent-rollouts.js';
+
+describe('a release that an undo waits for', () => {
+  let stage: Stage;
+  const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
+  function isFailingAfter(services: string, answer: Answer): boolean {
+    stage = new Stage();
+    stage.visitors = new Visitors(4, (_, api) => (api === '2' ? answer : 'ok'));
+    for (const line of [
+      'deploy api:1 web:1,site,start-first,after=api',
+      'run 25',
+      `deploy ${services}`,
+      'run 10',
+    ])
+      stage.run(line);
+    const { view, leaderMs } = stage.world;
+    expect(latest().state).to.equal('running');
+    return isReleaseFailing({ view, nowMs: leaderMs, requests: stage.visitors.requests }, latest());
+  }
+
+  for (const web of [1, 2])
+    for (const answer of ['error', 'none'] as const)
+      it(`can be cancelled and undone at once if its site is down (web:${web}, ${answer})`, () => {
+        expect(isFailingAfter(`api:2 web:${web},site,start-first,after=api`, answer)).to.equal(true);
+        for (const line of ['cancel', 'undo', 'run 6']) stage.run(line);
+        expect(stage.run('show')).to.include('api: demo:1 running').and.not.include('demo:2 running');
+        stage.run('run 60');
+        expect(latest()).to.include({ kind: 'undo', state: 'succeeded', restores: 1 });
+      });
+
+  it('is awaited while its site works, or a job is under way', () => {
+    expect(isFailingAfter('api:2 web:2,site,start-first,after=api', 'ok')).to.equal(false);
+    expect(isFailingAfter('api:2 web:1,site,start-first,after=api migrate:1,job', 'error')).to.equal(false);
+  });
+});
