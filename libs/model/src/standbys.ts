@@ -61,6 +61,8 @@ export interface HandoverItem {
   volumes: string[];
   /** The handover is running, and no failover may be possible after the usual wait, so a machine that is switched off waits longer. */
   isOnlyWay?: true;
+  /** The machine goes off this long after it got this value, so that an older copy can still take over if this one does not get ready. */
+  patienceMs?: number;
 }
 
 /** Adds the standby's warning, if it has one, to a text that advises its promotion. */

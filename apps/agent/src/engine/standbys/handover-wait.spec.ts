@@ -24,4 +24,12 @@ describe('the wait for a handover at shutdown', () => {
         wait.add(1000, { hasLeader: hasLeader(second), isOnlyWay: isOnlyWay(second) });
       expect(second).to.equal(seconds);
     });
+
+  it('ends in time for an older copy to take over, counted from the start of the first copy', () => {
+    const wait = new HandoverWait('poweroff');
+    let second = 0;
+    for (; !wait.isOver; second++)
+      wait.add(1000, { hasLeader: true, isOnlyWay: second >= 40, patienceMs: 170_000 });
+    expect(second).to.equal(210);
+  });
 });

@@ -13,14 +13,25 @@ export class HandoverWait {
   #totalMs = 0;
   #usualMs = 0;
   #leaderlessMs = 0;
+  #patience = { ms: Infinity, endMs: Infinity };
 
   constructor(stop: MachineStop | undefined) {
     this.#isPoweroff = stop === 'poweroff';
   }
 
   /** Without a leader, `isOnlyWay` is what the last one said. */
-  add(ms: number, { hasLeader, isOnlyWay }: Record<'hasLeader' | 'isOnlyWay', boolean>): void {
+  add(
+    ms: number,
+    {
+      hasLeader,
+      isOnlyWay,
+      patienceMs = Infinity,
+    }: { hasLeader: boolean; isOnlyWay: boolean; patienceMs?: number },
+  ): void {
     const isPatient = isOnlyWay && this.#isPoweroff;
+    const limitMs = isPatient ? patienceMs : Infinity;
+    if (limitMs !== this.#patience.ms)
+      this.#patience = { ms: limitMs, endMs: Math.max(waitsMs.usual, this.#totalMs + limitMs) };
     this.#totalMs += ms;
     if (!isPatient || !hasLeader) this.#usualMs += ms;
     this.#leaderlessMs = hasLeader || isPatient ? 0 : this.#leaderlessMs + ms;
@@ -28,7 +39,9 @@ export class HandoverWait {
 
   get isOver(): boolean {
     return (
-      this.#totalMs >= waitsMs.max || this.#usualMs >= waitsMs.usual || this.#leaderlessMs >= leaderWaitMs
+      this.#totalMs >= Math.min(waitsMs.max, this.#patience.endMs) ||
+      this.#usualMs >= waitsMs.usual ||
+      this.#leaderlessMs >= leaderWaitMs
     );
   }
 

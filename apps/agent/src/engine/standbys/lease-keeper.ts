@@ -176,9 +176,11 @@ export class LeaseKeeper {
       if (!this.#isOffered && this.#expected.length === 0) return;
       this.#isLapsing = wait.letsLeasesLapse;
       await sleep(pollMs);
+      const awaited = this.#expected.filter(({ isOnlyWay }) => isOnlyWay);
       wait.add(pollMs, {
         hasLeader: this.#options.cluster.session?.connected === true,
-        isOnlyWay: this.#expected.some(({ isOnlyWay }) => isOnlyWay),
+        isOnlyWay: awaited.length > 0,
+        patienceMs: Math.max(...awaited.map(({ patienceMs = Infinity }) => patienceMs)),
       });
     }
     this.#options.log('warn', 'shutting down without word that the standbys have taken over', {

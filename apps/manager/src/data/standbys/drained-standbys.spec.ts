@@ -539,5 +539,6 @@ describe('drains and the standby on n2 of a database on n1', () => {
     await cluster.runFor(50_000);
     expect(cluster.home).to.equal('n3');
     expect(awaited).to.include({ nodeId: 'n1', isOnlyWay: true });
+    expect(awaited).to.have.property('patienceMs').within(180_000, 240_000);
   });
 });

@@ -1,6 +1,13 @@
 /** Tells a home which handovers its shutdown must wait for. With an automatic failover, its leases say that too. */
 import { isWanted, standbysFeature, type ClusterView, type HandoverItem, type Node } from '#libs/model';
-import { dataNodesOf, promotions, resolveNode, standbys, type Promotion } from '#libs/orchestrator';
+import {
+  dataNodesOf,
+  promotions,
+  resolveNode,
+  standbys,
+  type Promotion,
+  type Standby,
+} from '#libs/orchestrator';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 import { ageOf } from './copy-ages.js';
 import { confirmedLeaseOf, failoverMs } from './failover-rules.js';
@@ -23,6 +30,20 @@ function isArriving(view: ClusterView, promotion: Readonly<Promotion>): boolean 
 const mayTakeTasks = (node: Readonly<Node> | undefined): boolean =>
   node?.spec.Availability === 'active' && node.status.state !== 'down' && node.status.stopping === undefined;
 
+function patienceFor(
+  view: ClusterView,
+  first: Readonly<Standby>,
+  home: Readonly<Node>,
+): Pick<HandoverItem, 'patienceMs'> {
+  const { copy } =
+    standbys.rows(view).get(confirmedLeaseOf(view, first.volumes, home)?.standbyId ?? '') ?? {};
+  const { maxLossMs = 0 } = groupsIn(view).find((group) => overlap(group, first)) ?? {};
+  const leftMs = copy
+    ? maxLossMs - ageOf(copy, Math.max(first.updatedAtMs, home.updatedAtMs)) - failoverMs
+    : 0;
+  return leftMs > 0 ? { patienceMs: leftMs } : {};
+}
+
 export const dueHandovers: ItemKind = {
   kind: 'volume-standbys/handover',
   ids: (view) => [
@@ -38,15 +59,15 @@ export const dueHandovers: ItemKind = {
     const home = view.nodes.get(dataNodesOf(view, row.volumes[0]!)[0]?.id ?? '');
     if (home === undefined || !mayTakeTasks(resolveNode(view, row.node))) return undefined;
     const item = { kind: 'volume-standbys/handover', id, nodeId: home.id, volumes: row.volumes } as const;
-    // A shutdown goes on with a first copy only if no standby could take over.
-    if (row.copy === undefined)
-      return !row.failure && !row.handedOver && isSwitchedOffWithFailover(view, home, row.volumes)
-        ? { ...item, isOnlyWay: true }
-        : undefined;
     const isDue =
       home.spec.Availability === 'drain' ||
       promotion?.state === 'running' ||
       isSwitchedOffWithFailover(view, home, row.volumes);
+    // A shutdown goes on with a first copy only if no standby can take the last changes.
+    if (row.copy === undefined)
+      return isDue && home.status.stopping === 'poweroff' && !row.failure?.isFull && !row.handedOver
+        ? { ...item, isOnlyWay: true, ...patienceFor(view, row, home) }
+        : undefined;
     const ageMs = ageOf(row.copy, promotion?.updatedAtMs ?? 0);
     const hasTimeToFailOver = (group: VolumeGroup): boolean =>
       confirmedLeaseOf(view, row.volumes, home) !== undefined &&
