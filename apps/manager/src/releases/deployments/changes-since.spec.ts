@@ -40,6 +40,13 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
       expect(troubleAfter('run 90')).to.equal(undefined);
     });
 
+  it('is reported at every moment while its errors come in runs', () => {
+    let count = 0;
+    stage.visitors = new Visitors(2, () => (count++ % 30 < 18 ? 'error' : 'ok'));
+    stage.run('run 30');
+    for (let looks = 0; looks < 30; looks++) expect(troubleAfter('run 0.5')).to.contain('fails its requests');
+  });
+
   it('is reported once it has been removed', () => {
     expect(troubleAfter('remove web', 'run 5')).to.equal('service shop_web has been removed');
   });

@@ -6,7 +6,16 @@ import { isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
 import { keepsCrashing } from './live-site.js';
 import type { RequestInput } from './request-outcome.js';
-import { countMin, hasRecovered, hasSuccess, latest, roundMs, shares, total } from './request-shares.js';
+import {
+  comesAndGoes,
+  countMin,
+  hasRecovered,
+  hasSuccess,
+  roundMs,
+  shares,
+  total,
+  whyBroken,
+} from './request-shares.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
 const hangMs = 5_000;
@@ -68,7 +77,9 @@ function requestTrouble(
     ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
   );
   const isExcused = wasWarned && (hasSuccess(later) || total(later, 'faults') === 0);
-  const isSeen = latest(later, 'errors', shares.failure) !== undefined && !hasRecovered(later);
+  const isSeen =
+    comesAndGoes(later) ||
+    (whyBroken(service, { recent: later, before: [] }, shares.failure) !== undefined && !hasRecovered(later));
   if ((isSeen && !isExcused) || isStillFailing(view, service)) return 'fails its requests';
   const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
   const unanswered = later.filter(({ atMs }) => atMs > answeredAtMs);

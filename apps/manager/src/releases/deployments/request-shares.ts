@@ -78,6 +78,19 @@ export function hasRecovered(batches: readonly Batch[]): boolean {
   return succeedsAfter(since, batches[last]!) && luck ** successesIn(since) <= luckMax;
 }
 
+/** True for frequent errors that have returned after as many successes as have now followed them. */
+export function comesAndGoes(batches: readonly Batch[]): boolean {
+  const [last, first] = [
+    batches.findIndex(({ errors }) => errors > 0),
+    batches.findLastIndex(({ errors }) => errors > 0),
+  ];
+  const during = batches.slice(last, first + 1);
+  return (
+    total(during, 'errors') >= shares.failure * total(during, 'requests') &&
+    successesIn(during) >= Math.max(countMin, successesIn(batches.slice(0, last)))
+  );
+}
+
 const succeedsAfter = (batches: readonly Batch[], failed: Batch): boolean =>
   hasSuccess(batches.filter(({ atMs }) => atMs - failed.atMs >= roundMs));
 
