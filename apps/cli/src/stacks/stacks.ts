@@ -99,9 +99,11 @@ interface UndoOptions {
 async function cancelForUndo(
   api: ApiClient,
   { stack, number }: Pick<Deployment, 'stack' | 'number'>,
-  { to, yes }: UndoOptions,
+  { to, withData, yes }: UndoOptions,
   terminal: Terminal,
 ): Promise<void> {
+  // The undo cannot be planned yet, and one with data has many reasons to be refused.
+  if (withData) return;
   const { items } = await retryDuringOutage(() => api.call('listDeployments', { params: { stack } }));
   if (!items.some((each) => each.state === 'succeeded' && each.number === (to ?? each.number))) return;
   if (!yes && !(await offer(`A site is down. Cancel deployment ${number}?`))) return;

@@ -379,7 +379,7 @@ export interface Deployment {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
-  /** In the list of stacks, while it runs: the latest requests to one of its sites have all failed */
+  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job */
   isFailing?: boolean;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
@@ -467,7 +467,7 @@ export interface DeploymentSummary {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
-  /** In the list of stacks, while it runs: the latest requests to one of its sites have all failed */
+  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job */
   isFailing?: boolean;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;

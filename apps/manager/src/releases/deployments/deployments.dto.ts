@@ -191,8 +191,7 @@ export class DeploymentSummaryDto {
   trouble?: string;
   @Field('boolean', {
     optional,
-    description:
-      'In the list of stacks, while it runs: the latest requests to one of its sites have all failed',
+    description: 'In the list of stacks, while it runs: it has taken a working site down, and has run no job',
   })
   isFailing?: boolean;
   @Field('string', {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { historyOf } from './deployment-table.js';
+import { historyOf, isRolloutUrgent } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 import { isReleaseFailing } from './urgent-rollouts.js';
@@ -7,9 +7,12 @@ import { isReleaseFailing } from './urgent-rollouts.js';
 describe('a release that an undo waits for', () => {
   let stage: Stage;
   const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
-  function isFailingAfter(services: string, answer: Answer): boolean {
+  function isFailingAfter(services: string, answer: Answer, earlier: Answer = 'ok'): boolean {
     stage = new Stage();
-    stage.visitors = new Visitors(4, (_, api) => (api === '2' ? answer : 'ok'));
+    const breaksAtMs = stage.world.nowMs + 20_000;
+    stage.visitors = new Visitors(4, (_, api) =>
+      api === '2' ? answer : stage.world.nowMs > breaksAtMs ? earlier : 'ok',
+    );
     for (const line of [
       'deploy api:1 web:1,site,start-first,after=api',
       'run 25',
@@ -32,8 +35,31 @@ describe('a release that an undo waits for', () => {
         expect(latest()).to.include({ kind: 'undo', state: 'succeeded', restores: 1 });
       });
 
+  it('is awaited after a migration, or if the site had failed before', () => {
+    const services = 'api:2 web:2,site,start-first,after=api';
+    expect(isFailingAfter(`${services} migrate:done,job`, 'error')).to.equal(false);
+    expect(isFailingAfter(services, 'error', 'error')).to.equal(false);
+  });
+
   it('is awaited while its site works, or a job is under way', () => {
     expect(isFailingAfter('api:2 web:2,site,start-first,after=api', 'ok')).to.equal(false);
     expect(isFailingAfter('api:2 web:1,site,start-first,after=api migrate:1,job', 'error')).to.equal(false);
   });
+});
+
+describe('an undo while the only site is down', () => {
+  for (const isShared of [false, true])
+    it(`${isShared ? 'keeps the pace of' : 'hurries'} a back end that ${isShared ? 'another' : 'no other'} stack can call`, () => {
+      const stage = new Stage();
+      for (const tag of [1, 2]) {
+        stage.run(`deploy api:${tag},replicas=3,in-turn,network=back web:0,site network=back`);
+        stage.run('run 40');
+      }
+      const { TaskTemplate } = stage.world.view.serviceByName('shop_api')!.spec;
+      if (isShared) stage.world.createService({ Name: 'caller', TaskTemplate });
+      stage.visitors = new Visitors(4, () => 'error');
+      for (const line of ['run 5', 'undo', 'run 1']) stage.run(line);
+      const { view } = stage.world;
+      expect(isRolloutUrgent(view, view.serviceByName('shop_api')!)).to.equal(!isShared);
+    });
 });

@@ -1,11 +1,10 @@
 /** Finds the rollouts in which the usual caution only makes an outage longer. Pure. */
-import type { ClusterView, Service } from '#libs/model';
+import { stackLabel, type ClusterView, type NetworkId, type Service } from '#libs/model';
 import { crashCause, findRollout } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { replicasOf } from './final-verdict.js';
 import { reachedFrom } from './handover-order.js';
 import { failsEveryRequest, keepsData, mayStartSlowly, type RequestInput } from './request-outcome.js';
-import { latest } from './request-shares.js';
+import { hasRecovered, hasSuccess, latest } from './request-shares.js';
 import { isRouted, servicesOf } from './route-outcome.js';
 
 /** For a step that has just begun a rollout. `input` has the view from before that. */
@@ -55,26 +54,51 @@ export function withoutNeedlessWaits(
     : step;
 }
 
-/** True if a release that still runs has a site that is down. An outage during a job or a restart does not count. */
+/**
+ * True if a release that still runs has taken a working site down. An outage during a restart does not count. After a
+ * job, or if the site had failed before, the release may be the only cure.
+ */
 export function isReleaseFailing(input: RequestInput, row: Readonly<Deployment>): boolean {
-  const { view } = input;
+  const { view, nowMs, requests } = input;
   if (row.kind !== 'deploy' || row.state !== 'running' || row.cancel !== undefined) return false;
-  const written = row.steps.filter(({ hasWritten, action }) => hasWritten && action !== 'remove');
-  const isInPlace = (step: Step): boolean =>
-    step.state === 'done' ||
-    (!step.isJob && servicesOf(view, [step]).some((each) => replicasOf(view, each).running > 0));
+  const history = historyOf(view, row.stack);
+  const unreleased = history.slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1);
+  if (unreleased.some(({ steps }) => steps.some(({ isJob, hasWritten }) => isJob && hasWritten)))
+    return false;
+  const written = servicesOf(
+    view,
+    row.steps.filter(({ hasWritten }) => hasWritten),
+  );
+  const hasWorked = (site: Readonly<Service>): boolean => {
+    const { before = [] } = requests?.of(view, site, nowMs) ?? {};
+    return hasSuccess(before.slice(0, 1)) && hasRecovered(before);
+  };
+  const isLive = ({ id, revisionId }: Readonly<Service>): boolean =>
+    view.tasksOfService(id).some((task) => task.revisionId === revisionId && task.status.state === 'running');
   return (
     written.length > 0 &&
-    written.every(isInPlace) &&
-    servicesOf(view, row.steps).some((each) => fails(input, each))
+    written.every(isLive) &&
+    servicesOf(view, row.steps).some((each) => fails(input, each) && hasWorked(each))
   );
 }
 
-/** Nothing shows whether a published port still serves, and replicas with data may need a quorum. */
+/** True for a service with a published port, and for a back end that services of other stacks can call. */
+function hasUnseenClients(view: ClusterView, service: Readonly<Service>): boolean {
+  const { EndpointSpec, TaskTemplate, Labels } = service.spec;
+  const isShared = ({ Target = '' }): boolean =>
+    view
+      .servicesOfNetwork(Target as NetworkId)
+      .some(({ spec }) => spec.Labels?.[stackLabel] !== Labels?.[stackLabel]);
+  return Boolean(
+    EndpointSpec?.Ports?.length || (!isRouted(view, service) && TaskTemplate.Networks?.some(isShared)),
+  );
+}
+
+/** Nothing shows whether unseen clients are still served, and replicas with data may need a quorum. */
 const mayStopAtOnce = (view: ClusterView, service: Readonly<Service>): boolean =>
   (service.spec.RollbackConfig === undefined ||
     (service.spec.RollbackConfig.Order === 'start-first' && !service.spec.RollbackConfig.Delay)) &&
-  !service.spec.EndpointSpec?.Ports?.length &&
+  !hasUnseenClients(view, service) &&
   !keepsData(view, service);
 
 const fails = (input: RequestInput, service: Readonly<Service>): boolean =>
@@ -86,9 +110,7 @@ function isDown(input: RequestInput, { content }: Readonly<Deployment>): boolean
   const { view } = input;
   const entrances = content.services
     .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])
-    .filter(
-      (each) => isRouted(view, each) || (each.spec.EndpointSpec?.Ports?.length && !keepsData(view, each)),
-    );
+    .filter((each) => isRouted(view, each) || (hasUnseenClients(view, each) && !keepsData(view, each)));
   return entrances.length > 0 && entrances.every((each) => fails(input, each));
 }
 
