@@ -549,4 +549,29 @@ volumes: {data: }
     }
     expect([...answers]).to.deep.equal(['web\n', 'api\n']);
   });
+
+  it('keeps connections from a back end that answers with errors while it warms up', async () => {
+    const file = (version: number): string => `name: warm
+services:
+  caller:
+    image: ${busyboxImage}
+    command: [sh, -c, "while :; do wget -qO- http://api/ >> /answers || echo failed >> /answers; sleep 0.1; done"]${quickly}
+  api:
+    image: ${busyboxImage}
+    command:
+      - sh
+      - -c
+      - |
+        mkdir -p /w/cgi-bin; cd /w
+        printf '#!/bin/sh\\nprintf "HTTP/1.0 500 Cold\\r\\n\\r\\n"' > cgi-bin/index.cgi; chmod +x cgi-bin/index.cgi
+        (sleep ${3 * (version - 1)}; echo ${version} > next; mv next index.html) & exec httpd -f${quickly}
+      replicas: 2`;
+    const project = projectOf({ 'compose.yaml': file(1) });
+    await project.deploy('--yes');
+    await inside('warm_caller', 'until tail -n 1 /answers | grep -q 1; do sleep 0.1; done; : > /answers');
+    project.write({ 'compose.yaml': file(2) });
+    await project.deploy('--yes');
+    expect((await inside('warm_caller', 'sort -u /answers')).split('\n')).to.deep.equal(['1', '2']);
+    await cluster.docker(['stack', 'rm', 'warm']);
+  });
 });

@@ -60,7 +60,7 @@ export interface AwaitedPorts {
   otherPorts: number[];
   /** All entry ports. A leader of 0.8.0 sends only the routed ones. */
   requiredPorts: number[];
-  /** For a task that has `failsAfterMs`: the protocols of its routes, as for `NodeHealth.speaks`. */
+  /** As for `NodeHealth.speaks`: the protocols of its routes if the task has `failsAfterMs`, or the checks of a back end. */
   greetings: string[];
   /**
    * For a task of an update: it fails after this time if a required port is closed, or it has entry ports and all

@@ -158,4 +158,24 @@ describe('a greeting', () => {
     server.close().closeAllConnections();
     expect([spokenBy(container), hosts[0]]).to.deep.equal([[`http:${port}`], 'a.test']);
   });
+
+  for (const [status, ready, works] of [
+    [200, true, true],
+    [404, true, true],
+    [500, false, false],
+    [503, false, true],
+    [0, null, null],
+  ] as const)
+    it(`checks a back end that answers ${status || 'nothing'}`, async () => {
+      const server = httpServer((_, response) => status && response.writeHead(status).end());
+      const to = {
+        host: '127.0.0.1',
+        port: await listening(server),
+        waitMs: status ? 5_000 : 50,
+        signal: AbortSignal.timeout(20_000),
+      };
+      const answers = [await speaks('ready', to), await speaks('works', to)];
+      server.close();
+      expect(answers).to.deep.equal([ready, works]);
+    });
 });

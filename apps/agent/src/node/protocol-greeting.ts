@@ -57,7 +57,7 @@ export function spokenBy({ config }: ContainerState): string[] {
  * gateway connects to tasks.
  */
 export async function greet(
-  { config }: ContainerState,
+  { config, health }: ContainerState,
   listeners: readonly ListeningPort[],
   greetings: readonly string[],
   source: string,
@@ -67,7 +67,10 @@ export async function greet(
   greeted.set(config, known);
   const answers: NonNullable<NodeHealth['speaks']> = {};
   const ask = async (greeting: string): Promise<void> => {
-    const [, protocol, port, site] = /^(http|h2c|https):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
+    const [, protocol, port, site] =
+      /^(http|h2c|https|ready|works):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
+    // These stand in for a health check, and the image may have one that the leader does not know of.
+    if ((protocol === 'ready' || protocol === 'works') && health.status !== 'none') return;
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
     const host = listener?.address ?? (mode === 'host' ? '127.0.0.1' : interfaces[0]?.address);
     if (listener === undefined || host === undefined || host === onlyIpv6) return;
@@ -96,7 +99,7 @@ export async function greet(
   return answers;
 }
 
-type Protocol = 'http' | 'h2c' | 'https';
+type Protocol = 'http' | 'h2c' | 'https' | 'ready' | 'works';
 /** `waitMs` limits each connection, `requestMs` the one with a `GET` request, and `signal` all of them. */
 type Address = TcpNetConnectOpts & {
   waitMs: number;
@@ -108,6 +111,10 @@ type Address = TcpNetConnectOpts & {
 
 export async function speaks(protocol: Protocol, to: Address, site = 'localhost'): Promise<Answer> {
   if (protocol === 'http') return speaksHttp(to, site);
+  if (protocol === 'ready' || protocol === 'works') {
+    const status = await rootStatus(to, site);
+    return typeof status === 'number' ? status < 500 || (protocol === 'works' && status === 503) : status;
+  }
   // These greetings are the gateway's own, so a server that refuses one does the same to the gateway.
   const ask = protocol === 'h2c' ? greetH2c : greetTls;
   const first = await ask(to);
@@ -117,6 +124,17 @@ export async function speaks(protocol: Protocol, to: Address, site = 'localhost'
   if (http === null) return null;
   const again = await ask(to);
   return again === 'silent' && !http ? null : again && again === 'accepts';
+}
+
+/** As at a gateway, anything but an HTTP answer counts as 502. */
+async function rootStatus(to: Address, host: string): Promise<number | null | undefined> {
+  const answer = await exchange(
+    { ...to, waitMs: to.requestMs ?? to.waitMs },
+    `GET / HTTP/1.1\r\nHost: ${host}:${to.port}\r\nUser-Agent: enxame\r\nConnection: close\r\n\r\n`,
+    (text) => text.includes('\r\n\r\n'),
+  );
+  if (typeof answer !== 'object') return answer && null;
+  return Number(/^HTTP\/1\.. (\d{3})/.exec(answer.text)?.[1] ?? 502);
 }
 
 /** False only if the port refuses plain HTTP and is seen to speak something else. */

@@ -164,4 +164,28 @@ describe("the wait for a new task's ports", () => {
       true,
     );
   });
+
+  const checks: [what: string, answers: Record<string, boolean | null>, seconds: number, verdict: string][] =
+    [
+      ['answers', { 'ready:80': true, 'works:80': true }, 0, 'ready'],
+      ['answers 500', { 'ready:80': false, 'works:80': false }, 60, 'failed'],
+      ['answers 503', { 'ready:80': false, 'works:80': true }, 60, 'ready'],
+      ['hangs', { 'ready:80': null, 'works:80': null }, 300, 'failed'],
+      ['hangs, but must arrive', { 'ready:80': null }, 60, 'ready'],
+    ];
+  for (const [what, answers, seconds, verdict] of checks)
+    it(`ends as ${verdict} after ${seconds} s for a back end that ${what}`, async () => {
+      const wait = new PortWait({
+        entryPorts: [],
+        otherPorts: [80],
+        requiredPorts: [],
+        greetings: Object.keys(answers),
+        failsAfterMs: 900_000,
+      });
+      const at = async (second: number) =>
+        (await wait.look([{ port: 80, isLoopback: false }], false, second * 1000, async () => answers)).is;
+      let second = 0;
+      while ((await at(second)) === 'waiting') second++;
+      expect([second, await at(second)]).to.deep.equal([seconds, verdict]);
+    });
 });

@@ -19,6 +19,10 @@ export const portWaitMsMax = {
   others: 15_000,
 };
 
+/** How long a back end may fail `GET /`. With `ready` it then runs anyway, because a replica that is not elected may answer 503. */
+const checkMsMax = { ready: 60_000, works: 60_000, silent: 300_000 };
+const isCheck = (greeting: string): boolean => /^(ready|works):/.test(greeting);
+
 /** A program may log each greeting in the wrong protocol. */
 const greetingPauseMs = 1_000;
 const askAgainMs = 5_000;
@@ -33,6 +37,7 @@ export class PortWait {
   /** When the task was first seen with all entry ports open, and at least one port. */
   #listensSinceMs: number | undefined;
   #askedAtMs = 0;
+  #failsCheckSinceMs: number | undefined;
 
   constructor(ports: AwaitedPorts) {
     this.#ports = ports;
@@ -62,8 +67,11 @@ export class PortWait {
       const verdict = this.judge(reachablePorts(listeners), waitedMs);
       if (verdict.is !== 'ready') return verdict;
     }
-    const refused = Object.entries(await greet(this.#ports.greetings)).find(([, isSpoken]) => !isSpoken);
+    const answers = await greet(this.#ports.greetings);
+    const refusals = Object.entries(answers).filter(([, isSpoken]) => !isSpoken);
+    const refused = refusals.find(([key]) => !key.startsWith('ready:')) ?? refusals[0];
     if (refused === undefined) return { is: 'ready' };
+    if (isCheck(refused[0])) return this.#judgeCheck(...refused, waitedMs);
     const [protocol, port] = refused[0].split(':');
     return waitedMs < this.#ports.failsAfterMs
       ? {
@@ -75,6 +83,23 @@ export class PortWait {
           is: 'failed',
           error: `the program does not speak ${protocol} on port ${port}. Correct the route's protocol`,
         };
+  }
+
+  #judgeCheck(key: string, answer: boolean | null, waitedMs: number): PortVerdict {
+    const [kind, port] = key.split(':');
+    const limitMs = checkMsMax[kind === 'ready' ? kind : answer === null ? 'silent' : 'works'];
+    this.#failsCheckSinceMs ??= waitedMs;
+    if (waitedMs - this.#failsCheckSinceMs < limitMs)
+      return {
+        is: 'waiting',
+        message: `${waitingForPorts} port ${port} and answer GET / without an error`,
+        pauseMs: greetingPauseMs,
+      };
+    if (kind === 'ready') return { is: 'ready' };
+    return {
+      is: 'failed',
+      error: `GET / on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. If the program needs longer or does that on purpose, give it a health check`,
+    };
   }
 
   /**

@@ -21,7 +21,7 @@ export function uncheckedPortLines(all: readonly ServicePlan[]): string[] {
     published.length > 0 &&
       `Without a health check, Enxame checks only that the published ports of ${namesOf(published)} are open, not that they answer.`,
     backEnds.length > 0 &&
-      `Without a health check, a version of ${namesOf(backEnds)} that answers with errors replaces all its tasks, and the site fails until an undo. To catch that at the first task, add a healthcheck that tests an answer.`,
+      `Without a health check, a version of ${namesOf(backEnds)} that answers with errors may replace all its tasks, and the site then fails until an undo. To catch that at the first task, add a healthcheck that tests an answer.`,
   ].filter((line) => line !== false);
 }
 

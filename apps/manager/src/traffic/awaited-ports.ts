@@ -35,6 +35,8 @@ export interface PortAdviserOptions {
   listenersOf(task: Readonly<Task>): Promise<readonly ListeningPort[] | undefined>;
   /** What the version served that the service's rollout replaces, if that is known. */
   oldVersionOf(service: Readonly<Service>): Model | undefined;
+  /** The greetings that a deployment adds. */
+  greetingsFor?(task: Readonly<Task>): Promise<string[]>;
 }
 
 export class PortAdviser {
@@ -51,6 +53,19 @@ export class PortAdviser {
     const task = view.tasks.get(query.taskId);
     const service = task?.nodeId === nodeId ? view.services.get(task.serviceId) : undefined;
     if (task === undefined || service === undefined) return none;
+    const [ports, more = []] = await Promise.all([
+      this.#portsOf(view, service, task, query),
+      this.#options.greetingsFor?.(task),
+    ]);
+    return { ...ports, greetings: [...ports.greetings, ...more] };
+  }
+
+  async #portsOf(
+    view: ClusterView,
+    service: Readonly<Service>,
+    task: Readonly<Task>,
+    query: { exposedPort: number },
+  ): Promise<AwaitedPorts> {
     // A task of an earlier version, as beside a canary, must not wait for the ports of the new one.
     const isEarlier =
       task.cause !== 'update' &&

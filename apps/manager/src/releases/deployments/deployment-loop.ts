@@ -9,9 +9,12 @@ import {
   logToken,
   trafficToken,
 } from '../../api/edge/providers.js';
+import { EngineClient } from '../../api/engine/engine-client.js';
 import type { TrafficFeed } from '../../inspection/stats/traffic-feed.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
+import { askPorts } from '../../traffic/gateway/route-listeners.js';
+import { BackEndChecks } from './back-end-checks.js';
 import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
 import { failingSites, planFailingSites } from './failing-sites.js';
 import { detachSnapshots, isAbandoned } from './history.js';
@@ -38,6 +41,7 @@ export class DeploymentLoop extends LeaderLoop {
   #suspects = new Set<ServiceId>();
   #sweptAtMs = 0;
   #clockSteps = 0;
+  readonly #backEnds = new BackEndChecks((task, greetings) => askPorts(this.client, task, greetings));
 
   get requests(): Requests {
     return this.#requests;
@@ -48,6 +52,7 @@ export class DeploymentLoop extends LeaderLoop {
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(trafficToken) private readonly traffic: TrafficFeed,
+    @Inject(EngineClient) private readonly client: EngineClient,
     @Inject(logToken) log: Log,
   ) {
     super({
@@ -113,7 +118,13 @@ export class DeploymentLoop extends LeaderLoop {
     const deployment = deployments.rows(view).get(id);
     if (deployment === undefined || !isOpen(deployment)) return;
     this.#followClock();
-    const input = { view, nowMs: this.clock.nowMs(), newId: this.newId, requests: this.#requests };
+    const input = {
+      view,
+      nowMs: this.clock.nowMs(),
+      newId: this.newId,
+      requests: this.#requests,
+      backEnds: this.#backEnds,
+    };
     const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
     try {
       if (changes.length > 0) await this.store.propose(changes);

@@ -3,11 +3,12 @@
  * tasks get a trial, because a rollout is often faster than the first report of an error. The step's text and warning
  * are the trial and the hold, so both outlast a leader.
  *
- * A service without a route is only watched for a crash. The errors of a site in front of it do not show whether its new tasks fail or
+ * A service without a route is only watched for a crash, and by `BackEndChecks`. The errors of a site in front of it do not show whether its new tasks fail or
  * its old ones, as they do when the new version migrates the database at its start. Pure.
  */
 import { isTerminal, isWanted, settingsOf, stackLabel, type ClusterView, type Service } from '#libs/model';
 import { latestRollout, rolloutRules } from '#libs/orchestrator';
+import type { BackEndChecks } from './back-end-checks.js';
 import { historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
 import { failingShare, mayStartSlowly, type RequestInput, type Requests } from './request-outcome.js';
@@ -94,7 +95,11 @@ export function withTrial(input: RequestInput, after: ClusterView, step: Step): 
     : step;
 }
 
-export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
+export function holdOf(
+  given: RequestInput & { backEnds?: Pick<BackEndChecks, 'judge'> },
+  step: Step,
+  seenMs?: number,
+): Hold {
   const { view, nowMs, requests, isUndo } = given;
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   if (service === undefined || requests === undefined) return { step };
@@ -109,12 +114,25 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
   const [input, tasks] = [{ ...given, requests }, tasksOf(view, service)];
   const sinceMs = tasks.current === 0 && tasks.starting > 0 ? undefined : (seenMs ?? nowMs);
   const ageMs = nowMs - (sinceMs ?? nowMs);
-  if (!wasHeld && !isRouted(view, service)) {
+  const held = wasHeld ? step : { ...step, warnings: [...warnings, holdWarning] };
+  const check = given.backEnds?.judge(view, service, nowMs);
+  if (check === 'fails') {
+    const text = 'GET / fails on its new tasks, and not on the old ones';
+    return {
+      step: held,
+      sinceMs,
+      verdict: { state: 'running', text, isBlocked: true, blockedMsMax: holdsMs.exposed },
+    };
+  }
+  if ((!wasHeld || check !== undefined) && !isRouted(view, service)) {
     const isEarly = tasks.older > 0 && ageMs < rolloutRules(service).monitorMs;
     return {
-      step,
+      step: released,
       sinceMs,
-      isOnTrial: step.text.endsWith(trialNote) && isEarly && sitesServe(input, service),
+      isOnTrial:
+        (wasHeld || step.text.endsWith(trialNote)) &&
+        isEarly &&
+        (check === 'passes' || sitesServe(input, service)),
     };
   }
   const evidence = evidenceOf(input, service, ageMs);
@@ -144,7 +162,7 @@ export function holdOf(given: RequestInput, step: Step, seenMs?: number): Hold {
   const isExposed = fault !== 'hangs' && tasks.current > tasks.older;
   const verb = fault === 'hangs' ? 'hang' : 'fail';
   return {
-    step: wasHeld ? step : { ...step, warnings: [...warnings, holdWarning] },
+    step: held,
     sinceMs,
     verdict: {
       state: 'running',

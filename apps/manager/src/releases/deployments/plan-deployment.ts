@@ -9,6 +9,7 @@ import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { whyNotUndone } from './automatic-undo.js';
+import type { BackEndChecks } from './back-end-checks.js';
 import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand, planHolds } from './data-undo.js';
 import {
@@ -81,6 +82,7 @@ export interface DeploymentInput {
   nowMs: number;
   newId: IdSource;
   requests?: Requests;
+  backEnds?: Pick<BackEndChecks, 'judge'>;
 }
 
 const blockedMsUsual = 60_000;

@@ -130,6 +130,7 @@ function serviceOf(text: string): ServiceRequestDto {
       UpdateConfig: { FailureAction: 'rollback', ...(has('start-first') && { Order: 'start-first' }) },
     }),
   };
+  if (has('arg')) spec.TaskTemplate.ContainerSpec!.Args = values('arg');
   if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
   if (has('exclusive')) {
     spec.Labels!['enxame.volumes.exclusive'] = 'true';
@@ -518,7 +519,7 @@ export class Stage {
       if (open === undefined) return;
       const { view, leaderMs: nowMs, newId } = world;
       ({ changes: next, watches: this.#watches } = planDeployment(
-        { view, nowMs, newId, requests: this.#requests },
+        { view, nowMs, newId, requests: this.#requests, backEnds: this.visitors?.backEnds },
         open,
         this.#watches,
       ));

@@ -9,6 +9,7 @@ import {
   type RevisionTraffic,
   type Task,
 } from '#libs/model';
+import type { BackEndChecks } from '../back-end-checks.js';
 import { planFailingSites } from '../failing-sites.js';
 import { RecentRequests } from '../recent-requests.js';
 
@@ -16,6 +17,7 @@ export type Answer = 'ok' | 'error' | 'none' | 'avoided' | 'abandoned';
 
 export class Visitors {
   requests = new RecentRequests(-Infinity);
+  backEnds?: BackEndChecks;
   failed = 0;
   #sent = 0;
   readonly #waiting: RevisionId[] = [];

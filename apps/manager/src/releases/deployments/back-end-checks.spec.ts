@@ -1,0 +1,91 @@
+import { expect } from 'chai';
+import { setImmediate } from 'node:timers/promises';
+import { BackEndChecks } from './back-end-checks.js';
+import { historyOf } from './deployment-table.js';
+import { Stage } from './testing/stage.js';
+import { Visitors } from './testing/visitors.js';
+
+describe("the check of a deployment's back end", () => {
+  let stage: Stage;
+  let checks: BackEndChecks;
+  let works: (tag: string) => boolean;
+  const api = 'api:V,replicas=2,one-by-one';
+  const usual = `${api} web:0,site,arg=http://api:8080/v1`;
+
+  function release(services: string): void {
+    works = () => true;
+    stage = new Stage();
+    checks = new BackEndChecks(async ({ revisionId }, greetings) => {
+      const tag = stage.world.view.revisions
+        .get(revisionId)!
+        .taskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!;
+      return {
+        speaks: Object.fromEntries(greetings.map((each) => [each.split(':', 2).join(':'), works(tag)])),
+      };
+    });
+    // The callers keep their connections, so the site shows nothing.
+    stage.visitors = Object.assign(new Visitors(4, () => 'ok'), { backEnds: checks });
+    for (const line of [
+      `deploy ${services.replaceAll('V', '1')}`,
+      'run 40',
+      `deploy ${services.replaceAll('V', '2')}`,
+      'run 0.5',
+    ])
+      stage.run(line);
+  }
+
+  function greetings(): Promise<string[]> {
+    const { view } = stage.world;
+    const { id, revisionId } = view.serviceByName('shop_api')!;
+    return checks.greetingsFor(view, view.tasksOfService(id).find((task) => task.revisionId === revisionId)!);
+  }
+
+  const both = ['ready:8080:api', 'works:8080:api'];
+  for (const [services, expected] of [
+    [usual, both],
+    [`${api} web:0,arg=HTTP://me:pass@shop_api/`, ['ready:80:shop_api', 'works:80:shop_api']],
+    [`${api} web:0,arg=redis://api:6379,arg=https://api,arg=http://api.example.com`, []],
+    [`${api},arg=http://api:8080`, []],
+    [`${api},site web:0,arg=http://api:8080`, []],
+    [`${usual} migrate:doneV,job,after=api`, ['ready:8080:api']],
+  ] as const)
+    it(`asks a new task for ${expected.join(' and ') || 'nothing'} in ${services}`, async () => {
+      release(services);
+      expect(await greetings()).to.deep.equal(expected);
+    });
+
+  it("stays while the old tasks' nodes cannot be asked, and ends when those tasks fail too", async () => {
+    release(usual);
+    await greetings();
+    works = () => {
+      throw new Error('unreachable');
+    };
+    expect(await greetings()).to.deep.equal(both);
+    works = () => false;
+    expect(await greetings()).to.deep.equal([]);
+  });
+
+  const stories: [
+    what: string,
+    works: (tag: string, second: number) => boolean,
+    outcome: [string, newTasks: number],
+  ][] = [
+    ['fails after its first answers', (tag, second) => tag === '1' || second < 3, ['failed', 1]],
+    ['fails every other time', (tag, second) => tag === '1' || second % 2 < 1, ['failed', 1]],
+    ['fails for a moment', (tag, second) => tag === '1' || second < 3 || second > 6, ['succeeded', 2]],
+    ['fails like the old one', (_, second) => second < 3, ['succeeded', 2]],
+    ['breaks the old one', (tag) => tag === '2', ['succeeded', 2]],
+  ];
+  for (const [what, answer, outcome] of stories)
+    it(`has ${outcome[0]} if the new version ${what}`, async () => {
+      release(usual);
+      let most = 0;
+      for (let second = 0; second < 40; second += 0.5) {
+        works = (tag) => answer(tag, second);
+        stage.run('run 0.5');
+        await setImmediate();
+        most = Math.max(most, stage.run('show').split('demo:2 running').length - 1);
+      }
+      expect([historyOf(stage.world.view, 'shop').at(-1)!.state, most]).to.deep.equal(outcome);
+    });
+});

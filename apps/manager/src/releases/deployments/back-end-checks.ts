@@ -1,0 +1,153 @@
+/**
+ * No gateway sees a back end's answers, and callers with keep-alive connections may not reach a new task until the last
+ * old one has gone. So during a deployment, a new task takes no connections until it answers `GET /` as the running ones do,
+ * and is asked again for as long as old tasks are left.
+ */
+import {
+  isWanted,
+  stackLabel,
+  type ClusterView,
+  type NodeHealth,
+  type Service,
+  type Task,
+} from '#libs/model';
+import { isRescue, rolloutRules } from '#libs/orchestrator';
+import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
+import { isRouted } from './route-outcome.js';
+
+const [peersMax, portsMax] = [3, 4];
+
+type Ask = (task: Readonly<Task>, greetings: readonly string[]) => Promise<Pick<NodeHealth, 'speaks'>>;
+
+/** A task that runs is asked this often, and so many rounds are kept. */
+const watch = { everyMs: 1_000, rounds: 4 };
+
+interface Watched {
+  askedAtMs: number;
+  isAsking: boolean;
+  /** Whether a task of that side has failed, newest first. */
+  rounds: Record<'current' | 'older', boolean>[];
+}
+
+export class BackEndChecks {
+  /** The last answers of each version, for the moments in which its nodes cannot be asked. */
+  readonly #answers = new WeakMap<object, NodeHealth['speaks']>();
+  readonly #watched = new WeakMap<object, Watched>();
+
+  readonly #ask: Ask;
+
+  constructor(ask: Ask) {
+    this.#ask = ask;
+  }
+
+  /** Returns what to add to a starting task's `AwaitedPorts.greetings`. */
+  async greetingsFor(view: ClusterView, task: Readonly<Task>): Promise<string[]> {
+    const service = view.services.get(task.serviceId);
+    const check = service && checkOf(view, service);
+    if (check === undefined) return [];
+    const { ports, current, older } = check;
+    const peers = older.length > 0 ? older : current;
+    const answers = await Promise.all(
+      peers.map((peer) => this.#answersOf(view, peer, greetings('ready', ports))),
+    );
+    const served = ports.filter(([port]) => {
+      const known = answers.map((each) => each?.[`ready:${port}`]).filter((each) => each !== undefined);
+      return known.length > 0 && known.every(Boolean);
+    });
+    const mayFail = check.mayFail && task.revisionId === service!.revisionId;
+    return [...greetings('ready', served), ...(mayFail ? greetings('works', served) : [])];
+  }
+
+  /** Judges the new tasks that run, and asks again when that is due. It is `unclear` while old tasks fail too. */
+  judge(
+    view: ClusterView,
+    service: Readonly<Service>,
+    nowMs: number,
+  ): 'passes' | 'fails' | 'unclear' | undefined {
+    const [check, revision] = [checkOf(view, service), view.revisions.get(service.revisionId)];
+    if (!check?.mayFail || check.current.length === 0 || revision === undefined) return undefined;
+    const state = this.#watched.get(revision) ?? { askedAtMs: -Infinity, isAsking: false, rounds: [] };
+    this.#watched.set(revision, state);
+    if (!state.isAsking && Math.abs(nowMs - state.askedAtMs) >= watch.everyMs) {
+      Object.assign(state, { askedAtMs: nowMs, isAsking: true });
+      const answersOf = async (tasks: Check['older']) =>
+        (
+          await Promise.all(
+            tasks.map((task) => this.#ask(task, greetings('works', check.ports)).catch(() => undefined)),
+          )
+        ).flatMap((answer) => Object.values(answer?.speaks ?? {}));
+      void Promise.all([answersOf(check.current), answersOf(check.older)]).then(([current, older]) => {
+        const round = {
+          current: !current.every(Boolean),
+          older: older.length === 0 || !older.every(Boolean),
+        };
+        Object.assign(state, { isAsking: false, rounds: [round, ...state.rounds].slice(0, watch.rounds) });
+      });
+    }
+    const { rounds } = state;
+    if (rounds.length === 0) return undefined;
+    if (rounds.some(({ older }) => older)) return 'unclear';
+    return rounds[0]!.current || rounds.filter(({ current }) => current).length > 1 ? 'fails' : 'passes';
+  }
+
+  async #answersOf(
+    view: ClusterView,
+    peer: Readonly<Task>,
+    questions: string[],
+  ): Promise<NodeHealth['speaks']> {
+    const revision = view.revisions.get(peer.revisionId) ?? peer;
+    const answer = await this.#ask(peer, questions).catch(() => undefined);
+    if (answer !== undefined) this.#answers.set(revision, answer.speaks);
+    return this.#answers.get(revision);
+  }
+}
+
+interface Check {
+  ports: [port: number, host: string][];
+  /** A few of the running tasks of each side. */
+  current: Readonly<Task>[];
+  older: Readonly<Task>[];
+  /** Otherwise a new task is only awaited for a while. */
+  mayFail: boolean;
+}
+
+const greetings = (kind: 'ready' | 'works', ports: Check['ports']): string[] =>
+  ports.map(([port, host]) => `${kind}:${port}:${host}`);
+
+function checkOf(view: ClusterView, service: Readonly<Service>): Check | undefined {
+  const { id, spec, revisionId } = service;
+  const deployment = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '');
+  if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
+  const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
+  if (test !== 'NONE' || isRouted(view, service) || isRolloutUrgent(view, service)) return undefined;
+  const ports = [...httpPortsOf(service, deployment)].slice(0, portsMax);
+  const running = view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
+  const sample = (isCurrent: boolean) =>
+    running.filter((task) => (task.revisionId === revisionId) === isCurrent).slice(0, peersMax);
+  const [current, older] = [sample(true), sample(false)];
+  const mayFail =
+    older.length > 0 &&
+    !isRescue(service) &&
+    rolloutRules(service).failureAction !== 'continue' &&
+    // The new version may need a migration that follows it.
+    !deployment.steps.some(({ isJob, action, state }) => isJob && action !== 'keep' && state !== 'done');
+  return ports.length === 0 ? undefined : { ports, current, older, mayFail };
+}
+
+/** The ports that the stack's other services name in `http://` URLs, with the host. Any other may not speak HTTP. */
+function httpPortsOf(
+  { spec }: Readonly<Service>,
+  { stack, content }: Readonly<Deployment>,
+): Map<number, string> {
+  const aliases = (spec.TaskTemplate.Networks ?? []).flatMap(({ Aliases = [] }) => Aliases);
+  const names = [spec.Name, spec.Name.slice(stack.length + 1), ...aliases].map((name) => name.toLowerCase());
+  const ports = new Map<number, string>();
+  for (const { spec: caller } of content.services) {
+    if (caller.Name === spec.Name) continue;
+    const { Env = [], Command = [], Args = [] } = caller.TaskTemplate.ContainerSpec ?? {};
+    const text = [...Env, ...Command, ...Args].join(' ').toLowerCase();
+    for (const [, host = '', port = 80] of text.matchAll(/\bhttp:\/\/(?:[^\s/@]*@)?([\w.-]+)(?::(\d+))?/g))
+      if (names.includes(host)) ports.set(Number(port), host);
+  }
+  return ports;
+}
