@@ -11,13 +11,13 @@ import {
   type Gauge,
 } from '#libs/model';
 import {
+  completeStandbysOf,
   dataNodesOf,
   describeBackup,
   isLostVolume,
   latestOf,
   recordedLossOf,
   servicesMounting,
-  standbys,
   usesAnonymousVolumes,
   volumeDataOf,
   type Doubt,
@@ -94,7 +94,7 @@ function* ofUnscheduled(
     ];
   } else if (!labels.schedule.isSetOn(spec)) {
     const { commands, details } = schedule(service, '@daily');
-    const hasStandby = [...standbys.rows(view).all()].some(({ copy }) => copy?.volumes[volume]);
+    const hasStandby = completeStandbysOf(view, volume).length > 0;
     const found = advice(
       `Volume ${volume} has no scheduled backup, and ${hasStandby ? 'its standby copies deletions and damage too' : 'its data is on one disk'}.`,
       ...(targetOf(view) ? [] : [setTarget]),

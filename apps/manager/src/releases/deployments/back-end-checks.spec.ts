@@ -76,6 +76,15 @@ describe("the check of a deployment's back end", () => {
     ['fails like the old one', (_, second) => second < 3, ['succeeded', 2]],
     ['breaks the old one', (tag) => tag === '2', ['succeeded', 2]],
   ];
+  for (const silent of ['1', '2'])
+    stories.push([
+      `fails, and then the node of version ${silent} does not answer`,
+      (tag, second) => {
+        if (tag === silent && second > 5) throw new Error('unreachable');
+        return tag === '1';
+      },
+      ['failed', 1],
+    ]);
   for (const [what, answer, outcome] of stories)
     it(`has ${outcome[0]} if the new version ${what}`, async () => {
       release(usual);

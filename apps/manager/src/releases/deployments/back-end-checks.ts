@@ -77,11 +77,11 @@ export class BackEndChecks {
           )
         ).flatMap((answer) => Object.values(answer?.speaks ?? {}));
       void Promise.all([answersOf(check.current), answersOf(check.older)]).then(([current, older]) => {
-        const round = {
-          current: !current.every(Boolean),
-          older: older.length === 0 || !older.every(Boolean),
-        };
-        Object.assign(state, { isAsking: false, rounds: [round, ...state.rounds].slice(0, watch.rounds) });
+        state.isAsking = false;
+        // A node that cannot be asked must not end a hold.
+        if (current.length === 0 || older.length === 0) return;
+        const round = { current: !current.every(Boolean), older: !older.every(Boolean) };
+        state.rounds = [round, ...state.rounds].slice(0, watch.rounds);
       });
     }
     const { rounds } = state;
