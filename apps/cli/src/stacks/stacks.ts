@@ -6,6 +6,7 @@ import { askWhetherToGoOn, offer } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
 import { retryDuringOutage, retryDuringRestart } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
+import { awaitStandbys } from '../volumes/standby-wait.js';
 import {
   awaitTurn,
   deadlineOf,
@@ -106,6 +107,9 @@ async function cancelForUndo(
   if (withData) return;
   const { items } = await retryDuringOutage(() => api.call('listDeployments', { params: { stack } }));
   if (!items.some((each) => each.state === 'succeeded' && each.number === (to ?? each.number))) return;
+  const { restores } = items.find((each) => each.number === number) ?? {};
+  // This command would only begin the running undo again.
+  if (restores !== undefined && restores === (to ?? restores)) return;
   if (!yes && !(await offer(`A site is down. Cancel deployment ${number}?`))) return;
   const params = { stack, number: String(number) };
   try {
@@ -161,6 +165,8 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
       return other;
     },
   );
-  if (options.detach) reportDetached(deployment, terminal);
-  else await watchToEnd(api, deployment, terminal);
+  if (options.detach) return reportDetached(deployment, terminal);
+  await watchToEnd(api, deployment, terminal);
+  const restored = plan.steps.flatMap(({ kind, name }) => (kind === 'volume' ? name : []));
+  if (restored.length > 0) await awaitStandbys(api, restored, { print: (line) => terminal.print(line) });
 }

@@ -9,6 +9,7 @@ import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { UserError } from '../user-error.js';
 import { directoryArchive, parseOwner } from './directory-archive.js';
+import { awaitStandbys } from './standby-wait.js';
 import { waitingLine } from './volume-data.js';
 
 type Import = Operations['importVolume'];
@@ -44,6 +45,7 @@ export async function importVolume(
   console.log(`Imported ${source === '-' ? 'the archive' : source} into volume ${name} on ${filled}.`);
   if (replaced !== undefined)
     console.log(`The old files are kept. To remove them, run on ${filled}: docker volume rm ${replaced}`);
+  await awaitStandbys(client, [name]);
 }
 
 function archiveOf(source: string, ownerText: string | undefined): () => AsyncIterable<Uint8Array> {

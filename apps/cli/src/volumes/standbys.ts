@@ -35,9 +35,11 @@ const conditions = {
   needed: 'can be promoted',
 } satisfies Record<Standby['condition'], string>;
 
-export function standbyCell({ node, ageSeconds, condition, isAutomatic }: Standby): string {
+export function standbyCell({ node, ageSeconds, condition, isAutomatic, isCatchingUp }: Standby): string {
   const age = ageSeconds === undefined ? '' : `${shortAge(ageSeconds)} old`;
-  return [node, age, conditions[condition], isAutomatic && 'automatic'].filter(Boolean).join(', ');
+  return [node, age, conditions[condition] || (isCatchingUp && 'catching up'), isAutomatic && 'automatic']
+    .filter(Boolean)
+    .join(', ');
 }
 
 /** Shows exact seconds below five minutes, so that the age can be compared with an interval such as `1m`. */

@@ -17,6 +17,7 @@ import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { Comeback } from './comeback.js';
 import { requireUnderstood } from './restore-plan.js';
+import { awaitStandbys } from './standby-wait.js';
 import { askOnTerminal } from './volume-data.js';
 
 type Operation = Operations['getVolumeOperation']['response'];
@@ -236,6 +237,7 @@ export async function restoreVolumes(
       `The previous data is kept. Once you have checked the new data, you can remove it on ${operation.node ?? node}: docker volume rm ${name}`,
     );
   if (operation.undoCommand) console.log(`To go back to the previous data: ${operation.undoCommand}`);
+  if (as === undefined) await awaitStandbys(client, volumes);
 }
 
 /**

@@ -7,6 +7,7 @@ import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
+import { awaitStandbys } from './standby-wait.js';
 import { cancelPromotion, readStandbys, standbyCell } from './standbys.js';
 import { cancelOperations } from './volume-backups.js';
 import {
@@ -98,6 +99,7 @@ export async function moveVolumes(
       console.log(`The source volume is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
   }
   for (const name of all) await untilStarted(client, name);
+  await awaitStandbys(client, [...all]);
 }
 
 /**

@@ -379,7 +379,7 @@ export interface Deployment {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
-  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job */
+  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job. Or it is an undo that has not brought its site back */
   isFailing?: boolean;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
@@ -467,7 +467,7 @@ export interface DeploymentSummary {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
-  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job */
+  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job. Or it is an undo that has not brought its site back */
   isFailing?: boolean;
   /** Why it did not succeed. While it is `waiting`: what is failing now */
   reason?: string;
@@ -1550,6 +1550,8 @@ export interface Standby {
   sentBytes?: number;
   /** Whether it would take over by itself now. Omitted unless a service asks for that */
   isAutomatic?: boolean;
+  /** It awaits its first copy, a copy of data that was replaced, or its lease */
+  isCatchingUp?: boolean;
   /** Grows with each promotion */
   epoch?: number;
 }

@@ -15,6 +15,7 @@ import {
   nodeOfKeptCopy,
   promotions,
   recordedLossOf,
+  replacedVolumesOf,
   replacementWarning,
   resolveNode,
   standbyOwners,
@@ -107,6 +108,20 @@ export function standbyStates(view: ClusterView, nowMs: number): StandbyState[] 
       return [{ volumes: standby.volumes, source, standby, ...judgeLoss(view, standby, source.reason) }];
     });
   return [...ofGroups, ...unlabelled];
+}
+
+/** True while only a round, or the lease that follows it, is missing before the standby protects the present data. */
+export function isCatchingUp(
+  view: ClusterView,
+  { source, standby, condition, failover }: StandbyState,
+  nowMs: number,
+): boolean {
+  if (source.state !== 'usable' && source.state !== 'busy') return false;
+  if (condition !== 'ready' && condition !== 'late') return condition === 'copying';
+  return (
+    replacedVolumesOf(view, standby!.copy!, nowMs).length > 0 ||
+    (failover?.isReady === false && failover.reason === undefined)
+  );
 }
 
 /** Gives the volumes that the copy lacks a state of their own, because the copy's age says nothing about them. */

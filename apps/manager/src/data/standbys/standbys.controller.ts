@@ -36,7 +36,7 @@ import {
   repeatWarnings,
   type PromotionRequest,
 } from './promotion-rules.js';
-import { splitByCopy, standbyStates, type StandbyState } from './standby-states.js';
+import { isCatchingUp, splitByCopy, standbyStates, type StandbyState } from './standby-states.js';
 import {
   PromotionDto,
   PromotionPlanDto,
@@ -76,7 +76,7 @@ export class StandbysController {
       standbys: standbyStates(view, nowMs)
         .filter(({ volumes }) => volumes.every(isShown))
         .flatMap(splitByCopy)
-        .map((state) => presentStandby(state, this.ages, nowMs)),
+        .map((state) => presentStandby(view, state, this.ages, nowMs)),
     };
   }
 
@@ -189,11 +189,8 @@ const presentAge = (atMs: number, nowMs: number): { copiedAt: string; ageSeconds
   ageSeconds: Math.max(0, Math.ceil((nowMs - atMs) / 1_000)),
 });
 
-function presentStandby(
-  { volumes, group, source, standby, condition, reason, failover }: StandbyState,
-  ages: CopyAges,
-  nowMs: number,
-): StandbyDto {
+function presentStandby(view: ClusterView, state: StandbyState, ages: CopyAges, nowMs: number): StandbyDto {
+  const { volumes, group, source, standby, condition, reason, failover } = state;
   const copy = standby?.copy;
   return {
     volumes,
@@ -208,6 +205,7 @@ function presentStandby(
     }),
     intervalSeconds: standby && group && Math.ceil(stretchedIntervalMs(standby, group) / 1_000),
     isAutomatic: failover?.isReady,
+    isCatchingUp: isCatchingUp(view, state, nowMs) || undefined,
     epoch: standby?.epoch,
   };
 }

@@ -26,6 +26,11 @@ export class StandbyDto {
     description: 'Whether it would take over by itself now. Omitted unless a service asks for that',
   })
   isAutomatic?: boolean;
+  @Field('boolean', {
+    optional: true,
+    description: 'It awaits its first copy, a copy of data that was replaced, or its lease',
+  })
+  isCatchingUp?: boolean;
   @Field('integer', { optional: true, description: 'Grows with each promotion' }) epoch?: number;
 }
 

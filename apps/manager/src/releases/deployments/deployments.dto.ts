@@ -191,7 +191,8 @@ export class DeploymentSummaryDto {
   trouble?: string;
   @Field('boolean', {
     optional,
-    description: 'In the list of stacks, while it runs: it has taken a working site down, and has run no job',
+    description:
+      'In the list of stacks, while it runs: it has taken a working site down, and has run no job. Or it is an undo that has not brought its site back',
   })
   isFailing?: boolean;
   @Field('string', {

@@ -63,3 +63,23 @@ describe('an undo while the only site is down', () => {
       expect(isRolloutUrgent(view, view.serviceByName('shop_api')!)).to.equal(!isShared);
     });
 });
+
+describe('an undo that another undo waits for', () => {
+  for (const isBad of [true, false])
+    it(isBad ? 'can be cancelled if its version fails too' : 'is awaited if its version works', () => {
+      const stage = new Stage();
+      const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
+      for (const tag of [1, 2, 3])
+        for (const line of [`deploy web:${tag},site,start-first`, 'run 25']) stage.run(line);
+      stage.visitors = new Visitors(4, (web) => (web === '3' || (isBad && web === '2') ? 'error' : 'ok'));
+      for (const line of ['run 5', 'undo', 'run 5']) stage.run(line);
+      const { view, leaderMs } = stage.world;
+      expect(latest()).to.include({ state: 'running', restores: 2 });
+      expect(
+        isReleaseFailing({ view, nowMs: leaderMs, requests: stage.visitors.requests }, latest()),
+      ).to.equal(isBad);
+      if (!isBad) return;
+      for (const line of ['cancel', 'undo 1', 'run 25']) stage.run(line);
+      expect(latest()).to.include({ state: 'succeeded', restores: 1 });
+    });
+});

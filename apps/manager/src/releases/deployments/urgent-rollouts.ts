@@ -56,11 +56,13 @@ export function withoutNeedlessWaits(
 
 /**
  * True if a release that still runs has taken a working site down. An outage during a restart does not count. After a
- * job, or if the site had failed before, the release may be the only cure.
+ * job, or if the site had failed before, the release may be the only cure. Also true for an undo without data whose
+ * tasks all run, and whose site is still down.
  */
 export function isReleaseFailing(input: RequestInput, row: Readonly<Deployment>): boolean {
   const { view, nowMs, requests } = input;
-  if (row.kind !== 'deploy' || row.state !== 'running' || row.cancel !== undefined) return false;
+  if (row.state !== 'running' || row.cancel !== undefined) return false;
+  if (row.kind === 'undo') return isUndoFailing(input, row);
   const history = historyOf(view, row.stack);
   const unreleased = history.slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1);
   if (unreleased.some(({ steps }) => steps.some(({ isJob, hasWritten }) => isJob && hasWritten)))
@@ -73,14 +75,29 @@ export function isReleaseFailing(input: RequestInput, row: Readonly<Deployment>)
     const { before = [] } = requests?.of(view, site, nowMs) ?? {};
     return hasSuccess(before.slice(0, 1)) && hasRecovered(before);
   };
-  const isLive = ({ id, revisionId }: Readonly<Service>): boolean =>
-    view.tasksOfService(id).some((task) => task.revisionId === revisionId && task.status.state === 'running');
   return (
     written.length > 0 &&
-    written.every(isLive) &&
+    written.every((each) => isLive(view, each)) &&
     servicesOf(view, row.steps).some((each) => fails(input, each) && hasWorked(each))
   );
 }
+
+function isUndoFailing(input: RequestInput, { data, steps }: Readonly<Deployment>): boolean {
+  const { view } = input;
+  const written = servicesOf(
+    view,
+    steps.filter(({ hasWritten }) => hasWritten),
+  );
+  return (
+    data === undefined &&
+    !steps.some(({ stage, state }) => stage === 'services' && state === 'queued') &&
+    written.every((each) => isLive(view, each)) &&
+    servicesOf(view, steps).some((each) => fails(input, each))
+  );
+}
+
+const isLive = (view: ClusterView, { id, revisionId }: Readonly<Service>): boolean =>
+  view.tasksOfService(id).some((task) => task.revisionId === revisionId && task.status.state === 'running');
 
 /** True for a service with a published port, and for a back end that services of other stacks can call. */
 function hasUnseenClients(view: ClusterView, service: Readonly<Service>): boolean {

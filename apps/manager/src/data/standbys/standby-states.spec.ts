@@ -1,0 +1,28 @@
+import type { NodeId } from '#libs/model';
+import { expect } from 'chai';
+import { relocate } from '../volumes/move-rules.js';
+import { isCatchingUp, standbyStates } from './standby-states.js';
+import { StandbyWorld } from './testing/standby-world.js';
+
+describe('a standby after a restore', () => {
+  for (const failover of ['auto', 'manual'])
+    it(`is catching up until it could take over (${failover})`, async () => {
+      const cluster = new StandbyWorld(['n1', 'n2', 'n3']);
+      cluster.setManagers(['n1', 'n2', 'n3']);
+      cluster.deploy({ 'enxame.standby': '1m', 'enxame.failover': failover });
+      cluster.world.runFor(5_000);
+      cluster.commit([]);
+      const { world } = cluster;
+      const state = () => standbyStates(world.view, world.nowMs)[0]!;
+      const isBehind = () => isCatchingUp(world.view, state(), world.nowMs);
+      await cluster.runFor(30_000);
+      expect(isBehind()).to.equal(false);
+      const [node, restoredAtMs] = [{ id: 'n1' as NodeId, hostname: 'n1' }, world.nowMs];
+      world.commit(relocate(world.view, { id: 'uploads', moveId: 'm', from: node, to: node, replace: true }));
+      expect(isBehind()).to.equal(true);
+      while (isBehind() && world.nowMs < restoredAtMs + 30_000) await cluster.runFor(500);
+      expect(isBehind()).to.equal(false);
+      expect(state().standby!.copy!.atMs).to.be.at.least(restoredAtMs);
+      expect(state().failover?.isReady).to.equal(failover === 'auto' || undefined);
+    });
+});
