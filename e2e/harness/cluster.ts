@@ -1,7 +1,8 @@
 /** A real cluster for a test: started through the product's own command, driven by the stock docker CLI. */
 import { eventually } from '#libs/concurrency/testing';
+import { startupSnapshotFlags } from '#libs/configuration';
 import { execFile, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,10 +24,6 @@ interface AskOptions {
   socketPath?: string;
 }
 
-/** The package starts `enxame` from this snapshot too. Without it, each start takes 0.1 s longer. */
-const startupSnapshot = join(process.execPath, '../../lib/node.snapshot');
-const snapshotFlags = existsSync(startupSnapshot) ? ['--snapshot-blob', startupSnapshot] : [];
-
 export interface CommandResult {
   code: number;
   stdout: string;
@@ -41,7 +38,7 @@ export function run(
   return new Promise((resolve) => {
     const child = execFile(
       command,
-      command === process.execPath && args[0] === enxameMain ? [...snapshotFlags, ...args] : args,
+      command === process.execPath && args[0] === enxameMain ? [...startupSnapshotFlags(), ...args] : args,
       {
         encoding: 'utf8',
         maxBuffer: 64 * 1024 * 1024,

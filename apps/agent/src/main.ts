@@ -27,10 +27,6 @@ const managerMain = fileURLToPath(new URL('./manager.js', import.meta.url));
 const exitWaitMs = 15_000;
 
 async function main(): Promise<void> {
-  // Users' filters and log options are regular expressions, and one such as `(a+)+$` would block this process for
-  // hours. With this flag, V8 falls back to its linear-time engine. That engine does not support every pattern: one
-  // with a large repeat count, such as `{20}`, still backtracks.
-  setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
   const { values } = parseArgs({ options: { config: { type: 'string' } } });
   const warnings: string[] = [];
   const written = readNodeConfig(values.config, (words) => warnings.push(words));
@@ -80,6 +76,11 @@ async function main(): Promise<void> {
   });
   await runtime.start();
   const { createAgent } = await import('./parts.js');
+  // Users' filters and log options are regular expressions, and one such as `(a+)+$` would block this process for
+  // hours. With this flag, V8 falls back to its linear-time engine. That engine does not support every pattern: one
+  // with a large repeat count, such as `{20}`, still backtracks. Set only now, because V8 rejects all cached code
+  // once a flag has changed.
+  setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
   const agent = createAgent({
     config,
     managerMain,
