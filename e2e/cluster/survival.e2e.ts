@@ -17,6 +17,8 @@ describe('survival of kill -9', function () {
   const cluster = new TestCluster('e2e-survival');
 
   before(async () => {
+    // One test damages the manager's own cache, which the runner's shared one would replace.
+    delete process.env['NODE_COMPILE_CACHE'];
     await cluster.up();
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')]);
     await cluster.serveDemo('web', { port, replicas: 6, options: ['--restart-delay', '0s'] });

@@ -54,6 +54,9 @@ enter_cgroups() {
         echo "+$controller" >"$parent/cgroup.subtree_control" || true
       done
     fi
+    # Linux shares processors by cgroup and by session. A whole machine would get as little as one daemon of another test.
+    [ ! -e "$folder/cpu.shares" ] || echo 4096 >"$folder/cpu.shares"
+    [ ! -e "$folder/cpu.weight" ] || echo 400 >"$folder/cpu.weight"
     echo $$ >"$folder/cgroup.procs"
   done
   umount -R /mnt

@@ -1,6 +1,6 @@
 /** Enxame as it is installed on a machine: its programs and their service. */
 import { randomUUID } from 'node:crypto';
-import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { run } from '../harness/cluster.js';
@@ -41,7 +41,10 @@ export function layOutPrograms(layer: string, source = repository): string {
   // As the package does it: dpkg replaces the link on a machine that installs docker.io.
   copyFileSync(join(repository, 'build/tools/bin/docker'), file(`${target}/bin/docker`));
   symlinkSync(`${target}/bin/docker`, file('/usr/bin/docker'));
-  symlinkSync(`${target}/dist/programs/enxame.js`, file('/usr/bin/enxame'));
+  const command = readFileSync(join(repository, 'deploy/package/enxame'), 'utf8');
+  writeFileSync(file('/usr/bin/enxame'), command.replaceAll(/\$home(?=\/(bin|lib)\/node)/g, '/opt/node'), {
+    mode: 0o755,
+  });
   copyFileSync(join(source, 'deploy/package/enxame.service'), file('/usr/lib/systemd/system/enxame.service'));
   return layer;
 }

@@ -1,4 +1,5 @@
 /** Starts the programs of a test run: static checks and mocha. */
+import { startupSnapshotFlags } from '#libs/configuration';
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -16,6 +17,9 @@ export const { NODE_EXTRA_CA_CERTS: extraCertificates, ...inherited } = process.
 const tmpfsMagic = 0x0102_1994;
 // Debian 13 keeps /tmp in memory and mounts it nosuid. The tests of disk I/O, snapshots and setuid programs need a disk.
 if (statfsSync(tmpdir()).type === tmpfsMagic) inherited['TMPDIR'] = '/var/tmp';
+
+// The tests start the same programs thousands of times.
+inherited['NODE_COMPILE_CACHE'] ??= join(root, 'build/compile-cache');
 
 const runId = randomUUID();
 
@@ -50,7 +54,7 @@ async function runNode(
   environment: Record<string, string> = {},
 ): Promise<boolean> {
   const stream = output === 'shown' ? 'inherit' : 'pipe';
-  const child = spawn(process.execPath, args, {
+  const child = spawn(process.execPath, [...startupSnapshotFlags(), ...args], {
     cwd: root,
     stdio: ['ignore', stream, stream],
     env: {

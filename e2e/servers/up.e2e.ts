@@ -13,10 +13,9 @@ import { clientPackageBeside, makePackage, nodeDirectory, relabelPackage } from 
 import { Laptop } from '../machines/laptop.js';
 import { LeasedWriter } from './leased-writer.js';
 
-/** Sends requests until the file `end` exists. One curl asks all machines, because starting it is most of the work. */
+/** Sends requests until the file `end` exists. One curl asks all machines many times, because starting it is most of the work. */
 const requests = `while [ ! -e end ]; do
-  curl -sfm10 -o /dev/null -w 'code %{exitcode} from %{url}\\n' 'http://10.0.1.1[1-3]'
-  sleep 0.05
+  curl -sfm10 -o /dev/null -w 'code %{exitcode} from %{url}\\n' --rate 30/s -H 'Connection: close' 'http://10.0.1.1{${Array(20).fill('1,2,3').join()}}'
 done | sed 's/^code 0 .*/answered/' | sort | uniq -c`;
 
 /** As cloud-init writes it into root's authorized_keys, without its pause. */

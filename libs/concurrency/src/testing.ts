@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 const shortPauseMs = 20;
-const pauseMsMax = 1_000;
+const pauseMsMax = 2_000;
 const defaultTimeoutMs = 30_000;
 
 type Probe<T> = () => T | undefined | false | Promise<T | undefined | false>;
@@ -41,6 +41,6 @@ export async function eventually<T>(...args: (Subject | number | Probe<T>)[]): P
     }
     // A probe that starts a program could take a whole CPU away from the work it is waiting for, so slow probes run
     // less often during a long wait.
-    await delay(Math.max(pauseMs, Math.min(5 * (now - probedAt), (now - startedAt) / 6, pauseMsMax)));
+    await delay(Math.max(pauseMs, Math.min(5 * (now - probedAt), (now - startedAt) / 4, pauseMsMax)));
   }
 }
