@@ -7,7 +7,8 @@ import { run, type CommandResult } from '../harness/cluster.js';
 import type { Machine } from './machine.js';
 import type { NetworkSegment } from './network-segment.js';
 
-const timeoutMs = 600_000;
+/** As long as a test may take, because the requests during an upgrade are one command. */
+const timeoutMs = 900_000;
 
 export class Laptop {
   readonly home = mkdtempSync(join(tmpdir(), 'enxame-laptop-'));
