@@ -1,5 +1,6 @@
 import { copyDamage, isWanted, type NodeId } from '#libs/model';
 import { leases, promotions, referenceTo, standbys, volumeHomes } from '#libs/orchestrator';
+import { applyChanges } from '#libs/store';
 import { expect } from 'chai';
 import { checkNodes } from '../volumes/move-rules.js';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
@@ -531,14 +532,23 @@ describe('drains and the standby on n2 of a database on n1', () => {
       status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
     });
     expect(isNeeded(view(), lease!, nowMs)).to.equal(true);
-    let awaited: unknown;
+    let [awaited, withoutQuorum]: unknown[] = [];
     cluster.disturb = () => {
       const first = rowOn('n3');
-      if (first && !first.copy) awaited ??= dueHandovers.build(view(), first.id);
+      if (!first || first.copy) return;
+      awaited ??= dueHandovers.build(view(), first.id);
+      const { id, manager } = view()
+        .managers()
+        .find((each) => each.id !== 'n1')!;
+      const fields = { manager: { ...manager!, reachability: 'unreachable' as const } };
+      const entry = { index: view().index + 1, atMs: nowMs };
+      const { state } = applyChanges(view(), [{ op: 'patch', table: 'nodes', id, fields }], entry);
+      withoutQuorum ??= dueHandovers.build(state, first.id);
     };
     await cluster.runFor(50_000);
     expect(cluster.home).to.equal('n3');
     expect(awaited).to.include({ nodeId: 'n1', isOnlyWay: true });
     expect(awaited).to.have.property('patienceMs').within(180_000, 240_000);
+    expect(withoutQuorum).to.include({ isOnlyWay: true }).and.not.have.property('patienceMs');
   });
 });

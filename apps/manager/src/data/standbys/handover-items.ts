@@ -35,12 +35,17 @@ function patienceFor(
   first: Readonly<Standby>,
   home: Readonly<Node>,
 ): Pick<HandoverItem, 'patienceMs'> {
+  const managers = view.managers();
+  const staying = managers.filter(
+    ({ id, manager }) => id !== home.id && manager?.reachability !== 'unreachable',
+  );
+  // A full disk can stop its manager too. Without a quorum, there is no failover to leave time for.
+  if (2 * staying.length <= managers.length) return {};
+  const nowMs = Math.max(...[first, home, ...staying].map(({ updatedAtMs }) => updatedAtMs));
   const { copy } =
     standbys.rows(view).get(confirmedLeaseOf(view, first.volumes, home)?.standbyId ?? '') ?? {};
   const { maxLossMs = 0 } = groupsIn(view).find((group) => overlap(group, first)) ?? {};
-  const leftMs = copy
-    ? maxLossMs - ageOf(copy, Math.max(first.updatedAtMs, home.updatedAtMs)) - failoverMs
-    : 0;
+  const leftMs = copy ? maxLossMs - ageOf(copy, nowMs) - failoverMs : 0;
   return leftMs > 0 ? { patienceMs: leftMs } : {};
 }
 

@@ -121,6 +121,10 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     known.state === 'usable' && loss !== undefined
       ? { state: 'missing', home: known.home, reason: loss }
       : known;
+  if (source.state === 'busy' && !isUp(resolveNode(view, source.home)))
+    throw refuse(
+      `${source.reason}. Try again when it is back or counts as down, usually within half a minute`,
+    );
   if (source.state === 'unclear' || source.state === 'busy') throw refuse(source.reason);
   const volumes = source.state === 'usable' ? (group?.volumes ?? copied) : copied;
   const whole = sourceOf(view, volumes);
