@@ -7,7 +7,9 @@ async function linesFor(waitMs: number, ...answers: object[]): Promise<string[]>
   const call = async (): Promise<object> => {
     const answer = answers.length > 1 ? answers.shift() : answers[0];
     if (answer instanceof Error) throw answer;
-    return { standbys: [{ volumes: ['data'], node: 'n2', condition: 'ready', ...answer }] };
+    return {
+      standbys: [{ volumes: ['data'], node: 'n2', condition: 'ready', isCatchingUp: false, ...answer }],
+    };
   };
   const lines: string[] = [];
   await awaitStandbys({ call } as unknown as ApiClient, ['data'], {
@@ -45,5 +47,10 @@ describe('the wait for a standby after a restore', () => {
 
   it('ignores the standbys of other volumes', async () => {
     expect(await linesFor(60_000, { ...behind, volumes: ['other'] })).to.deep.equal([]);
+  });
+
+  it('does not take an older manager or no answer for a ready standby', async () => {
+    expect((await linesFor(5, { isCatchingUp: undefined })).join()).to.contain('may lack this data');
+    expect((await linesFor(5, new Error('no leader'))).join()).to.contain('could not check');
   });
 });

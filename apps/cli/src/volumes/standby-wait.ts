@@ -15,7 +15,10 @@ export async function awaitStandbys(
   const read = async (): Promise<Standby[]> =>
     (await readStandbys(client)).filter((each) => each.volumes.some((name) => volumes.includes(name)));
   const untilMs = performance.now() + waitMs;
-  let standbys = await read().catch((): Standby[] => []);
+  let standbys = await read().catch((): Standby[] => {
+    print('Warning: could not check whether a standby needs this data. See "enxame volume ls".');
+    return [];
+  });
   const isBehind = (): boolean => standbys.some(({ isCatchingUp }) => isCatchingUp);
   if (isBehind()) print('Waiting for the standby, which cannot take over with this data yet.');
   while (isBehind() && performance.now() < untilMs) {
@@ -29,6 +32,8 @@ function describe({ volumes, node, condition, reason, isCatchingUp, isAutomatic 
   const subject = `standby of ${volumes.join(', ')}`;
   if (isCatchingUp || condition !== 'ready')
     return `Warning: the ${subject} is not ready${reason ? `: ${printable(reason)}` : ' yet'}. See "enxame volume ls".`;
+  // An older manager calls a copy of the replaced data ready too.
+  if (isCatchingUp === undefined) return `The ${subject} may lack this data until its next round.`;
   return isAutomatic === false
     ? `Warning: the ${subject} would not take over by itself. See "enxame status".`
     : `The ${subject} on ${node} is ready.`;

@@ -1,7 +1,7 @@
 import type { NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { relocate } from '../volumes/move-rules.js';
-import { isCatchingUp, standbyStates } from './standby-states.js';
+import { isCatchingUp, splitByCopy, standbyStates } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('a standby after a restore', () => {
@@ -25,4 +25,19 @@ describe('a standby after a restore', () => {
       expect(state().standby!.copy!.atMs).to.be.at.least(restoredAtMs);
       expect(state().failover?.isReady).to.equal(failover === 'auto' || undefined);
     });
+
+  it('is catching up for a new volume that its late copy lacks', async () => {
+    const cluster = new StandbyWorld(['n1', 'n2']);
+    cluster.deploy();
+    cluster.world.runFor(5_000);
+    cluster.commit([]);
+    await cluster.runFor(30_000);
+    const { view, nowMs } = cluster.world;
+    const parts = splitByCopy({
+      ...standbyStates(view, nowMs)[0]!,
+      condition: 'late',
+      volumes: ['rows', 'new'],
+    });
+    expect(parts.map((part) => isCatchingUp(view, part, nowMs))).to.deep.equal([false, true]);
+  });
 });

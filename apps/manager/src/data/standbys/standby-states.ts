@@ -119,7 +119,8 @@ export function isCatchingUp(
   if (source.state !== 'usable' && source.state !== 'busy') return false;
   if (condition !== 'ready' && condition !== 'late') return condition === 'copying';
   return (
-    replacedVolumesOf(view, standby!.copy!, nowMs).length > 0 ||
+    standby?.copy === undefined ||
+    replacedVolumesOf(view, standby.copy, nowMs).length > 0 ||
     (failover?.isReady === false && failover.reason === undefined)
   );
 }

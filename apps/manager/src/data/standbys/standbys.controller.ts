@@ -205,7 +205,7 @@ function presentStandby(view: ClusterView, state: StandbyState, ages: CopyAges, 
     }),
     intervalSeconds: standby && group && Math.ceil(stretchedIntervalMs(standby, group) / 1_000),
     isAutomatic: failover?.isReady,
-    isCatchingUp: isCatchingUp(view, state, nowMs) || undefined,
+    isCatchingUp: isCatchingUp(view, state, nowMs),
     epoch: standby?.epoch,
   };
 }
