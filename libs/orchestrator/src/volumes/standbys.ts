@@ -46,8 +46,13 @@ export interface Standby extends ObjectMeta {
    * copy.
    */
   handedOver?: StandbyCopy | undefined;
-  /** Set until an attempt succeeds. `isFull`: the standby's node has no room, or its disk has failed. */
-  failure?: { atMs: number; error: string; code?: ErrorCode; isFull?: true } | undefined;
+  /**
+   * Set until an attempt succeeds. `isFull`: the standby's node has no room for the changes, or its disk has failed.
+   * `startsNothing`: that node could not even start a test container.
+   */
+  failure?:
+    | { atMs: number; error: string; code?: ErrorCode; isFull?: true; startsNothing?: true }
+    | undefined;
   /** Why the node lacks images. Read it with `missingImagesOf`, because the services may no longer use them. */
   imageError?: string | undefined;
   /** The row stays until the node has deleted the copy. */

@@ -80,6 +80,7 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
+  if (row.failure?.startsNothing) return `${diskFaultOf(row)}, and that node cannot start containers`;
   const services = servicesToStart(view, group, row);
   const [missing] = missingImagesOf(row, services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
@@ -93,11 +94,16 @@ export const isDiskFailure = (error: string): boolean =>
     error,
   );
 
+function diskFaultOf({ node, failure }: Readonly<Standby>): string {
+  const [disk, { error }] = [`the disk of node ${node!.hostname}`, failure!];
+  if (isDiskFailure(error)) return `${disk} has failed`;
+  return /space|fill/.test(error) ? `${disk} is full` : `${disk} does not take the changes`;
+}
+
 /** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
 function whyNoRoom(view: ClusterView, group: VolumeGroup, row: Readonly<Standby>): string | undefined {
   const { failure, node } = row;
-  if (failure?.isFull)
-    return `the disk of node ${node!.hostname} ${isDiskFailure(failure.error) ? 'has failed' : /space|fill/.test(failure.error) ? 'is full' : 'does not take the changes'}`;
+  if (failure?.isFull) return diskFaultOf(row);
   const crowded = whyCrowded(
     view,
     { ...group, services: servicesToStart(view, group, row) },

@@ -41,11 +41,11 @@ function patienceFor(
   );
   // A full disk can stop its manager too. Without a quorum, there is no failover to leave time for.
   if (2 * staying.length <= managers.length) return {};
-  const nowMs = Math.max(...[first, home, ...staying].map(({ updatedAtMs }) => updatedAtMs));
-  const { copy } =
-    standbys.rows(view).get(confirmedLeaseOf(view, first.volumes, home)?.standbyId ?? '') ?? {};
+  const old = standbys.rows(view).get(confirmedLeaseOf(view, first.volumes, home)?.standbyId ?? '');
+  if (!old?.copy || old.failure?.startsNothing) return {};
+  const nowMs = Math.max(...[first, old, home, ...staying].map(({ updatedAtMs }) => updatedAtMs));
   const { maxLossMs = 0 } = groupsIn(view).find((group) => overlap(group, first)) ?? {};
-  const leftMs = copy ? maxLossMs - ageOf(copy, nowMs) - failoverMs : 0;
+  const leftMs = maxLossMs - ageOf(old.copy, nowMs) - failoverMs;
   return leftMs > 0 ? { patienceMs: leftMs } : {};
 }
 
@@ -85,6 +85,11 @@ export const dueHandovers: ItemKind = {
   onChange({ table, id }, view, rebuild) {
     if (table === standbys.name || table === promotions.name) rebuild(id);
     if (table === 'nodes') for (const each of dueHandovers.ids(view)) rebuild(each);
+    // The time for a first copy depends on the standby that it replaces.
+    const changed = table === standbys.name ? standbys.rows(view).get(id) : undefined;
+    if (changed?.failure)
+      for (const other of standbys.rows(view).all())
+        if (!other.copy && overlap(other, changed)) rebuild(other.id);
   },
   audience: ({ description }) => description.features?.includes(standbysFeature) === true,
 };

@@ -49,7 +49,8 @@ export function planFailure(
     atMs: nowMs,
     error,
     code,
-    ...(isFull && !isOfHome && { isFull }),
+    ...(isFull &&
+      !isOfHome && { isFull, ...(row.failure?.startsNothing && { startsNothing: true as const }) }),
   };
   return [...changes, standbys.patch(row, { failure })];
 }

@@ -186,6 +186,9 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       ...[rebootWarning(view, source.home, group)].filter((warning) => warning !== undefined),
       ...leftBehind,
       ...[stranded, obstacleOf(row), corruptionWarning(row)].filter((warning) => warning !== undefined),
+      ...(row.failure?.startsNothing
+        ? [`node ${row.node!.hostname} cannot start containers until its disk has room and works`]
+        : []),
       ...waits,
       ...volumes.flatMap((name) => {
         const { backup } = volumeDataOf(view, name);
