@@ -124,4 +124,13 @@ describe('the advice after a failed deployment', () => {
       /--to NUMBER$/,
     );
   });
+
+  it('passes over a version that failed after its success', () => {
+    const history = [
+      { number: 1, state: 'succeeded' },
+      { number: 2, state: 'succeeded', hasFailedLater: true },
+      { number: 3, state: 'failed' },
+    ] as const;
+    expect(undoAdvice('shop', history)).to.match(/undo shop --to 1$/);
+  });
 });

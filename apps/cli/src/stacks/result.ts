@@ -183,9 +183,14 @@ const anotherVersion = (stack: string): string =>
 
 export function undoAdvice(
   stack: string,
-  history: readonly Pick<Deployment, 'number' | 'state' | 'restores' | 'reason'>[],
+  history: readonly Pick<Deployment, 'number' | 'state' | 'restores' | 'reason' | 'hasFailedLater'>[],
 ): string {
   const served = history.findLast(({ state }) => state === 'succeeded')?.number;
+  const working = history.findLast(
+    ({ state, hasFailedLater }) => state === 'succeeded' && !hasFailedLater,
+  )?.number;
+  if (working !== undefined && working !== served)
+    return `Deployment ${served} was the last to succeed, but its version has failed since. To go further back, run: enxame stack undo ${stack} --to ${working}`;
   if (
     history.some(
       ({ number, reason }) => number > (served ?? Infinity) && reason?.includes('as before this deployment'),
@@ -214,7 +219,7 @@ export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): 
   const isSameVersion = originOf(served) === originOf(restores);
   if (isSameVersion && undo.notes.some((note) => note.includes('The data stays migrated')))
     return ['If this version does not fit the migrated data, deploy one that does.'];
-  return isSameVersion
+  return isSameVersion || earlier.some((each) => each.number === served && each.hasFailedLater)
     ? [anotherVersion(stack)]
     : [
         `To return the whole stack to the version from before the undo, run: enxame stack undo ${stack} --to ${served}`,

@@ -403,6 +403,8 @@ export interface Deployment {
   notes: Array<string>;
   /** For the latest deployment, if it succeeded: how the stack differs now */
   since?: Array<string>;
+  /** It succeeded, but its version was crashing or failing its requests when a later deployment began */
+  hasFailedLater?: boolean;
   /** The notes that say what was not seen to work, such as a published port that no task had opened */
   unconfirmed?: Array<string>;
   steps: Array<DeploymentStep>;

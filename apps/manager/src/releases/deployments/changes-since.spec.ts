@@ -155,4 +155,18 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     const [found] = deploymentFindings(stage.world.view, stage.world.nowMs);
     expect(found!.commands.join()).to.contain('undo shop --to 1');
   });
+
+  for (const fault of ['errors', 'crashes', 'nothing'])
+    it(`is known to an undo after its fix has been deployed (${fault})`, () => {
+      let answer: Answer = fault === 'errors' ? 'error' : 'ok';
+      troubleAfter('deploy api:1 web:2,site,after=api', 'run 30');
+      stage.visitors = new Visitors(4, () => answer);
+      if (fault === 'crashes') troubleAfter('crash web', 'run 20', 'crash web');
+      troubleAfter('run 8', 'deploy api:1 web:3,site,after=api');
+      answer = 'ok';
+      troubleAfter('run 90', 'undo');
+      const { restores, notes } = historyOf(stage.world.view, 'shop').at(-1)!;
+      expect(restores).to.equal(2);
+      expect(notes.join().includes('undo shop --to 1')).to.equal(fault !== 'nothing');
+    });
 });

@@ -7,6 +7,7 @@ import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { finishCommand, hasOwnSnapshot, mustFinish } from './data-undo.js';
 import { historyOf, isUndoneJob, latestDeployments, type Deployment } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
+import { hasFailedLater } from './failing-releases.js';
 import { failedBefore } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { isSameContent, isSameSpec, servicesOf } from './stack-content.js';
@@ -141,6 +142,7 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
       ? (history.slice(0, at).findLast(({ state }) => state === 'succeeded') ?? [])
       : [],
   );
+  foundDead.push(...history.filter((each) => hasFailedLater(view, each)));
   const other = history.findLast(
     (each) =>
       each.state === 'succeeded' &&

@@ -225,6 +225,8 @@ export interface Deployment extends ObjectMeta {
   causedBy?: number;
   /** In an undo: what an unsuccessful deployment had left, if that served its visitors. A failure returns to it. */
   wayBack?: StackContent;
+  /** The last deployment that had succeeded, if its version was failing when this one began. */
+  foundFailing?: number | undefined;
   /** The undo that this deployment's failure started. */
   undoneBy?: number;
   cancel?: { by: string; stopsJobs: boolean };

@@ -247,6 +247,12 @@ export class DeploymentDto extends DeploymentSummaryDto {
     description: 'For the latest deployment, if it succeeded: how the stack differs now',
   })
   since?: string[];
+  @Field('boolean', {
+    optional,
+    description:
+      'It succeeded, but its version was crashing or failing its requests when a later deployment began',
+  })
+  hasFailedLater?: boolean;
   @Field(['string'], {
     optional: true,
     description:

@@ -19,6 +19,7 @@ import type {
   StackDto,
   StackSnapshotDto,
 } from './deployments.dto.js';
+import { hasFailedLater } from './failing-releases.js';
 import { type RequestInput } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { withoutSharingWarnings } from './shared-volumes.js';
@@ -60,6 +61,7 @@ export function presentDeployment(
     .map((doubt) => `Not confirmed: ${doubt}.`);
   const summary = {
     ...presentSummary(row),
+    ...(hasFailedLater(view, row) && { hasFailedLater: true }),
     ...(since.length > 0 && { since }),
     ...(unconfirmed.length > 0 && { unconfirmed }),
   };

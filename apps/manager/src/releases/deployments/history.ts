@@ -12,6 +12,7 @@ import {
   type NewDeployment,
   type Step,
 } from './deployment-table.js';
+import { failingRelease } from './failing-releases.js';
 import { isUp } from './judge-service.js';
 import { endedPause } from './paused-schedules.js';
 import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
@@ -78,6 +79,7 @@ export function addRecord(
     author: authorOf(access) + (client ? ` (${client})` : ''),
     caller: { token: access.token, role: access.role, stacks: access.stacks },
     requestId,
+    foundFailing: isAfresh ? undefined : failingRelease(view, stack, transaction.context.nowMs),
     ...fields,
     steps: fields.steps.map((step) =>
       step.stage === 'services' ? { ...step, doneAtIndex: view.index } : step,

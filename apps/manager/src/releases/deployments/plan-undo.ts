@@ -41,6 +41,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
+import { failingTargetNotes } from './failing-releases.js';
 import { lingeringWriters, requireWritersInTurn, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp, mayRunAgain } from './judge-service.js';
@@ -128,7 +129,7 @@ export function planUndo(
       ? [...dataUndo.notes]
       : migrationNotes(before, target, since);
   if (request.to === undefined) notes.push(...skippedReleaseNotes(before, since.at(-1)));
-  notes.push(...since.flatMap(unrecordedStateNotes));
+  notes.push(...failingTargetNotes(before, target), ...since.flatMap(unrecordedStateNotes));
   const networkIds = restoreNetworks(transaction, stack, content, notes);
   restorePayloads(transaction, stack, content, notes);
   const hasPrepared = transaction.changes.length > 0;
