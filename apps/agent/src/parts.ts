@@ -108,6 +108,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
       stateDir: config.stateDir,
       nowMs: parts.nowMs,
       plugins: plugins.volumes,
+      log: parts.failed,
       usedBy: (name) =>
         runtime
           .list()

@@ -15,3 +15,4 @@ export {
 export { replaceWhole } from './whole.js';
 export { WriteBehind, type WriteBehindOptions } from './write-behind.js';
 export { readZoneFile } from './zone-files.js';
+export { removeAnyTree, removeLeftovers } from './remove-tree.js';

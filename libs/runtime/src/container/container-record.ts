@@ -1,9 +1,9 @@
 /** A container on disk: its directory, and the record that lets a new agent adopt it. */
 import { imageFolders } from '../plan/image-folders.js';
-import { makeFolderSync, WriteBehind } from '#libs/files';
+import { makeFolderSync, removeAnyTree, removeLeftovers, WriteBehind } from '#libs/files';
 import type { ContainerId } from '#libs/model';
 import { existsSync, mkdirSync, readdirSync, renameSync, unlinkSync } from 'node:fs';
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeSmallFile } from '../files/small-file.js';
 import { isMissing } from '../files/errno.js';
@@ -93,8 +93,9 @@ export class ContainerDisk {
   async prepare(): Promise<void> {
     makeFolderSync(this.#containers);
     await mkdir(this.#sockets, { recursive: true, mode: 0o700 });
-    await rm(this.#leaving, { recursive: true, force: true });
-    await mkdir(this.#leaving, { mode: 0o700 });
+    await mkdir(this.#leaving, { recursive: true, mode: 0o700 });
+    const leftovers = (await readdir(this.#leaving)).map((name) => join(this.#leaving, name));
+    await removeLeftovers(leftovers, (error, what) => this.#folders.log?.(error, what));
   }
 
   pathsOf(id: ContainerId): ContainerPaths {
@@ -154,7 +155,7 @@ export class ContainerDisk {
     for (const suffix of ['', '.exit']) unlessMissing(() => unlinkSync(this.pathsOf(id).shimSocket + suffix));
     while (this.#removals.size >= removalsMax) await Promise.race(this.#removals);
     const removal = this.#removeTree(leaving)
-      .catch(() => rm(leaving, { recursive: true, force: true, maxRetries: 3 }))
+      .catch(() => removeAnyTree(leaving))
       .catch((error: unknown) => this.#folders.log?.(error, `cannot remove the files of container ${id}`))
       .finally(() => this.#removals.delete(removal));
     this.#removals.add(removal);

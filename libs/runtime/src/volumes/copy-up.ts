@@ -3,10 +3,11 @@
  * so that overlay's own rules (whiteouts, opaque directories) apply and every attribute is kept. That happens in a
  * temporary mount namespace, so nothing stays mounted if the copy is killed.
  */
+import { removeAnyTree } from '#libs/files';
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
-import { chmod, lchown, mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
+import { chmod, lchown, mkdir, mkdtemp, readdir, rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { LayeredRoot } from '../plan/layered-root.js';
@@ -65,7 +66,7 @@ export async function copyUp(options: {
       },
     );
   } finally {
-    await rm(work, { recursive: true, force: true });
+    await removeAnyTree(work);
   }
 }
 

@@ -2,8 +2,17 @@
  * Stores each volume as a directory, `<stateDir>/volumes/<name>/_data`, with its record next to it. A plugin's volume
  * is mounted on that directory.
  */
-import { makeFolderSync, replaceDurably, replaceWhole, requireAnswer, syncFolder } from '#libs/files';
-import { EnxameError } from '#libs/model';
+import {
+  makeFolderSync,
+  removeAnyTree,
+  removeLeftovers,
+  replaceDurably,
+  replaceWhole,
+  requireAnswer,
+  syncFolder,
+} from '#libs/files';
+import { describeError, EnxameError } from '#libs/model';
+import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -72,6 +81,7 @@ const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 /** A name plus a prefix must still fit into a file name. */
 const nameLengthMax = 200;
 const scratchUses = ['snapshots', 'drills', 'standbys'] as const;
+const trash = '.removing-';
 const sizeWaitMs = 3_000;
 export const leftMarkerOf = (name: string): string => `.left-${name}`;
 export const recordFile = 'volume.json';
@@ -82,6 +92,7 @@ export function createVolumeStore(options: {
   /** Ids of containers that mount it. */
   usedBy(name: string): readonly string[];
   plugins?: VolumePlugins;
+  log?: (error: unknown, what: string) => void;
 }): VolumeStore {
   return new FolderVolumeStore(options);
 }
@@ -91,6 +102,7 @@ class FolderVolumeStore implements VolumeStore {
   readonly #nowMs: () => number;
   readonly #usedBy: (name: string) => readonly string[];
   readonly #plugins: VolumePlugins;
+  readonly #log: ((error: unknown, what: string) => void) | undefined;
   readonly #volumes = new Map<string, LocalVolume>();
   /** Volumes whose record is being written. */
   readonly #making = new Map<string, Promise<LocalVolume>>();
@@ -101,6 +113,7 @@ class FolderVolumeStore implements VolumeStore {
 
   constructor(options: Parameters<typeof createVolumeStore>[0]) {
     this.#plugins = options.plugins ?? new VolumePlugins();
+    this.#log = options.log;
     this.#folder = join(options.stateDir, 'volumes');
     this.#nowMs = () => options.nowMs();
     this.#usedBy = (name) => options.usedBy(name);
@@ -109,13 +122,25 @@ class FolderVolumeStore implements VolumeStore {
   async start(): Promise<void> {
     // The directory must be private, because volumes may contain setuid programs that are meant only for containers.
     makeFolderSync(this.#folder);
+    const leftovers: string[] = [];
     for (const entry of await readdir(this.#folder, { withFileTypes: true })) {
       if (!entry.isDirectory() || scratchUses.some((use) => entry.name === `.${use}`)) continue;
       // An unfinished removal or copy; such a name cannot be a volume's.
       if (entry.name.startsWith('.'))
-        await rm(join(this.#folder, entry.name), { recursive: true, force: true });
+        await this.#moveToTrash(entry.name).then(
+          (path) => leftovers.push(path),
+          (error: unknown) => this.#log?.(error, `cannot remove the leftover ${entry.name}`),
+        );
       else await this.#load(entry.name);
     }
+    await removeLeftovers(leftovers, this.#log);
+  }
+
+  /** Each removal has a path of its own, so that one which fails or is slow cannot hold up a later volume of that name. */
+  async #moveToTrash(name: string): Promise<string> {
+    const leaving = join(this.#folder, name.startsWith(trash) ? name : trash + randomUUID());
+    await rename(join(this.#folder, name), leaving).catch(unlessMissing);
+    return leaving;
   }
 
   async #load(name: string): Promise<void> {
@@ -379,10 +404,13 @@ class FolderVolumeStore implements VolumeStore {
     const driver = this.#volumes.get(name)?.driver;
     if (driver !== undefined) await this.#plugins.remove(driver, name);
     this.#volumes.delete(name);
-    const leaving = join(this.#folder, `.removing-${name}`);
-    await rm(leaving, { recursive: true, force: true });
-    await rename(join(this.#folder, name), leaving).catch(unlessMissing);
-    await rm(leaving, { recursive: true, force: true });
+    const leaving = await this.#moveToTrash(name);
+    await removeAnyTree(leaving).catch((error: unknown) => {
+      throw new EnxameError(
+        'failed-precondition',
+        `volume ${name} is removed, but some of its files remain in ${leaving}: ${describeError(error)}`,
+      );
+    });
   }
 
   /** Throws if a file system is mounted on the volume, because removing the directory would delete its contents. */

@@ -2,13 +2,14 @@
  * The directories of `RUN --mount=type=cache`, which persist between builds. The node has one for each combination of
  * cache ID, mode, owner and initial files. With `sharing=private`, a build gets another one if that is in use.
  */
+import { removeAnyTree } from '#libs/files';
 import type { RunMount } from '#libs/images';
 import { folderSize } from '#libs/runtime';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { existsSync, readFileSync, readdirSync, renameSync } from 'node:fs';
-import { chmod, chown, mkdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { chmod, chown, mkdir, stat, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -106,7 +107,7 @@ export class CacheFolders {
     const folder = join(this.#dir, name);
     const files = join(folder, filesFolder);
     if (idOf(folder) !== undefined) return files;
-    await rm(files, { recursive: true, force: true });
+    await removeAnyTree(files);
     await mkdir(files, { recursive: true });
     // `cp -a` preserves owners, symlinks and hard links, which Node.js's own copy does not.
     if (begins !== undefined) await run('cp', ['-a', `${await begins.folder()}/.`, files]);
@@ -142,7 +143,7 @@ export class CacheFolders {
     // Rename before removing, so that a build that needs the directory meanwhile creates a new one.
     renameSync(join(this.#dir, name), join(this.#dir, `${leaving}${name}`));
     for (const each of this.#names().filter((other) => other.startsWith(leaving)))
-      await rm(join(this.#dir, each), { recursive: true, force: true });
+      await removeAnyTree(join(this.#dir, each));
     return true;
   }
 

@@ -3,7 +3,9 @@ import type { Access } from '../../api/routing/index.js';
 import { Ownership } from '../../access/tokens/policy/ownership.js';
 
 export function checkName(volume: string): string {
-  if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,199}$/.test(volume)) return volume;
+  // The copies that Enxame keeps have longer names than users can choose.
+  if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,199}(-(diverged|replaced|standby|snapshot)-\d{1,17})?$/.test(volume))
+    return volume;
   throw new EnxameError('invalid-argument', `${JSON.stringify(volume)} is not a valid volume name`);
 }
 

@@ -1,0 +1,56 @@
+import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { eventually } from '#libs/concurrency/testing';
+import { createVolumeStore, type VolumeStore } from './volume-store.js';
+
+describe('volumes that are hard to delete', () => {
+  let stateDir: string;
+  let logged: string[];
+  const sh = (cwd: string, script: string) => execFileSync('sh', ['-ec', script], { cwd });
+  const deepTree = `n=${'d'.repeat(200)}; mkdir $n; for i in $(seq 25); do mkdir t; mv $n t; mv t $n; done`;
+  async function started(): Promise<VolumeStore> {
+    const store = createVolumeStore({
+      stateDir,
+      nowMs: Date.now,
+      usedBy: () => [],
+      log: (_error, what) => logged.push(what),
+    });
+    await store.start();
+    return store;
+  }
+
+  beforeEach(() => {
+    logged = [];
+    stateDir = mkdtempSync(join(tmpdir(), 'enxame-volumes-'));
+    // Not every file system has immutable files.
+    sh(
+      stateDir,
+      'mkdir volumes; mkfs.ext4 -qF image 8M; mount -o loop image volumes; rmdir volumes/lost+found',
+    );
+  });
+  afterEach(() => sh(stateDir, 'umount -l volumes; rm image; rmdir volumes "$PWD"'));
+
+  it('are removed with paths of over 4,096 bytes, also after an interrupted removal', async () => {
+    const leftover = join(stateDir, 'volumes/.removing-old');
+    mkdirSync(leftover);
+    sh(leftover, deepTree);
+    const store = await started();
+    sh((await store.create({ name: 'data' })).source, deepTree);
+    await store.remove('data');
+    await eventually('no files', 10_000, () => readdirSync(join(stateDir, 'volumes')).length === 0);
+  });
+
+  it('hold up neither a start nor a promotion if a file is immutable', async () => {
+    const store = await started();
+    sh((await store.create({ name: 'data' })).source, 'touch kept; chattr +i kept');
+    expect(await store.remove('data').catch(String)).to.match(/some of its files remain.*kept/);
+    const next = await started();
+    await eventually('a log entry', 10_000, () => logged.length === 1);
+    mkdirSync(next.stagingOf('data'), { recursive: true });
+    await next.adoptStaged({ name: 'data', labels: {}, moveId: 'move' });
+    expect(next.get('data')?.moveId).to.equal('move');
+  });
+});
