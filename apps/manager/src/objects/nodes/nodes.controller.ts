@@ -18,6 +18,7 @@ import {
 } from '#libs/model';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
 import { wantedTls } from '#libs/pki';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { removalRefusal } from '../../cluster/group/plan-group.js';
 import { bodyOf } from '../../api/edge/body.js';
 import { proposeInSequence, requireSpecOf } from '../../api/edge/in-sequence.js';
@@ -27,6 +28,8 @@ import { SelfNode } from '../../api/edge/self-node.js';
 import { NodeSpecDto } from './node-spec.dto.js';
 import { presentNode, type NodeContext } from './node.presenter.js';
 import { Permission } from '../../api/routing/index.js';
+
+const demotion = { looks: 50, everyMs: 100 };
 
 const filterNames = ['id', 'label', 'membership', 'name', 'node.label', 'role'];
 
@@ -89,8 +92,13 @@ export class NodesController {
   @HttpCode(200)
   async remove(@Param('id') id: string, @Query() query: Record<string, string>): Promise<void> {
     const force = queryFlag(new URLSearchParams(query), 'force');
-    const view = this.store.view();
-    const node = findNode(view, id, this.#self.idIn(view));
+    const find = () => findNode(this.store.view(), id, this.#self.idIn(this.store.view()));
+    let node = find();
+    // `docker node demote` returns before the node has left Raft, and is often followed at once by `docker node rm`.
+    for (let looks = 0; node.manager && node.spec.Role === 'worker' && looks < demotion.looks; looks++) {
+      await sleep(demotion.everyMs);
+      node = find();
+    }
     if (node.manager !== undefined) {
       throw new EnxameError(
         'failed-precondition',
