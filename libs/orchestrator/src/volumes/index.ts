@@ -23,6 +23,6 @@ export * from './stack-snapshots.js';
 export * from './standbys.js';
 export { awaitsHandover, handoverNoteOf, stopsForHandover } from './handovers.js';
 export * from './replaced-volumes.js';
-export { taskErrorOf } from './standby-advice.js';
+export { rejoinAdvice, taskErrorOf } from './standby-advice.js';
 export * from './abandoned-leases.js';
 export * from './serving-versions.js';

@@ -2,7 +2,22 @@
 import { withWarning, type ClusterView, type Task } from '#libs/model';
 import { backupRecords } from './backup-records.js';
 import { wasRestoredSince } from './replaced-volumes.js';
-import { describeBackup, volumeDataOf } from './volume-data.js';
+import { dataNodesOf, describeBackup, volumeDataOf } from './volume-data.js';
+
+/** A machine that leaves and joins again has another ID, and counts as the home only once its old entry is gone. */
+export function rejoinAdvice(view: ClusterView, volume: string): string | undefined {
+  const home = view.nodes.get(dataNodesOf(view, volume)[0]?.id ?? '');
+  if (home?.status.state !== 'down') return undefined;
+  const { hostname } = home.description;
+  if (
+    ![...view.nodes.all()].some(
+      ({ status, description }) => status.state === 'ready' && description.hostname === hostname,
+    )
+  )
+    return undefined;
+  const demotion = home.spec.Role === 'manager' ? `docker node demote ${home.id} && ` : '';
+  return `If ${hostname} has joined again with its data, nothing is lost with: ${demotion}docker node rm ${home.id}`;
+}
 
 /** `opening` begins the sentence, as in "Promote its standby". Undefined if no standby can be promoted. */
 export function standbyAdvice(view: ClusterView, volume: string, opening: string): string | undefined {
@@ -10,7 +25,11 @@ export function standbyAdvice(view: ClusterView, volume: string, opening: string
   if (standby === undefined) return undefined;
   const { hostname } = standby.node;
   if (standby.isTakingOver) return `The standby on ${hostname} is taking over by itself`;
-  const advice = withWarning(`${opening} on ${hostname}: ${standby.command}`, standby);
+  const rejoin = rejoinAdvice(view, volume);
+  const advice = withWarning(
+    `${rejoin ? `${rejoin}. Otherwise promote the standby` : opening} on ${hostname}: ${standby.command}`,
+    standby,
+  );
   if (backup === undefined) return advice;
   if (backup.atMs > (standby.stampedAtMs ?? standby.atMs))
     return `${advice}. Or restore ${describeBackup(backup)}, which is newer: ${backup.command}`;

@@ -551,4 +551,13 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect(awaited).to.have.property('patienceMs').within(180_000, 240_000);
     expect(withoutQuorum).to.include({ isOnlyWay: true }).and.not.have.property('patienceMs');
   });
+
+  it('names the way without a loss if the home has joined again', async () => {
+    await start();
+    cluster.kill('n1');
+    await cluster.runFor(30_000);
+    expect(status()).not.to.contain('joined again');
+    cluster.world.patchNode('n3' as NodeId, { description: view().nodes.get('n1')!.description });
+    expect(status()).to.match(/n1 has joined again.*docker node rm n1/);
+  });
 });

@@ -23,6 +23,7 @@ import {
   planFound,
   promotions,
   referenceTo,
+  rejoinAdvice,
   replacedVolumesOf,
   resolveNode,
   standbyOwners,
@@ -183,7 +184,9 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
     lossReason: source.reason,
     needsOldNodeOff: source.state === 'down' && !hasStoppedWriting(view, source.home, volumes),
     warnings: [
-      ...[rebootWarning(view, source.home, group)].filter((warning) => warning !== undefined),
+      ...[rebootWarning(view, source.home, group), rejoinAdvice(view, volumes[0]!)].filter(
+        (warning) => warning !== undefined,
+      ),
       ...leftBehind,
       ...[stranded, obstacleOf(row), corruptionWarning(row)].filter((warning) => warning !== undefined),
       ...(row.failure?.startsNothing

@@ -15,6 +15,7 @@ import {
   nodeOfKeptCopy,
   promotions,
   recordedLossOf,
+  rejoinAdvice,
   replacedVolumesOf,
   replacementWarning,
   resolveNode,
@@ -313,6 +314,8 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         };
       if (reason?.includes('lacks a disk'))
         details.push('If that disk still works, mount it again, which loses nothing.');
+      const rejoin = rejoinAdvice(view, volumes[0]!);
+      if (rejoin !== undefined) details.push(rejoin);
       if (failover?.reason) details.push(`It does not take over by itself, because ${failover.reason}.`);
       else if (reboot !== undefined) details.push(`Node ${reboot}.`);
       return {
