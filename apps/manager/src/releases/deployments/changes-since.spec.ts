@@ -169,4 +169,17 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
       expect(restores).to.equal(2);
       expect(notes.join().includes('undo shop --to 1')).to.equal(fault !== 'nothing');
     });
+
+  it('is reported if undos that change nothing come between its failed requests', () => {
+    let due = 0;
+    troubleAfter('deploy api:1 web:2,site,after=api', 'run 30', 'undo', 'run 30');
+    stage.visitors = new Visitors(1, () => (due-- > 0 ? 'error' : 'avoided'));
+    stage.run('run 20');
+    for (let count = 0; count < 5; count++) {
+      troubleAfter('undo', 'run 20');
+      due = 1;
+      stage.run('run 3');
+    }
+    expect(troubleAfter()).to.contain('fails its requests');
+  });
 });

@@ -60,6 +60,16 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
   return !later.some((row) => row.data?.action === 'restore' || mayHaveCured(row));
 }
 
+/** When the stack last changed. A deployment that only checks it must not start the count of failures again. */
+function changedAtMs(view: ClusterView, latest: Readonly<Deployment>, nowMs: number): number {
+  const { updatedAtMs } =
+    historyOf(view, latest.stack).findLast(
+      ({ kind, state, data, steps }) =>
+        kind === 'existing' || state !== 'succeeded' || data || steps.some(({ hasWritten }) => hasWritten),
+    ) ?? latest;
+  return updatedAtMs > nowMs ? 0 : updatedAtMs;
+}
+
 /** `suspects` are the services that have had a failed request since the last call. */
 export function planFailingSites(
   { view, nowMs, requests }: { view: ClusterView; nowMs: number; requests: Pick<RecentRequests, 'of'> },
@@ -74,7 +84,7 @@ export function planFailingSites(
     const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
     const servedAtMs = recent.find((batch) => hasSuccess([batch]))?.atMs ?? -Infinity;
     if (latest?.state === 'succeeded') {
-      const fromMs = Math.max(servedAtMs, latest.updatedAtMs > nowMs ? 0 : latest.updatedAtMs) + roundMs;
+      const fromMs = Math.max(servedAtMs, changedAtMs(view, latest, nowMs)) + roundMs;
       const since = (batches: readonly Batch[]): Batch[] => batches.filter(({ atMs }) => atMs > fromMs);
       const failures = total(since(recent), 'faults') + total(since(current), 'rejected');
       const known = failingAfter(view, service);
