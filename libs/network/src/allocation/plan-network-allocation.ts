@@ -72,7 +72,8 @@ function allocateVirtualIp(
 ): string | undefined {
   const free = pass.free.get(network.id) ?? new FreeAddresses(pass.view, network.id);
   pass.free.set(network.id, free);
-  const hash = hash32(service.id);
+  // Programs such as nginx resolve a name only once, so a service that is created again should get the same address.
+  const hash = hash32(service.spec.Name);
   for (const pool of poolsOf({ ...network, subnet: subnetOf(pass, network) ?? '' })) {
     for (const range of virtualIpRanges(pool, blocksTaken(network.blocks))) {
       const address = free.take(pool, range, hash);

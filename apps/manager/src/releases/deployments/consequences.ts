@@ -5,6 +5,8 @@ import { isScheduled, runsImageOf } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
+import { withOldNetworks } from './kept-networks.js';
+import { hasMoved } from './moved-dependencies.js';
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
   const all = steps
@@ -13,7 +15,7 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
       before: view.serviceByName(name)?.spec,
       after: content.services.find(({ spec }) => spec.Name === name)?.spec,
     }));
-  return steps.flatMap(({ kind, name, action }) => {
+  return steps.flatMap(({ kind, name, action, after: awaited = [] }) => {
     const live = view.serviceByName(name);
     const after = content.services.find(({ spec }) => spec.Name === name)?.spec;
     if (kind !== 'service' || action === 'keep' || action === 'remove' || !after) return [];
@@ -32,7 +34,15 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',
     });
-    return [...own, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence);
+    const cuts = all
+      .filter(
+        (each) =>
+          awaited.some((other) => other.name === each.after?.Name) &&
+          hasMoved(each, { before: live.spec, after }),
+      )
+      .filter((each) => withOldNetworks(view, { content }, each.after!) === undefined)
+      .map((each) => `may not reach ${each.after!.Name} until both have changed`);
+    return [...own, ...cuts, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence);
   });
 }
 

@@ -111,6 +111,8 @@ export interface Step {
   isOverridden?: true;
   /** The service hands routes over to another one, and keeps them until all services are up. */
   keepsSites?: true;
+  /** The service stays on its dependents' old networks until all services are up. */
+  keepsNetworks?: true;
   /** New sites that overlap another service's route. Gateways leave them out until the step is done, which empties this. */
   withheldSites?: string[];
   /** In an undo: the step starts only once all others are done and the site works. */

@@ -19,7 +19,7 @@ import { isRunningJob, judgeService, type Verdict } from './judge-service.js';
 import { onFormerService } from './parked-services.js';
 import { endedPause } from './paused-schedules.js';
 import { goesToOlder, mayHaveRun } from './paused-update.js';
-import { isDataRestored, plainly } from './service-steps.js';
+import { isDataRestored, plainly, withAddressesOf } from './service-steps.js';
 import { fingerprintOf, runsOnce } from './stack-content.js';
 import { stopIfGivenUp } from './step-writes.js';
 import { withoutTakenPorts } from './taken-ports.js';
@@ -90,7 +90,7 @@ export function returnToOldMode(
   const objectId = former?.id ?? context.newId<ServiceId>();
   const { changes, refusals } = former ?? planCreate(draft.context, objectId, spec, old.auth);
   if (refusals.length > 0) return staying(plainly(refusals[0]!));
-  draft.add(changes);
+  draft.add(withAddressesOf(failed, changes));
   const pause = endedPause(view, [deployment], step.name);
   if (pause) draft.add(pauseSchedule(draft.view, draft.view.services.get(objectId)!, pause.author));
   transaction.add(draft.changes);

@@ -87,13 +87,15 @@ export function formerService(view: ClusterView, spec: ServiceSpec): Readonly<Se
   return former !== undefined && isParked(former) ? former : undefined;
 }
 
-/** Parks a service under another name, because its successor in another mode needs this one. */
+/** Parks a service under another name, because its successor in another mode needs this one, and its addresses. */
 export function planParkingAside(context: WriteContext, service: Readonly<Service>): Change[] {
   const Name = formerName(service.spec.Name, modeOf(service.spec));
   return planParking(context, service).map((change) => {
     const spec =
       change.table === 'services' && change.op === 'patch' && (change.fields as Partial<Service>).spec;
-    return spec ? ({ ...change, fields: { ...change.fields, spec: { ...spec, Name } } } as Change) : change;
+    return spec
+      ? ({ ...change, fields: { ...change.fields, spec: { ...spec, Name }, endpoint: undefined } } as Change)
+      : change;
   });
 }
 

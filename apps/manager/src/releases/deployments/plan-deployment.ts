@@ -25,6 +25,7 @@ import { crashesJudgedUntil, failedIfStopped, withDisplacedWarning } from './fin
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { leaveOldNetworks } from './kept-networks.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, skippedOutage, skippedServices } from './left-out-services.js';
 import {
@@ -340,6 +341,8 @@ function advance(
         : step,
     );
   }
+  const leaving = areAllUp ? steps.findLastIndex(({ keepsNetworks }) => keepsNetworks) : -1;
+  if (leaving >= 0) return steps.with(leaving, leaveOldNetworks(transaction, deployment, steps[leaving]!));
   const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);
   for (const [index, step] of steps.entries()) {
     const mayWrite = !isHalted && steps.every((each, at) => each.hasWritten === judged[at]!.hasWritten);

@@ -7,6 +7,7 @@ import {
   isEnxameError,
   isJob,
   stackLabel,
+  type Change,
   type ClusterView,
   type Service,
   type ServiceId,
@@ -65,7 +66,8 @@ export function writeService(
   kind: Deployment['kind'],
   { spec, auth }: DeployedService,
 ): ServiceWrite {
-  let live = transaction.view.serviceByName(spec.Name);
+  const found = transaction.view.serviceByName(spec.Name);
+  let live = found;
   if (live !== undefined && modeOf(live.spec) !== modeOf(spec)) {
     // The deployment may still fail, so the volumes must outlast it. An undo's plan has a check of its own.
     const keepsData =
@@ -92,8 +94,19 @@ export function writeService(
         planCreate(context, context.newId<ServiceId>(), spec, auth))
       : update(context, live);
   if (write.refusals.length > 0) throw write.refusals[0];
-  transaction.add(write.changes);
+  transaction.add(live ? write.changes : withAddressesOf(found, write.changes));
   return write;
+}
+
+/** A service in a new mode keeps the virtual addresses, which its callers may never look up again. The allocator corrects the rest. */
+export function withAddressesOf(old: Readonly<Service> | undefined, changes: Change[]): Change[] {
+  if (old?.endpoint === undefined) return changes;
+  const endpoint = { ...old.endpoint, ports: [] };
+  return changes.map((change) => {
+    if (change.table !== 'services') return change;
+    if (change.op === 'put') return { ...change, object: { ...change.object, endpoint } };
+    return change.op === 'patch' ? { ...change, fields: { ...change.fields, endpoint } } : change;
+  });
 }
 
 /** True if an undo has replaced data since the stack's last deployment that succeeded. */

@@ -32,6 +32,7 @@ import {
   rollbackTarget,
   type ServiceWrite,
 } from '../../objects/services/service-changes.js';
+import { attempt } from './attempt.js';
 import { requireNoUnseenRun } from './awaited-jobs.js';
 import {
   hasCompletedBefore,
@@ -43,6 +44,7 @@ import {
 import { doubtAbout, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
+import { keptNetworksWarning, writeWithOldNetworks } from './kept-networks.js';
 import { isOnlyRelabelled } from './manual-changes.js';
 import { completionOf, mayBeMigrating } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
@@ -92,23 +94,6 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
   );
 }
 
-/** Adds all changes of `write` to the transaction, or none if the cluster refuses one. */
-function attempt<Result = Step>(
-  transaction: Transaction,
-  write: (draft: Transaction) => NoInfer<Result>,
-  refused: (error: EnxameError) => NoInfer<Result>,
-): Result {
-  const draft = new Transaction(transaction.context);
-  try {
-    const step = write(draft);
-    transaction.add(draft.changes);
-    return step;
-  } catch (error) {
-    if (!isEnxameError(error)) throw error;
-    return refused(error);
-  }
-}
-
 function startService(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   const { kind, content, data } = deployment;
   const live = transaction.view.serviceByName(step.name);
@@ -149,7 +134,8 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     (live === undefined || (isHalted(live) && step.action === 'keep')) &&
     !isDataRestored(transaction.view, deployment.stack);
   const keeping = writeWithOldSites(transaction, deployment, service);
-  const { spec, warnings, rolloutId } = keeping ?? writeService(transaction, kind, service);
+  const bridging = keeping || isNew ? undefined : writeWithOldNetworks(transaction, deployment, service);
+  const { spec, warnings, rolloutId } = keeping ?? bridging ?? writeService(transaction, kind, service);
   transaction.add(expectInheritedPorts(transaction.view, step));
   return {
     ...step,
@@ -161,8 +147,10 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     ...(isNew && !step.isJob && (kind === 'deploy' || comesBack) && { isNew }),
     ...(live && replicasMaxOf(live.spec) === 0 && { wasStopped: true }),
     ...(keeping ? { keepsSites: true } : withheld),
+    ...(bridging && { keepsNetworks: true }),
     warnings: [
       ...warnings,
+      ...(bridging ? [keptNetworksWarning] : []),
       ...(isNew ? [] : withheldWarnings(spec, withheld.withheldSites)),
       ...(keeping
         ? keptGuardWarnings(spec, service.spec)

@@ -10,6 +10,7 @@ import { writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
 import { isProven, isUp } from './judge-service.js';
+import { hasMoved } from './moved-dependencies.js';
 import { isParked } from './parked-services.js';
 import { failsEveryRequest, servesSomeRequests, type Requests } from './request-outcome.js';
 import { isRouted } from './route-outcome.js';
@@ -101,6 +102,11 @@ export function withUndoOrder(
         hasWorkingUser(dependency)));
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
+  // Otherwise the caller would fail and be rolled back, however often the undo is tried.
+  order(
+    (first, second) => needs.get(second.name)!.has(first.name) && hasMoved(changeOf(first), changeOf(second)),
+    true,
+  );
   // Recreate pruned services early. If one of them fails, the versions that work without it stay.
   const needsPruned = (first: Step, second: Step): boolean => missing.has(first) && !down.has(second);
   order((first, second) => needsPruned(first, second) && needs.get(second.name)!.has(first.name), true);

@@ -1,0 +1,89 @@
+/**
+ * A service that moves to another network before its dependents do would be out of their reach meanwhile. So it is on
+ * both networks until all services are up, and is then updated once more. Pure.
+ */
+import { settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import { exitsOnPurpose } from '#libs/orchestrator';
+import type { ServiceWrite } from '../../objects/services/service-changes.js';
+import { attempt } from './attempt.js';
+import type { DeployedService, Deployment, Step } from './deployment-table.js';
+import { networksOf, sharesNetwork } from './moved-dependencies.js';
+import { plainly, writeService } from './service-steps.js';
+import { runsOnce } from './stack-content.js';
+import type { Transaction } from './transaction.js';
+
+export const keptNetworksWarning =
+  'it stays on its old network too until all services are up, and its tasks are then replaced once more';
+
+const withNetworks = (spec: ServiceSpec, Networks: ReturnType<typeof networksOf>): ServiceSpec => ({
+  ...spec,
+  TaskTemplate: { ...spec.TaskTemplate, Networks },
+});
+
+/** Undefined if the service need not or cannot stay on a network. */
+export function withOldNetworks(
+  view: ClusterView,
+  { content }: Pick<Deployment, 'content'>,
+  spec: ServiceSpec,
+): ServiceSpec | undefined {
+  const live = view.serviceByName(spec.Name)?.spec;
+  // A second update would run a program again, or need a second promotion.
+  if (
+    live === undefined ||
+    runsOnce(view, spec) ||
+    exitsOnPurpose(spec.TaskTemplate) ||
+    settingsOf(spec).rollout.promote === 'manual'
+  )
+    return undefined;
+  const stranded = content.services.flatMap(({ spec: next, after }) => {
+    const caller = view.serviceByName(next.Name)?.spec;
+    const follows =
+      after.some(({ name }) => name === spec.Name) && !runsOnce(view, next) && sharesNetwork(next, spec);
+    return caller && follows && !sharesNetwork(caller, spec) ? networksOf(caller) : [];
+  });
+  const kept = networksOf(live).filter(({ Target }) => stranded.some((each) => each.Target === Target));
+  const both = [...networksOf(spec), ...kept];
+  // The plan of an undo may name a network that it has yet to create.
+  const isLocal = ({ Target = '' }): boolean =>
+    (view.networks.get(Target)?.spec.Driver ?? 'overlay') !== 'overlay';
+  return kept.length > 0 && !both.some(isLocal) ? withNetworks(spec, both) : undefined;
+}
+
+export function writeWithOldNetworks(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  service: DeployedService,
+): ServiceWrite | undefined {
+  const spec = withOldNetworks(transaction.view, deployment, service.spec);
+  const write = (draft: Transaction) => spec && writeService(draft, deployment.kind, { ...service, spec });
+  return attempt<ServiceWrite | undefined>(transaction, write, () => undefined);
+}
+
+export function leaveOldNetworks(
+  transaction: Transaction,
+  { kind, content }: Readonly<Deployment>,
+  { keepsNetworks: _keepsNetworks, ...step }: Step,
+): Step {
+  const { view } = transaction;
+  const refused = (why: string): Step => ({
+    ...step,
+    state: 'refused',
+    text: `cannot leave its old network: ${why}`,
+    isOverridden: true,
+  });
+  const live = view.services.get(step.objectId ?? '');
+  if (live === undefined || step.isOverridden) return refused('it was changed by somebody else');
+  const service = content.services.find(({ spec }) => spec.Name === step.name)!;
+  const spec = withNetworks(live.spec, networksOf(service.spec));
+  return attempt(
+    transaction,
+    (draft) => ({
+      ...step,
+      state: 'running',
+      text: 'leaving its old network',
+      rolloutId: writeService(draft, kind, { ...service, spec }).rolloutId,
+      warnings: step.warnings?.filter((each) => each !== keptNetworksWarning),
+    }),
+    (error) => refused(plainly(error)),
+  );
+}
