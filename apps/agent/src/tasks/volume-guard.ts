@@ -5,7 +5,7 @@ import { readdir } from 'node:fs/promises';
 import { lacksItsData } from '../engine/volumes/host-volumes.js';
 
 export interface GuardDependencies {
-  volumes: Pick<VolumeStore, 'get'>;
+  volumes: Pick<VolumeStore, 'get' | 'noticeLateDisk'>;
   runtime: Pick<ContainerRuntime, 'list'>;
 }
 
@@ -16,6 +16,7 @@ export async function findVolumeFault(
   earlier: VolumeFault | undefined,
 ): Promise<VolumeFault | undefined> {
   for (const { name, mustExist } of guarded) {
+    if (mustExist && volumes.get(name) === undefined) await volumes.noticeLateDisk();
     const volume = volumes.get(name);
     const movedTo = volume?.notes?.movedTo;
     if (movedTo !== undefined) return { volume: name, movedTo };

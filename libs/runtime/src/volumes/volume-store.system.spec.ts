@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { eventually } from '#libs/concurrency/testing';
 import { createVolumeStore, type VolumeStore } from './volume-store.js';
 
-describe('volumes that are hard to delete', () => {
+describe('volumes on a disk of their own', () => {
   let stateDir: string;
   let logged: string[];
   const sh = (cwd: string, script: string) => execFileSync('sh', ['-ec', script], { cwd });
@@ -52,5 +52,20 @@ describe('volumes that are hard to delete', () => {
     mkdirSync(next.stagingOf('data'), { recursive: true });
     await next.adoptStaged({ name: 'data', labels: {}, moveId: 'move' });
     expect(next.get('data')?.moveId).to.equal('move');
+  });
+
+  it('are found if the disk is mounted after the start', async () => {
+    const volume = await (await started()).create({ name: 'data' });
+    sh(stateDir, 'umount volumes');
+    const store = await started();
+    sh(stateDir, 'mount -o loop image volumes');
+    await store.noticeLateDisk();
+    expect(store.list()).to.deep.equal([volume]);
+  });
+
+  it('are loaded beside one whose record cannot be read', async () => {
+    sh(stateDir, 'mkdir -p volumes/bad/volume.json volumes/good/_data');
+    expect((await started()).list().map(({ name }) => name)).to.deep.equal(['good']);
+    expect(logged).to.deep.equal(['cannot read volume bad']);
   });
 });

@@ -36,6 +36,8 @@ export interface VolumeRequest {
 
 export interface VolumeStore {
   start(): Promise<void>;
+  /** Loads the volumes of a disk that was mounted on the store's directory after the start. */
+  noticeLateDisk(): Promise<void>;
   /** Creates the volume, or returns the existing one. Throws `invalid-argument` for an invalid name. */
   create(request: VolumeRequest): Promise<LocalVolume>;
   get(name: string): LocalVolume | undefined;
@@ -110,6 +112,7 @@ class FolderVolumeStore implements VolumeStore {
   readonly #measuring = new Map<string, Promise<number>>();
   /** Removals in progress. Creating a volume of the same name waits for them. */
   readonly #removing = new Map<string, Promise<void>>();
+  #device = 0;
 
   constructor(options: Parameters<typeof createVolumeStore>[0]) {
     this.#plugins = options.plugins ?? new VolumePlugins();
@@ -122,6 +125,7 @@ class FolderVolumeStore implements VolumeStore {
   async start(): Promise<void> {
     // The directory must be private, because volumes may contain setuid programs that are meant only for containers.
     makeFolderSync(this.#folder);
+    this.#device = (await stat(this.#folder)).dev;
     const leftovers: string[] = [];
     for (const entry of await readdir(this.#folder, { withFileTypes: true })) {
       if (!entry.isDirectory() || scratchUses.some((use) => entry.name === `.${use}`)) continue;
@@ -131,9 +135,23 @@ class FolderVolumeStore implements VolumeStore {
           (path) => leftovers.push(path),
           (error: unknown) => this.#log?.(error, `cannot remove the leftover ${entry.name}`),
         );
-      else await this.#load(entry.name);
+      else await this.#loadIfReadable(entry.name);
     }
     await removeLeftovers(leftovers, this.#log);
+  }
+
+  async noticeLateDisk(): Promise<void> {
+    const { dev = this.#device } = (await stat(this.#folder).catch(() => undefined)) ?? {};
+    if (dev === this.#device) return;
+    for (const entry of await readdir(this.#folder, { withFileTypes: true }))
+      if (entry.isDirectory() && namePattern.test(entry.name))
+        await this.#alone(entry.name, () => this.#loadIfReadable(entry.name));
+    this.#device = dev;
+  }
+
+  /** One volume on a failed disk must not keep the node from starting. It counts as missing. */
+  #loadIfReadable(name: string): Promise<void> {
+    return this.#load(name).catch((error: unknown) => this.#log?.(error, `cannot read volume ${name}`));
   }
 
   /** Each removal has a path of its own, so that one which fails or is slow cannot hold up a later volume of that name. */

@@ -1,14 +1,16 @@
 /**
- * An automatic standby also takes over if only a volume's own disk has failed. The home still works, so it stops the
+ * An automatic standby also takes over if only a volume's own disk has failed or is gone. The home still works, so it stops the
  * tasks when it is told to, and its other services stay. Pure.
  */
-import type { Change, ClusterView } from '#libs/model';
+import { isWanted, settingsOf, type Change, type ClusterView, type Task } from '#libs/model';
 import {
+  isLostVolume,
   promotions,
   recordedLossOf,
   referenceTo,
   resolveNode,
   standbys,
+  volumeLocks,
   type NodeReference,
   type Standby,
 } from '#libs/orchestrator';
@@ -18,11 +20,35 @@ import { takesTasks } from './standby-nodes.js';
 import type { Source, VolumeGroup } from './volume-groups.js';
 
 const retryMs = 10_000;
+/** A disk that is only mounted late costs no writes. */
+const mountWaitMs = 25_000;
 
 export const diskLoss = (volume: string, { hostname }: NodeReference): string =>
   `the disk of volume ${volume} has failed on ${hostname}`;
 export const isDiskLoss = (failure: Standby['failure']): boolean =>
   failure?.error.startsWith('the disk of volume ') === true;
+
+/**
+ * A task that asks for an automatic failover and cannot start, because its home lacks the data. A volume that only
+ * other services miss is no reason to give up the database's latest writes.
+ */
+export function taskWithoutData(
+  view: ClusterView,
+  { services, volumes }: VolumeGroup,
+): Readonly<Task> | undefined {
+  // The user is replacing the data, or must decide about it.
+  const isReplaced = (name: string): boolean => {
+    const { operation = 'backup' } = volumeLocks.rows(view).get(name) ?? {};
+    return isLostVolume(view, name) || !['backup', 'promotion'].includes(operation);
+  };
+  if (volumes.some(isReplaced)) return undefined;
+  const tasks = services
+    .filter(({ spec }) => settingsOf(spec).standby.failover === 'auto')
+    .map(({ id }) => view.tasksOfService(id).filter(isWanted))
+    .filter((own) => own.every(({ status }) => status.state !== 'running'))
+    .flat();
+  return tasks.find(({ status }) => volumes.includes(status.volumeFault?.volume ?? ''));
+}
 
 /** A disk that can still be read is handed over without a loss. */
 export function planDiskTakeover(
@@ -42,7 +68,8 @@ export function planDiskTakeover(
   if (Math.abs(nowMs - triedAtMs) < retryMs) return undefined;
   const request = { id: row.id, volumes, from, to: referenceTo(node) };
   const { failure } = recordedLossOf(view, volumes, from) ?? {};
-  if (isDiskLoss(failure))
+  const waiting = failure && taskWithoutData(view, group);
+  if (isDiskLoss(failure) || (waiting && Math.abs(nowMs - waiting.updatedAtMs) >= mountWaitMs))
     return storePromotion(view, {
       ...request,
       cause: 'failover',

@@ -26,7 +26,7 @@ import {
 } from '#libs/orchestrator';
 import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
 import { ageOf } from './copy-ages.js';
-import { isDiskLoss } from './failed-disks.js';
+import { isDiskLoss, taskWithoutData } from './failed-disks.js';
 import {
   chooseSuccessor,
   confirmedLeaseOf,
@@ -154,7 +154,10 @@ function failoverOf(
     );
   if (source.state === 'unclear') return not();
   if (source.state === 'missing') {
-    if (!isDiskLoss(recordedLossOf(view, group.volumes, source.home)?.failure))
+    const lost = recordedLossOf(view, group.volumes, source.home);
+    const promotion = promotions.rows(view).get(standby?.id ?? '');
+    const isUnderWay = promotion?.state === 'running' && promotion.diskFault !== undefined;
+    if (!isDiskLoss(lost?.failure) && !taskWithoutData(view, group) && !isUnderWay)
       return not(`node ${source.home.hostname} is up`);
     const { reason } = chooseSuccessor(view, group, view.nodes.get(source.home.id)!, nowMs);
     return reason === undefined ? { isReady: true } : not(reason);
