@@ -43,6 +43,7 @@ const files: Readonly<Record<string, Bound>> = {
   'manager.log': ownLog,
   migration: onePerNode,
   network: onePerNode,
+  'outdated-volumes': { onePer: 'name of a volume that has arrived or was taken over' },
   'plugin-state': { onePer: 'plugin' },
   plugins: { onePer: 'plugin' },
   raft: { limit: 'keptBytes' },
@@ -52,11 +53,13 @@ const files: Readonly<Record<string, Bound>> = {
   'restore-unfinished': onePerNode,
   'restored.json': onePerNode,
   'self-test': { onePer: 'running self-test' },
+  'standby-rounds': { onePer: 'standby' },
   'start-probe': onePerNode,
   'storage-keys.json': onePerNode,
   'swarm.json': onePerNode,
   tasks: { onePer: 'task' },
   volumes: { usersData: 'docker system df -v' },
+  'volumes-disk': onePerNode,
 };
 
 /** By the name of a core table, or of the constant that declares a feature's table. */

@@ -159,7 +159,7 @@ export function createEngine(options: EngineOptions): Engine {
     log: logWarning,
   });
   const logs = new LogForwarder(options);
-  const standbys = new StandbyStore({ volumes, runtime });
+  const standbys = new StandbyStore({ stateDir: options.stateDir, volumes, runtime });
   const containers = createContainerEngine({
     standbys,
     logSent: (id) => logs.sent(id),

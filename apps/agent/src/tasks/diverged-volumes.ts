@@ -18,14 +18,15 @@ export async function setDivergedAside(
   { nodeId, volumes, runtime, log }: DivergedDependencies,
   items: Iterable<DivergedItem>,
 ): Promise<void> {
-  const diverged = [...items].flatMap((item) =>
-    item.volumes
-      .filter(
-        ({ name }) =>
-          item.nodeId === nodeId && (volumes.get(name)?.createdAtMs ?? Infinity) <= item.createdByMs,
-      )
-      .map((volume) => ({ ...volume, createdByMs: item.createdByMs })),
+  const own = [...items].flatMap(({ nodeId: id, volumes: listed, createdByMs }) =>
+    id === nodeId ? listed.map((volume) => ({ ...volume, createdByMs })) : [],
   );
+  const diverged = own.filter(
+    ({ name, createdByMs }) => (volumes.get(name)?.createdAtMs ?? Infinity) <= createdByMs,
+  );
+  // Their disk may be mounted later.
+  for (const { name, keptAs, createdByMs } of own)
+    if (volumes.get(name) === undefined) await volumes.setAside(name, keptAs, createdByMs);
   if (diverged.length === 0) return;
   const names = diverged.map(({ name }) => name);
   const killUsers = () =>

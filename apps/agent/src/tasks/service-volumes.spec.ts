@@ -95,6 +95,14 @@ describe("a node's service volumes", () => {
     expect(await keeper.findFault(guarded, missing)).to.equal(undefined);
   });
 
+  it('start no task on a stray volume while the disk of the volumes is missing', async () => {
+    await volumes.create({ name: 'data' });
+    writeFileSync(join(stateDir, 'volumes-disk'), '');
+    expect(await keeper.findFault(guarded, undefined)).to.deep.equal({ volume: 'data' });
+    await volumes.note('data', { isChosen: true });
+    expect(await keeper.findFault(guarded, undefined)).to.equal(undefined);
+  });
+
   it('do not take a volume that has come back for the old copy, after the clock was set back', async () => {
     const move = { id: 'm1', from: nodeId, to: 'n2', sourceCreatedByMs: Date.now() + 3_600_000 };
     const moved: PinnedVolumeItem = { kind: 'volume-homes/volume', id: 'data', isMounted: true, move };

@@ -5,7 +5,7 @@ import { readdir } from 'node:fs/promises';
 import { lacksItsData } from '../engine/volumes/host-volumes.js';
 
 export interface GuardDependencies {
-  volumes: Pick<VolumeStore, 'get' | 'noticeLateDisk'>;
+  volumes: Pick<VolumeStore, 'get' | 'noticeLateDisk' | 'whyNoDisk'>;
   runtime: Pick<ContainerRuntime, 'list'>;
 }
 
@@ -15,13 +15,17 @@ export async function findVolumeFault(
   guarded: readonly GuardedVolume[],
   earlier: VolumeFault | undefined,
 ): Promise<VolumeFault | undefined> {
+  if (guarded.length > 0) await volumes.noticeLateDisk();
   for (const { name, mustExist } of guarded) {
-    if (mustExist && volumes.get(name) === undefined) await volumes.noticeLateDisk();
     const volume = volumes.get(name);
     const movedTo = volume?.notes?.movedTo;
     if (movedTo !== undefined) return { volume: name, movedTo };
     if (!mustExist) continue;
     if (volume === undefined || (await lacksItsData(volume))) return { volume: name };
+    // Without the volumes' disk, a stray command may have created another volume of that name.
+    const isKnown =
+      volume.moveId ?? volume.notes?.images ?? volume.notes?.isChosen ?? volume.driver ?? volume.options;
+    if (!isKnown && (await volumes.whyNoDisk()) !== undefined) return { volume: name };
     const hasReappeared = earlier?.volume === name && earlier.movedTo === undefined;
     if (!hasReappeared || (volume.driver ?? volume.options) !== undefined) continue;
     // If a user is copying the data back, the task must not start on a partial copy.

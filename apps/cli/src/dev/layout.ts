@@ -68,15 +68,18 @@ export const takenFolders: readonly string[] = [
   'migration',
   'network',
   'node',
+  'outdated-volumes',
   'plugin-state',
   'plugins',
   'raft',
   'raft-id',
   'restore-unfinished',
   'self-test',
+  'standby-rounds',
   'start-probe',
   'tasks',
   'volumes',
+  'volumes-disk',
 ];
 export const devClusterIndexMax = 15;
 export const devNodesMax = 50;

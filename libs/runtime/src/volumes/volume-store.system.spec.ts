@@ -31,7 +31,7 @@ describe('volumes on a disk of their own', () => {
       'mkdir volumes; mkfs.ext4 -qF image 8M; mount -o loop image volumes; rmdir volumes/lost+found',
     );
   });
-  afterEach(() => sh(stateDir, 'umount -l volumes; rm image; rmdir volumes "$PWD"'));
+  afterEach(() => sh(stateDir, 'umount -l volumes; rm -r "$PWD"'));
 
   it('are removed with paths of over 4,096 bytes, also after an interrupted removal', async () => {
     const leftover = join(stateDir, 'volumes/.removing-old');
@@ -61,6 +61,54 @@ describe('volumes on a disk of their own', () => {
     sh(stateDir, 'mount -o loop image volumes');
     await store.noticeLateDisk();
     expect(store.list()).to.deep.equal([volume]);
+  });
+
+  /** Leaves a store that runs without the disk, on which volume `data` has the file `old`. */
+  async function withoutDisk(): Promise<VolumeStore> {
+    sh((await (await started()).create({ name: 'data' })).source, 'touch old');
+    sh(stateDir, 'umount volumes');
+    return started();
+  }
+  const filesOf = (store: VolumeStore) =>
+    store.list().map(({ name, source }) => [name.replace(/\d+$/, 'TIME'), ...readdirSync(source)]);
+
+  for (const restarts of [true, false])
+    it(`are set aside if a newer copy has arrived without the disk, ${restarts ? 'at' : 'without'} a restart`, async () => {
+      let store = await withoutDisk();
+      sh(stateDir, `mkdir -p ${store.stagingOf('data')}; touch ${store.stagingOf('data')}/new`);
+      await store.adoptStaged({ name: 'data', labels: {}, moveId: 'move' });
+      sh(stateDir, 'mount -o loop image volumes');
+      await (restarts ? (store = await started()) : store).noticeLateDisk();
+      expect(filesOf(store)).to.deep.equal([['data-diverged-TIME', 'old']]);
+      sh(stateDir, 'umount volumes');
+      await store.noticeLateDisk();
+      expect(readdirSync(store.get('data')!.source)).to.deep.equal(['new']);
+      sh(stateDir, 'mount -o loop image volumes');
+    });
+
+  it('get the promised name if a standby has taken over without the disk', async () => {
+    const store = await withoutDisk();
+    await store.setAside('data', 'data-promised', Date.now());
+    sh(stateDir, 'mount -o loop image volumes');
+    await store.noticeLateDisk();
+    expect([filesOf(store), store.hasLeft('data')]).to.deep.equal([[['data-promised', 'old']], true]);
+  });
+
+  it('are known to lack their disk until it is mounted', async () => {
+    const store = await withoutDisk();
+    expect(await store.whyNoDisk()).to.contain('is not mounted');
+    sh(stateDir, 'mount -o loop image volumes');
+    expect(await store.whyNoDisk()).to.equal(undefined);
+  });
+
+  it('keep their name and record if only an empty one was created without the disk', async () => {
+    const store = await withoutDisk();
+    const stray = await store.create({ name: 'data' });
+    sh(stateDir, 'mount -o loop image volumes');
+    await store.note('data', { isPinned: true });
+    const next = await started();
+    expect(filesOf(next)).to.deep.equal([['data', 'old']]);
+    expect(next.get('data')!.createdAtMs).to.be.below(stray.createdAtMs);
   });
 
   it('are loaded beside one whose record cannot be read', async () => {

@@ -19,9 +19,11 @@ import { dirname, join } from 'node:path';
 import { isMissing } from '../files/errno.js';
 import { folderSize } from '../files/folder-size.js';
 import { mountsBelow, requireAnswers } from './mounted-paths.js';
+import { OutdatedVolumes, type Outdated } from './outdated-volumes.js';
 import { VolumePlugins, type PluginVolume } from './volume-plugins.js';
 import { checkVolumeOptions, sameOrConflict } from './volume-options.js';
 import type { LocalVolume, VolumeNotes } from './volume-options.js';
+import { noteVolumesDisk, whyNoVolumesDisk } from './volumes-disk.js';
 
 export interface VolumeRequest {
   name: string;
@@ -36,8 +38,10 @@ export interface VolumeRequest {
 
 export interface VolumeStore {
   start(): Promise<void>;
-  /** Loads the volumes of a disk that was mounted on the store's directory after the start. */
+  /** Loads the volumes of a disk that was mounted on the store's directory after the start, and sets outdated ones aside. */
   noticeLateDisk(): Promise<void>;
+  /** Set if the store's directory has had a disk of its own, and is without it. */
+  whyNoDisk(): Promise<string | undefined>;
   /** Creates the volume, or returns the existing one. Throws `invalid-argument` for an invalid name. */
   create(request: VolumeRequest): Promise<LocalVolume>;
   get(name: string): LocalVolume | undefined;
@@ -69,7 +73,10 @@ export interface VolumeStore {
       Partial<Pick<LocalVolume, 'anonymous' | 'notes'>>,
     staged?: string,
   ): Promise<string | undefined>;
-  /** Durably renames the volume to `keptAs`. Returns false if it does not exist, or was created after `createdByMs`. */
+  /**
+   * Durably renames the volume to `keptAs`. Returns false if it was created after `createdByMs`, or does not exist. In
+   * that case it is renamed if a disk brings it back.
+   */
   setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean>;
   /** Removes the volume, but moves its files to `directory`. Call it while no container runs on the volume. */
   takeOut(name: string, directory: string): Promise<void>;
@@ -105,6 +112,7 @@ class FolderVolumeStore implements VolumeStore {
   readonly #usedBy: (name: string) => readonly string[];
   readonly #plugins: VolumePlugins;
   readonly #log: ((error: unknown, what: string) => void) | undefined;
+  readonly #outdated: OutdatedVolumes;
   readonly #volumes = new Map<string, LocalVolume>();
   /** Volumes whose record is being written. */
   readonly #making = new Map<string, Promise<LocalVolume>>();
@@ -118,6 +126,7 @@ class FolderVolumeStore implements VolumeStore {
     this.#plugins = options.plugins ?? new VolumePlugins();
     this.#log = options.log;
     this.#folder = join(options.stateDir, 'volumes');
+    this.#outdated = new OutdatedVolumes(options.stateDir);
     this.#nowMs = () => options.nowMs();
     this.#usedBy = (name) => options.usedBy(name);
   }
@@ -126,6 +135,7 @@ class FolderVolumeStore implements VolumeStore {
     // The directory must be private, because volumes may contain setuid programs that are meant only for containers.
     makeFolderSync(this.#folder);
     this.#device = (await stat(this.#folder)).dev;
+    await noteVolumesDisk(dirname(this.#folder), this.#device);
     const leftovers: string[] = [];
     for (const entry of await readdir(this.#folder, { withFileTypes: true })) {
       if (!entry.isDirectory() || scratchUses.some((use) => entry.name === `.${use}`)) continue;
@@ -147,11 +157,36 @@ class FolderVolumeStore implements VolumeStore {
       if (entry.isDirectory() && namePattern.test(entry.name))
         await this.#alone(entry.name, () => this.#loadIfReadable(entry.name));
     this.#device = dev;
+    await noteVolumesDisk(dirname(this.#folder), dev);
   }
 
   /** One volume on a failed disk must not keep the node from starting. It counts as missing. */
-  #loadIfReadable(name: string): Promise<void> {
-    return this.#load(name).catch((error: unknown) => this.#log?.(error, `cannot read volume ${name}`));
+  async #loadIfReadable(name: string): Promise<void> {
+    try {
+      const createdAtMs = await this.#load(name);
+      const outdated = await this.#outdated.get(name);
+      if (outdated === undefined || (createdAtMs ?? Infinity) >= outdated.beforeMs) return;
+      // It counts as missing even if the disk refuses the new name.
+      this.#volumes.delete(name);
+      const { keptAs } = outdated;
+      const isFree = keptAs !== undefined && !existsSync(join(this.#folder, keptAs));
+      await this.#markLeft(name);
+      await this.#rename(name, isFree ? keptAs : `${name}-diverged-${this.#timeInName()}`);
+      await syncFolder(this.#folder);
+    } catch (error) {
+      this.#log?.(error, `cannot read volume ${name}`);
+    }
+  }
+
+  /** A full state disk must not fail a takeover. */
+  #noteOutdated(name: string, record: Outdated): Promise<void> {
+    return this.#outdated
+      .set(name, record)
+      .catch((error: unknown) => this.#log?.(error, `cannot record which copy of volume ${name} is current`));
+  }
+
+  #timeInName(): string {
+    return new Date(this.#nowMs()).toISOString().replace(/\D/g, '');
   }
 
   /** Each removal has a path of its own, so that one which fails or is slow cannot hold up a later volume of that name. */
@@ -161,7 +196,8 @@ class FolderVolumeStore implements VolumeStore {
     return leaving;
   }
 
-  async #load(name: string): Promise<void> {
+  /** Returns the creation time, if the volume's record has one. */
+  async #load(name: string): Promise<number | undefined> {
     const folder = join(this.#folder, name);
     await rm(this.#leftMarkerOf(name)).catch(() => undefined);
     let record: Partial<LocalVolume> = {};
@@ -184,10 +220,12 @@ class FolderVolumeStore implements VolumeStore {
       // Drop the notes if the record has another name, which means that the volume was renamed to make room for a move.
       ...(record.notes === undefined || record.name !== name ? {} : { notes: record.notes }),
     });
+    return record.createdAtMs;
   }
 
   async create(request: VolumeRequest): Promise<LocalVolume> {
     const { name, options = {} } = request;
+    if (!request.anonymous) await this.noticeLateDisk();
     const asked = request.driver ?? '';
     const plugin = asked === 'local' || asked === '' ? undefined : this.#plugins.nameOf(asked);
     const driver = plugin ?? asked;
@@ -225,11 +263,18 @@ class FolderVolumeStore implements VolumeStore {
       ...(Object.keys(options).length === 0 ? {} : { options }),
       ...(plugin === undefined ? {} : { driver: plugin, scope: await this.#plugins.scope(plugin) }),
     };
+    if (!volume.anonymous) await this.#spare(name, volume.createdAtMs);
     await mkdir(volume.source, { recursive: true, mode: 0o755 });
     await this.#keep(volume);
     await rm(this.#leftMarkerOf(name), { force: true });
     this.#volumes.set(name, volume);
     return volume;
+  }
+
+  /** A new volume is never outdated, even if the clock was set back. */
+  async #spare(name: string, createdAtMs: number): Promise<void> {
+    const { beforeMs = -Infinity } = (await this.#outdated.get(name)) ?? {};
+    if (createdAtMs < beforeMs) await this.#outdated.delete(name);
   }
 
   /**
@@ -245,7 +290,13 @@ class FolderVolumeStore implements VolumeStore {
     await syncFolder(this.#folder);
   }
 
+  whyNoDisk(): Promise<string | undefined> {
+    return whyNoVolumesDisk(dirname(this.#folder));
+  }
+
   async note(name: string, notes: VolumeNotes): Promise<void> {
+    // The record in memory may be of a volume that a disk now hides.
+    await this.noticeLateDisk();
     while (this.#removing.has(name) || this.#making.has(name))
       await (this.#removing.get(name) ?? this.#making.get(name))?.catch(() => undefined);
     const known = this.#volumes.get(name);
@@ -331,7 +382,10 @@ class FolderVolumeStore implements VolumeStore {
 
   setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean> {
     return this.#alone(name, async () => {
-      if ((this.#volumes.get(name)?.createdAtMs ?? Infinity) > createdByMs) return false;
+      const volume = this.#volumes.get(name);
+      if (volume === undefined && !this.hasLeft(name) && createdByMs < Infinity)
+        await this.#noteOutdated(name, { beforeMs: createdByMs + 1, keptAs });
+      if (volume === undefined || volume.createdAtMs > createdByMs) return false;
       await this.#markLeft(name);
       await this.#rename(name, keptAs);
       await syncFolder(this.#folder);
@@ -391,15 +445,17 @@ class FolderVolumeStore implements VolumeStore {
     staged: string,
   ): Promise<string | undefined> {
     const { name } = volume;
-    await replaceDurably(join(staged, recordFile), JSON.stringify({ ...volume, createdAtMs: this.#nowMs() }));
+    const createdAtMs = this.#nowMs();
+    await this.#spare(name, createdAtMs);
+    await replaceDurably(join(staged, recordFile), JSON.stringify({ ...volume, createdAtMs }));
     const files = await readdir(this.sourceOf(name)).catch(unlessMissing);
-    const time = new Date(this.#nowMs()).toISOString().replace(/\D/g, '');
-    const keptAs = files?.length ? `${name}-replaced-${time}` : undefined;
+    const keptAs = files?.length ? `${name}-replaced-${this.#timeInName()}` : undefined;
     await this.#refuseMounted(name);
     await (keptAs === undefined ? this.#remove(name) : this.#rename(name, keptAs));
     await rename(staged, join(this.#folder, name));
     await this.#load(name);
     await syncFolder(this.#folder);
+    if (!volume.anonymous) await this.#noteOutdated(name, { beforeMs: createdAtMs });
     return keptAs;
   }
 
@@ -410,7 +466,9 @@ class FolderVolumeStore implements VolumeStore {
     if (users.length > 0) {
       throw new EnxameError('conflict', `remove ${name}: volume is in use - [${users.join(', ')}]`);
     }
-    const removed = this.#remove(name).finally(() => this.#removing.delete(name));
+    const removed = this.#remove(name)
+      .then(() => this.#outdated.delete(name).catch(() => undefined))
+      .finally(() => this.#removing.delete(name));
     this.#removing.set(name, removed);
     return removed;
   }

@@ -108,6 +108,7 @@ export class StandbySource {
 
   async offer(request: RoundRequest): Promise<RoundOffer> {
     const { standbyId, volumes: names, copiedVolumes, isLast } = request;
+    await this.#deps.volumes.noticeLateDisk();
     const volumes = names.map((name) => this.#volumeOf(name, isLast));
     for (const { name, source } of volumes) {
       await requireAnswers(source);

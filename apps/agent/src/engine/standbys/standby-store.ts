@@ -41,6 +41,7 @@ import { requireIdle } from '../volumes/transfer-routes.js';
 import { finished, syncTree } from '../volumes/tree-archive.js';
 import { removeVolumeTree } from '../volumes/volume-tree.js';
 import { hasChangedSince, isHeldOpen } from './held-volumes.js';
+import { RoundCounts } from './round-counts.js';
 
 interface State {
   /** Absent until the first round is complete. */
@@ -49,6 +50,8 @@ interface State {
   roundId?: string | undefined;
   /** When that round began, by this node's clock. */
   copiedAtMs?: number;
+  /** See `RoundCounts`. Absent if an earlier version wrote the copy. */
+  count?: number;
   /** Set while a committed journal may not have been fully applied to the copy. */
   hasJournal?: true | undefined;
   /** What the copy looked like after its last round. The source knows only what it has sent, not what is still here. */
@@ -68,10 +71,17 @@ export interface IncomingRound<Result> {
   ): Promise<{ input: Readable; verdict(): Result }>;
 }
 
+interface Dependencies {
+  stateDir: string;
+  volumes: VolumeStore;
+  runtime: Pick<ContainerRuntime, 'list'>;
+}
+
 const spaceCheckBytes = 8 << 20;
 
 export class StandbyStore {
-  readonly #deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> };
+  readonly #deps: Dependencies;
+  readonly #counts: RoundCounts;
   /** All maps are keyed by the standby's ID. */
   readonly #turns = new Map<string, Turns>();
   readonly #receiving = new Map<string, AbortController>();
@@ -86,8 +96,9 @@ export class StandbyStore {
   #renewedAtMs = -Infinity;
   #isShuttingDown = false;
 
-  constructor(deps: { volumes: VolumeStore; runtime: Pick<ContainerRuntime, 'list'> }) {
+  constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#counts = new RoundCounts(deps.stateDir);
   }
 
   /** Stores a round, which counts only once it is committed. */
@@ -101,6 +112,9 @@ export class StandbyStore {
     const receiving = this.#inTurn(id, async (folder) => {
       signal.throwIfAborted();
       this.#received.delete(id);
+      // The disk would hide the copy when it returns. The code makes the leader choose another node.
+      const noDisk = await this.#deps.volumes.whyNoDisk();
+      if (noDisk !== undefined) throw new EnxameError('resource-exhausted', noDisk);
       const state = await settle(folder);
       if (state.isPromoted) throw new EnxameError('failed-precondition', promotedAlready);
       makeFolderSync(join(folder, '_data'));
@@ -160,7 +174,7 @@ export class StandbyStore {
       const { beganAtMs, ...state } = received;
       if (await isDamaged(folder, state.outline)) throw new EnxameError('data-damaged', copyDamage);
       await syncFolder(folder);
-      await writeState(folder, {
+      await this.#writeCounted(id, {
         ...state,
         copiedAtMs: Math.floor(Date.now() - performance.now() + beganAtMs),
       });
@@ -170,13 +184,25 @@ export class StandbyStore {
     });
   }
 
+  async #writeCounted(id: string, state: State): Promise<void> {
+    const count = (await this.#counts.of(id)) + 1;
+    await writeState(this.#folderOf(id), { ...state, count });
+    await this.#counts.set(id, count);
+  }
+
+  async #isOutdated(id: string, { count = Infinity }: State): Promise<boolean> {
+    return count < (await this.#counts.of(id));
+  }
+
   /** Null while the copy is changing. It takes no turn, so that it cannot delay a promotion. */
   async isWhole(id: string): Promise<boolean | null> {
     const [folder, changes] = [this.#folderOf(id), this.#changes.get(id) ?? 0];
-    const { volumes, hasJournal, isPromoted, outline } = await readState(folder);
+    const state = await readState(folder);
+    const { volumes, hasJournal, isPromoted, outline } = state;
     if (changes % 2 === 1 || hasJournal || isPromoted) return null;
     const isWhole =
       volumes !== undefined &&
+      !(await this.#isOutdated(id, state)) &&
       !(await isDamaged(folder, ofData(outline)).catch((error: unknown) =>
         unreadable.test(String(error)) ? true : Promise.reject(error),
       ));
@@ -246,12 +272,18 @@ export class StandbyStore {
           );
         return copy;
       });
+      if (await this.#isOutdated(id, state))
+        throw new EnxameError(
+          'data-damaged',
+          `${copyDamage}: the disk on ${dirname(dirname(folder))} has an older one. If that disk was mounted or unmounted since the last round, take that back to get the latest copy`,
+        );
       if (!state.isPromoted && (await isDamaged(folder, ofData(state.outline))))
         throw new EnxameError(
           'data-damaged',
           `${copyDamage}. The next round repairs it. If the home is lost, restore a backup, which keeps what is left of the copy as a volume`,
         );
       await requireVolumesMount(dirname(folder));
+      await volumes.noticeLateDisk();
       const left = copies.filter(({ name }) => volumes.get(name)?.moveId !== id);
       for (const { name } of left) if (volumes.get(name) !== undefined) requireIdle(this.#deps, name);
       if (afterLease) this.#witness.requireEnded(id, performance.now());
@@ -340,7 +372,7 @@ export class StandbyStore {
       for (const { name, isOriginal } of copies) if (isOriginal) await volumes.takeOut(name, copyOf(name));
       // The last writes of the tasks may still be in memory only.
       await syncTree(folder);
-      await writeState(folder, {
+      await this.#writeCounted(id, {
         volumes: copies.map(({ name, createdAtMs, labels }) => ({ name, createdAtMs, labels })),
         copiedAtMs: Date.now(),
         outline: await outlineOf(folder),
@@ -357,6 +389,7 @@ export class StandbyStore {
       await rm(join(folder, 'state.json'), { force: true });
       if (existsSync(folder)) await syncFolder(folder);
       await removeVolumeTree(folder);
+      await this.#counts.delete(id);
     });
     this.#receiving.delete(id);
   }

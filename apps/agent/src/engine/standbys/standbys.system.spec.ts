@@ -76,7 +76,7 @@ describe('a standby', function () {
         },
       },
     });
-    store = new StandbyStore({ volumes: there, runtime });
+    store = new StandbyStore({ stateDir: root, volumes: there, runtime });
   }
 
   /** Returns the round's ID and its bytes. `cutAt` gets their number, and returns how many arrive. */
@@ -352,6 +352,18 @@ describe('a standby', function () {
     expect(await failureOf(store.isWhole('one'))).to.match(/symbolic links|Not a directory/);
   });
 
+  it('is not promoted if a disk has brought back an earlier one, until the next round', async () => {
+    await round();
+    sh(`cp -a ${folder()} ${root}/earlier; echo later > later`);
+    await round();
+    sh(`rm -r ${folder()}; mv ${root}/earlier ${folder()}`);
+    connect();
+    expect(await store.isWhole('one')).to.equal(false);
+    expect(await failureOf(store.promote('one', names))).to.contain('has an older one');
+    await round();
+    expect(await store.isWhole('one')).to.equal(true);
+  });
+
   it('is reported while each round finds it changed', async () => {
     const seen = [];
     await round();
@@ -365,7 +377,7 @@ describe('a standby', function () {
 
   it('is not made of a volume that a program or a mount still uses, or that has changed', async () => {
     const takeOver = () =>
-      failureOf(new StandbyStore({ volumes: home, runtime }).takeOver('two', home.list()));
+      failureOf(new StandbyStore({ stateDir: root, volumes: home, runtime }).takeOver('two', home.list()));
     const fd = openSync(join(home.sourceOf('data'), 'log'), 'w');
     expect(await takeOver().finally(() => closeSync(fd))).to.contain('still uses');
     sh(`mkdir ${root}/export; mount --bind . ${root}/export`);

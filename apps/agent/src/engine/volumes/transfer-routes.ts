@@ -122,6 +122,7 @@ function describe({ runtime }: VolumeReader, volume: LocalVolume): NodeVolume {
 
 async function listVolumes(deps: TransferDependencies): Promise<NodeVolume[]> {
   const listed: NodeVolume[] = [];
+  await deps.volumes.noticeLateDisk();
   for (const volume of deps.volumes.list()) {
     const facts = describe(deps, volume);
     const sizeBytes = facts.isLocal ? await deps.volumes.sizeOf(volume.name) : undefined;
@@ -136,6 +137,7 @@ async function readFacts(
   signal: AbortSignal,
 ): Promise<TransferFacts> {
   const freeBytes = await spareBytes(dirname(dirname(deps.volumes.stagingOf(name))));
+  await deps.volumes.noticeLateDisk();
   const volume = deps.volumes.get(name);
   if (volume === undefined) return { freeBytes };
   if (describe(deps, volume).isLocal) await requireAnswers(volume.source);

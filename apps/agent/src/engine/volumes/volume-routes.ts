@@ -52,6 +52,7 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
       async handler(request, response) {
         const filters = parseFilters(request.query.get('filters'), listFilterNames);
         const dangling = flagOf(filters, 'dangling', undefined);
+        await volumes.noticeLateDisk();
         const all = [...volumes.list(), ...(await volumes.others())];
         const chosen = all.filter((volume) => matches(deps, volume, { filters, dangling }));
         response.json(200, { Volumes: chosen.map((volume) => presentVolume(volume)), Warnings: null });

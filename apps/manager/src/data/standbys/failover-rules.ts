@@ -97,6 +97,7 @@ export const isDiskFailure = (error: string): boolean =>
 function diskFaultOf({ node, failure }: Readonly<Standby>): string {
   const [disk, { error }] = [`the disk of node ${node!.hostname}`, failure!];
   if (isDiskFailure(error)) return `${disk} has failed`;
+  if (error.includes('is not mounted')) return `${disk} is not mounted`;
   return /space|fill/.test(error) ? `${disk} is full` : `${disk} does not take the changes`;
 }
 

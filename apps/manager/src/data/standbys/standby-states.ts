@@ -280,6 +280,11 @@ export function standbyFindings(view: ClusterView, nowMs: number): Identified[] 
   return [...ofVolumes, ...idle, ...uncopied, ...divergedFindings(view)];
 }
 
+const isInUse = (view: ClusterView, volumes: readonly string[]): boolean =>
+  usersOf(view, volumes).some(({ id }) =>
+    view.tasksOfService(id).some(({ status }) => status.state === 'running'),
+  );
+
 function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found | undefined {
   const { volumes, group, source, standby, condition, reason, failover } = state;
   const subject = `${volumes.length === 1 ? 'volume' : 'volumes'} ${volumes.join(', ')}`;
@@ -317,6 +322,10 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         };
       if (reason?.includes('lacks a disk'))
         details.push('If that disk still works, mount it again, which loses nothing.');
+      else if (source.state === 'missing' && isInUse(view, volumes))
+        details.push(
+          `Its tasks still run there. If a disk was mounted over the node's volumes, unmount it, which loses nothing.`,
+        );
       const rejoin = rejoinAdvice(view, volumes[0]!);
       if (rejoin !== undefined) details.push(rejoin);
       if (failover?.reason) details.push(`It does not take over by itself, because ${failover.reason}.`);
