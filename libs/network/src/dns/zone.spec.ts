@@ -43,6 +43,34 @@ describe('a name that several stacks have', () => {
   });
 });
 
+describe('a service that joins a network', () => {
+  const networks = ['a', 'b'];
+  for (const [taskNetworks, answer] of [
+    [[], '10.0.0.2'],
+    [['b'], '10.0.1.2'],
+    [['a', 'b'], '10.0.0.2'],
+  ] as const)
+    it(`is found at ${answer} with a task on [${taskNetworks.join()}]`, () => {
+      const virtualIps = networks.map((networkId, index) => ({ networkId, address: `10.0.${index}.2` }));
+      const task = {
+        taskId: 't',
+        networks: taskNetworks.map((networkId) => ({ networkId, address: networkId })),
+      };
+      const api = {
+        id: 'api',
+        name: 'api',
+        endpoint: { mode: 'vip', virtualIps },
+        aliases: {},
+        endpoints: [task],
+      };
+      const zone = new Zone({
+        networks: networks.map((id, index) => ({ id, name: id, subnet: `10.0.${index}.0/24` })),
+        balance: [api],
+      } as unknown as NetworkProgram);
+      expect(zone.lookup('api', networks)).to.deep.equal([answer]);
+    });
+});
+
 describe('names on node-local networks', () => {
   const zone = new Zone(undefined, {
     networks: [

@@ -16,6 +16,8 @@ interface Entry {
   addresses: string[];
   /** The services with this name that may scale to zero. */
   sleepers: ServiceId[];
+  /** The services with this name, and whether each has a task on this network. */
+  services?: Map<ServiceId, boolean>;
   /** The part of this entry that belongs to each stack. */
   stacks?: Map<string, Entry>;
 }
@@ -23,6 +25,7 @@ interface Entry {
 interface Owner {
   stack?: string | undefined;
   sleepers?: readonly ServiceId[];
+  service?: [id: ServiceId, hasTask: boolean];
 }
 
 type Names = Map<string, Map<string, Entry>>;
@@ -111,7 +114,7 @@ export class Zone {
     name: string,
     addresses: readonly string[],
     to = this.#names,
-    { stack, sleepers = [] }: Owner = {},
+    { stack, sleepers = [], service }: Owner = {},
   ): void {
     const names = to.get(networkId);
     if (!names) return;
@@ -121,6 +124,7 @@ export class Zone {
       : [entry, entryOf((entry.stacks ??= new Map()), stack)]) {
       each.addresses.push(...addresses);
       each.sleepers.push(...sleepers);
+      if (service) (each.services ??= new Map()).set(...service);
     }
   }
 
@@ -171,7 +175,11 @@ export class Zone {
       const addresses =
         item.endpoint.mode === 'vip' && vip !== undefined ? this.#both(networkId, vip) : tasks;
       for (const name of new Set([item.name, ...(item.aliases[networkId] ?? [])])) {
-        this.#add(networkId, name, addresses, this.#names, { stack, sleepers });
+        this.#add(networkId, name, addresses, this.#names, {
+          stack,
+          sleepers,
+          service: [item.id, tasks.length > 0],
+        });
         this.#add(networkId, `tasks.${name}`, tasks, this.#names, { stack, sleepers });
       }
       if (vip !== undefined) this.#point(networkId, vip, item.name);
@@ -274,7 +282,10 @@ export class Zone {
     const all = this.#all(key, networkIds);
     const own = stack === undefined ? [] : all.flatMap(({ stacks }) => stacks?.get(stack) ?? []);
     const found = own.length > 0 ? own : all;
-    return found.find(({ addresses, sleepers }) => addresses.length + sleepers.length > 0) ?? found[0];
+    const first = found.find(({ addresses, sleepers }) => addresses.length + sleepers.length > 0) ?? found[0];
+    // A service that joins a network has its virtual address there before any task.
+    const ids = [...(first?.services?.keys() ?? [])];
+    return found.find(({ services }) => ids.some((id) => services?.get(id))) ?? first;
   }
 
   /** `NAME.NETWORK` of the container at an address on one of these networks, as Docker answers. */
