@@ -270,6 +270,16 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       expect(specOf(withWeb(keys!, 'volumes: {data: }')).UpdateConfig?.Order, keys).to.equal(order);
   });
 
+  it('updates a back end start-first if a URL names it and it has no data', () => {
+    const { services } = stackOf(`services:
+  web: {image: a, environment: {A: 'http://api:8000/v1', B: 'http://files', C: 'redis://cache'}}
+  api: {image: a}
+  files: {image: a, volumes: [/data]}
+  cache: {image: a}`);
+    const startFirst = services.filter(({ spec }) => spec.UpdateConfig?.Order === 'start-first');
+    expect(startFirst.map(({ key }) => key)).to.deep.equal(['api']);
+  });
+
   it('sends a private file as a secret that keeps its permissions', () => {
     const filesOf = (keys: string): unknown =>
       containerOf({ 'compose.yaml': withWeb(`volumes: [./id:/id:ro]\n${keys}`), id: 'private' }).Secrets?.map(

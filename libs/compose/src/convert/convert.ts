@@ -19,7 +19,7 @@ import type { MountContext } from './mounts.js';
 import { ProjectBinds } from './project-binds.js';
 import { Resources } from './resources.js';
 import { pinLabelOf, withVolumeGroups } from './service-data.js';
-import { hasRoute, startFirstDefaults } from './update-order.js';
+import { calledHosts, hasRoute, startFirstDefaults } from './update-order.js';
 import { imageLabel, type Build, type Stack, type StackService } from './stack.js';
 
 export interface ConvertOptions {
@@ -59,6 +59,9 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
       resources,
     );
   });
+  const called = calledHosts(services.map(({ spec }) => spec));
+  for (const { key, spec } of services.filter(({ key }) => dependencies.has(key)))
+    Object.assign(spec, startFirstDefaults(spec, declared.get(key), called));
   checkNames(services);
   warnOfRestarts(services, declared);
   resources.addUnused();
@@ -132,7 +135,6 @@ function serviceOf(
   for (const [name, value] of Object.entries(endpoint.labels ?? {}))
     spec.Labels[name] = [value, spec.Labels[name]].filter(Boolean).join(',');
   spec.Labels = { ...spec.Labels, ...pinLabelOf(spec) };
-  Object.assign(spec, startFirstDefaults(spec, service));
   noteLocalKeys(service);
   const after = dependencies.map(({ key, isRequired }) => ({ key, isRequired }));
   return { key: service.key, at: service.at, spec, after, ...(build && { build }) };

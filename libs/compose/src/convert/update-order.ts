@@ -1,6 +1,6 @@
 /**
- * Makes start-first the default for a website with one replica, where that is safe. With stop-first, the site would
- * drop requests at each release.
+ * Makes start-first the default for a website or an HTTP back end with one replica, where that is safe. With stop-first,
+ * the site would drop requests at each release.
  */
 import { hostNetwork, serviceLabels, settingsOf, type ServiceSpec, type UpdateConfig } from '#libs/model';
 import type { Field } from './field.js';
@@ -14,12 +14,25 @@ export function hasRoute({ Labels: labels = {} }: ServiceSpec): boolean {
   );
 }
 
+/** The hosts that the services name in `http://` URLs, in their environment or command. */
+export function calledHosts(specs: readonly ServiceSpec[]): Set<string> {
+  const hosts = specs.flatMap(({ TaskTemplate }) => {
+    const { Env = [], Command = [], Args = [] } = TaskTemplate.ContainerSpec ?? {};
+    const urls = [...Env, ...Command, ...Args].join(' ').matchAll(/\bhttp:\/\/(?:[^\s/@]*@)?([\w.-]+)/g);
+    return Array.from(urls, ([, host]) => host!.toLowerCase());
+  });
+  return new Set(hosts);
+}
+
 export function startFirstDefaults(
   spec: ServiceSpec,
   service: Field,
+  called: ReadonlySet<string>,
 ): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
   const { Mode, UpdateConfig: update, RollbackConfig: rollback, TaskTemplate: template } = spec;
-  if (!hasRoute(spec) || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined) return {};
+  const isCalled = [spec.Name, service.key].some((name) => called.has(name.toLowerCase()));
+  if (!(hasRoute(spec) || isCalled) || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined)
+    return {};
   // With these settings the old and the new task cannot share a node. If only one node fits, the new task would wait
   // forever or fail.
   const needsNodeToItself =
