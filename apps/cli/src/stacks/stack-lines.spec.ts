@@ -50,6 +50,17 @@ describe("an undo's output", () => {
     ]);
   });
 
+  it('names the snapshot from before a release that has failed since its success', () => {
+    const history = [
+      { number: 1, state: 'succeeded' },
+      { number: 2, state: 'succeeded', hasFailedLater: true, snapshot: { dataOf: 1 } },
+      { number: 3, state: 'failed', stack: 'e', snapshot: { dataOf: 2 } },
+    ] as Deployment[];
+    expect(dataAdvice(history[2]!, history)).to.deep.equal([
+      'To bring its data back too, run: enxame stack undo e --with-data --to 1',
+    ]);
+  });
+
   it('tells a service that is only stopped from one that is removed', () => {
     const plan = {
       target: { stack: 'shop', number: 1, startedAt: '2026-01-01T00:00:00Z', author: 'root' },

@@ -97,6 +97,15 @@ export function dataAdvice({ stack, snapshot }: Deployment, history: readonly De
   if (snapshot?.dataOf === undefined) return [];
   const { dataOf, changedBy } = snapshot;
   const command = `enxame stack undo ${stack} --with-data`;
+  // The advice before this one skips a release that has failed since its success.
+  const working = history.findLast(({ state, hasFailedLater }) => state === 'succeeded' && !hasFailedLater);
+  if (
+    working !== undefined &&
+    history.some(({ number, hasFailedLater }) => number === dataOf && hasFailedLater)
+  )
+    return history.some((each) => each.snapshot?.dataOf === working.number)
+      ? [`To bring its data back too, run: ${command} --to ${working.number}`]
+      : [];
   return changedBy === undefined ||
     history.some((each) => each.snapshot?.dataOf === dataOf && !each.snapshot.changedBy)
     ? [`To bring its data back too, run: ${command}`]

@@ -36,7 +36,7 @@ import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 
 /** Usually two are kept. The others are from before deployments that failed or were undone. */
-const snapshotsMax = 7;
+const snapshotsMax = 8;
 
 type History = readonly Readonly<Deployment>[];
 type Snapshot = Readonly<Draft<StackSnapshot>>;
@@ -250,8 +250,12 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
     (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),
   );
   const previous = snapshotFor(history, older, older.at(-1)?.dataOf ?? 0) ?? older.at(-1);
-  const kept = wanted.length > 0 ? [needed, ...wanted.slice(0, snapshotsMax - 2)] : [previous];
+  const kept = wanted.length > 0 ? [needed, ...wanted.slice(0, snapshotsMax - 3)] : [previous];
+  // A release can go wrong after its success, and the attempts to fix it must not cost the data from before it.
+  const release = history.findLast(({ kind, state }) => kind === 'deploy' && state === 'succeeded');
+  const beforeRelease =
+    release && snapshotFor(history, older, lastOtherSuccess(view, history, release)?.number ?? 0);
   return older
-    .filter((row) => !kept.includes(row))
+    .filter((row) => !kept.includes(row) && row !== beforeRelease)
     .map((row) => stackSnapshots.patch(row, { state: 'discarded' }));
 }
