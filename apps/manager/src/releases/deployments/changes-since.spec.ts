@@ -26,6 +26,12 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('run 60')).to.equal(undefined);
   });
 
+  it('is reported once two replicas have each crashed soon after their start', () => {
+    troubleAfter('deploy api:2,replicas=2 web:1,site,after=api', 'run 40');
+    expect(troubleAfter('crash api', 'run 8')).to.contain('shop_api keeps crashing');
+    expect(troubleAfter('run 120')).to.equal(undefined);
+  });
+
   for (const [bad, text] of [
     ['error', 'fails its requests'],
     ['none', 'unanswered'],

@@ -23,6 +23,7 @@ import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js'
 /** As long as an unchanged service gets to recover. */
 const recoveryMs = 45_000;
 const crashLoopMsMax = 600_000;
+const earlyCrashMs = 60_000;
 
 /**
  * For a deployment that is about to wait for a promotion, which its command reports as a success. Later errors do not
@@ -109,9 +110,17 @@ export function keepsCrashing(
   return crashes.length > 1 && crashes.some((task) => mayRecur(task, nowMs));
 }
 
-/** As in a rollout, the next task must run twice as long as one that has crashed. */
-const mayRecur = ({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: number): boolean =>
-  cause === 'restart' && nowMs - updatedAtMs < Math.min(2 * (updatedAtMs - createdAtMs), crashLoopMsMax);
+/**
+ * As in a rollout, the next task must run twice as long as one that has crashed. A replica's first crash counts only if
+ * it came early.
+ */
+function mayRecur({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: number): boolean {
+  const lifeMs = updatedAtMs - createdAtMs;
+  return (
+    (cause === 'restart' || lifeMs <= earlyCrashMs) &&
+    nowMs - updatedAtMs < Math.min(2 * lifeMs, crashLoopMsMax)
+  );
+}
 
 /** Finds an old version that has crashed after all of the `live` changes had proven themselves. */
 function crashSince(
