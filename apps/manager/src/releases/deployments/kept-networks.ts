@@ -7,7 +7,7 @@ import { exitsOnPurpose } from '#libs/orchestrator';
 import type { ServiceWrite } from '../../objects/services/service-changes.js';
 import { attempt } from './attempt.js';
 import type { DeployedService, Deployment, Step } from './deployment-table.js';
-import { networksOf, sharesNetwork } from './moved-dependencies.js';
+import { addressesOf, networksOf, sharesNetwork } from './moved-dependencies.js';
 import { plainly, writeService } from './service-steps.js';
 import { runsOnce } from './stack-content.js';
 import type { Transaction } from './transaction.js';
@@ -35,13 +35,17 @@ export function withOldNetworks(
     settingsOf(spec).rollout.promote === 'manual'
   )
     return undefined;
+  const isIn = (networks: ReturnType<typeof networksOf>) => (network: { Target?: string | undefined }) =>
+    networks.some(({ Target }) => Target === network.Target);
+  // Only there can a caller reach both the old tasks and the new ones.
+  const lasting = withNetworks(spec, networksOf(spec).filter(isIn(networksOf(live))));
   const stranded = content.services.flatMap(({ spec: next, after }) => {
     const caller = view.serviceByName(next.Name)?.spec;
-    const follows =
-      after.some(({ name }) => name === spec.Name) && !runsOnce(view, next) && sharesNetwork(next, spec);
-    return caller && follows && !sharesNetwork(caller, spec) ? networksOf(caller) : [];
+    const calls = after.some(({ name }) => name === spec.Name) || addressesOf(spec, next).length > 0;
+    const follows = calls && next.Name !== spec.Name && !runsOnce(view, next) && sharesNetwork(next, spec);
+    return caller && follows && !sharesNetwork(caller, lasting) ? networksOf(caller) : [];
   });
-  const kept = networksOf(live).filter(({ Target }) => stranded.some((each) => each.Target === Target));
+  const kept = networksOf(live).filter(isIn(stranded));
   const both = [...networksOf(spec), ...kept];
   // The plan of an undo may name a network that it has yet to create.
   const isLocal = ({ Target = '' }): boolean =>

@@ -2,7 +2,7 @@
  * A change of mode removes the service and creates another, which has no previous version to roll back to. If that one
  * fails, the old version comes back from the stack's history, with its anonymous volumes if it was parked. Pure.
  */
-import type { ClusterView, Service, ServiceId } from '#libs/model';
+import type { ClusterView, Service, ServiceId, TaskImage } from '#libs/model';
 import {
   isWriter,
   latestRollout,
@@ -95,7 +95,7 @@ export function returnToOldMode(
   if (pause) draft.add(pauseSchedule(draft.view, draft.view.services.get(objectId)!, pause.author));
   transaction.add(draft.changes);
 
-  const { isNew: _isNew, keepsSites: _keepsSites, ...rest } = step;
+  const { isNew: _isNew, keepsSites: _keepsSites, keepsNetworks: _keepsNetworks, ...rest } = step;
   const doubt = `it is back as deployment ${old.number} left it, without later changes by other means`;
   const back = { ...rest, objectId, warnings: [...(warned.warnings ?? []), ...(isExact ? [] : [doubt])] };
   return isCancelled
@@ -134,10 +134,15 @@ function dataRisk(
     stableVersion(view, failed) !== undefined;
   if (hasServed && usesAnonymousVolumes(view, failed.id)) return 'its anonymous volumes would be lost';
   const tasks = view.tasksOfService(failed.id);
-  const ran = tasks.flatMap(({ status }) => status.container?.image?.id ?? []);
+  const ran = tasks.flatMap(({ status }) => status.container?.image ?? []);
+  const [image, oldImage = ''] = [failed, old].map(({ spec }) => spec.TaskTemplate.ContainerSpec?.Image);
+  // An undo adds a digest to the image's name.
+  const isOld = ({ id, digest }: TaskImage): boolean =>
+    id === old.image?.id || [id, digest].some((each) => oldImage.endsWith(`@${each}`));
   const isOtherImage =
-    failed.spec.TaskTemplate.ContainerSpec?.Image !== old.spec.TaskTemplate.ContainerSpec?.Image ||
-    (old.image !== undefined && ran.some((id) => id !== old.image!.id));
+    ran.length === 0
+      ? image !== oldImage
+      : !ran.every(isOld) && (image !== oldImage || old.image !== undefined);
   const hasWritten = tasks.some((task) => mayHaveRun(task) && isWriter(view, task));
   return isOtherImage && hasWritten && !goesToOlder(view, deployment)
     ? 'its new image may have changed its data'

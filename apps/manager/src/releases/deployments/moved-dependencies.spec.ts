@@ -48,9 +48,13 @@ describe("a change of a back end's mode", () => {
 
 describe('a stack that moves to another network', () => {
   const move = (tag: string): string => `deploy network=b api:2,network=b web:${tag},after=api,network=b`;
+  const pruning = `${move('2')} prune=network:a`;
   for (const [title, lines, state, networks] of [
-    ['in a deployment', [`${move('2')} prune=network:a`], 'succeeded', ['shop_b']],
-    ['in an undo', [`${move('2')} prune=network:a`, 'undo'], 'succeeded', ['shop_a']],
+    ['in a deployment', [pruning], 'succeeded', ['shop_b']],
+    ['in an undo', [pruning, 'undo'], 'succeeded', ['shop_a']],
+    ['in an undo to an undo', [pruning, 'undo', pruning, 'undo'], 'succeeded', ['shop_a']],
+    ['if its mode changes too', [move('2').replace('api:2', 'api:2,global')], 'succeeded', ['shop_b']],
+    ['if only a URL names it', [move('2').replace('after=api', 'arg=http://api')], 'succeeded', ['shop_b']],
     ['if the caller fails', [move('bad')], 'failed', ['shop_a', 'shop_b']],
     ['if a failure is fixed', [move('bad'), move('2')], 'succeeded', ['shop_b']],
     ['if a failure is undone', [move('bad'), 'undo'], 'succeeded', ['shop_a']],
@@ -72,4 +76,37 @@ describe('a stack that moves to another network', () => {
       expect(historyOf(world.view, 'shop').at(-1)!.state).to.equal(state);
       expect(networksOf('shop_api')).to.have.members([...networks]);
     });
+});
+
+describe('a back end that moves between the networks of its caller', () => {
+  it('stays on the old one until its new tasks run', () => {
+    const stage = new Stage();
+    const count = () => stage.world.view.serviceByName('shop_api')!.spec.TaskTemplate.Networks!.length;
+    const deploy = (network: string) =>
+      stage.run(
+        `deploy network=a network=b api:1,network=${network} web:1,network=a,network=b,arg=http://api`,
+      );
+    deploy('b');
+    stage.run('run 30');
+    deploy('a');
+    expect(count()).to.equal(2);
+    stage.run('run 60');
+    expect([count(), historyOf(stage.world.view, 'shop').at(-1)!.state]).to.deep.equal([1, 'succeeded']);
+  });
+});
+
+describe("a change of a writer's mode that fails after an undo", () => {
+  it('is rolled back if the image is the same', () => {
+    const stage = new Stage();
+    stage.run('tag 1');
+    const deploy = (settings: string) => stage.run(`deploy api:1,unpinned,volume,${settings}`);
+    for (const step of [() => deploy('arg=a'), () => deploy('arg=b'), () => stage.run('undo')]) {
+      step();
+      stage.run('run 30');
+    }
+    deploy('arg=c,global');
+    for (let count = 0; count < 20 && stage.world.view.serviceByName('shop_api')!.spec.Mode!.Global; count++)
+      for (const line of ['run 2', 'crash api']) stage.run(line);
+    expect(stage.world.view.serviceByName('shop_api')!.spec.Mode).to.have.keys('Replicated');
+  });
 });

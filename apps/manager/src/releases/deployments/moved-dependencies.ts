@@ -1,5 +1,6 @@
 /** Finds the dependencies that a service's other version looks for somewhere else, so that neither can change alone. Pure. */
-import { stackLabel, type ServiceSpec } from '#libs/model';
+import { stackLabel, type ClusterView, type ServiceSpec } from '#libs/model';
+import type { DeployedService } from './deployment-table.js';
 
 type Versions = Record<'before' | 'after', ServiceSpec | undefined>;
 
@@ -20,7 +21,7 @@ export function settingsTextOf({ TaskTemplate }: ServiceSpec): string {
   return [...Env, ...Command, ...Args].join(' ').toLowerCase();
 }
 
-function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): { host: string; port: string }[] {
+export function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): { host: string; port: string }[] {
   const urls = settingsTextOf(caller).matchAll(/(http)?:\/\/(?:[^\s/@]*@)?([\w.-]+)(?::(\d+))?/g);
   return Array.from(urls, ([, http, host = '', port = http ? '80' : '']) => ({ host, port })).filter(
     ({ host }) => hostNamesOf(dependency).includes(host),
@@ -40,4 +41,31 @@ export function hasMoved(dependency: Versions, caller: Versions): boolean {
     wanted.length > 0 &&
     wanted.every(({ host, port }) => !hostNamesOf(present).includes(host) || isOtherPort(port))
   );
+}
+
+/** A caller that names a back end in a URL follows it to another network or address, even without `depends_on`. */
+export function withMovedBackEnds(view: ClusterView, sent: readonly DeployedService[]): DeployedService[] {
+  const services = new Map(sent.map((service) => [service.spec.Name, service]));
+  const versionsOf = (after: ServiceSpec): Versions => ({
+    before: view.serviceByName(after.Name)?.spec,
+    after,
+  });
+  const waitsFor = (name: string, other: string, seen = new Set<string>()): boolean =>
+    name === other ||
+    (!seen.has(name) &&
+      (services.get(name)?.after ?? []).some((each) => waitsFor(each.name, other, seen.add(name))));
+  for (const { spec: caller } of sent)
+    for (const { spec: backEnd } of settingsTextOf(caller).includes('://') ? sent : []) {
+      const service = services.get(caller.Name)!;
+      const follows =
+        hasMoved(versionsOf(backEnd), versionsOf(caller)) && addressesOf(backEnd, caller).length > 0;
+      const isOrdered = (): boolean =>
+        service.after.some(({ name }) => name === backEnd.Name) || waitsFor(backEnd.Name, caller.Name);
+      if (follows && !isOrdered())
+        services.set(caller.Name, {
+          ...service,
+          after: [...service.after, { name: backEnd.Name, isRequired: true }],
+        });
+    }
+  return [...services.values()];
 }

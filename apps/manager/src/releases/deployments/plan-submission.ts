@@ -58,6 +58,7 @@ import {
   runsOnce,
   servicesOf,
 } from './stack-content.js';
+import { withMovedBackEnds } from './moved-dependencies.js';
 import { withInheritedPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { withRunningImages } from './unpinned-images.js';
@@ -91,12 +92,13 @@ export function planSubmission(
   each('secret', request.secrets, (body) => putPayload(transaction, stack, 'secret', body));
   each('config', request.configs, (body) => putPayload(transaction, stack, 'config', body));
   const { view } = transaction;
-  const sent: DeployedService[] = [];
+  const read: DeployedService[] = [];
   each(
     'service',
     request.services.map(({ spec }) => spec),
-    () => sent.push(readService(view, stack, request.services[sent.length]!)),
+    () => read.push(readService(view, stack, request.services[read.length]!)),
   );
+  const sent = withMovedBackEnds(view, read);
 
   const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
   const stepsFor = (services: readonly DeployedService[]): Step[] => [

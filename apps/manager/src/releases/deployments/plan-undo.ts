@@ -250,8 +250,14 @@ export function planUndo(
       steps,
       content: {
         ...content,
+        // A later undo to this one must find the networks that were created again.
+        networks: content.networks.map(({ id, spec }) => ({ id: networkIds.get(id) as NetworkId, spec })),
         services: content.services.map(
-          (old) => services.find(({ spec }) => spec.Name === old.spec.Name) ?? old,
+          (old) =>
+            services.find(({ spec }) => spec.Name === old.spec.Name) ?? {
+              ...old,
+              spec: withNetworkIds(old.spec, networkIds),
+            },
         ),
       },
       changes: services.flatMap(({ spec }) => changesOf(view, spec, [target, ...since])),
@@ -415,10 +421,16 @@ function specToRestore(
   jobs: readonly DeployedService[],
 ): ServiceSpec {
   const live = view.serviceByName(earlier.Name);
-  const spec = withoutUnmetJobs(view, withPayloadIds(view, earlier), jobs);
-  for (const network of spec.TaskTemplate.Networks ?? [])
-    network.Target = networkIds.get(network.Target ?? '') ?? network.Target;
+  const spec = withNetworkIds(withoutUnmetJobs(view, withPayloadIds(view, earlier), jobs), networkIds);
   return live === undefined || isParked(live) ? spec : restoredSpec('stack-undo', live.spec, spec);
+}
+
+function withNetworkIds(spec: ServiceSpec, ids: ReadonlyMap<string, string>): ServiceSpec {
+  const Networks = spec.TaskTemplate.Networks?.map((network) => ({
+    ...network,
+    Target: ids.get(network.Target ?? '') ?? network.Target,
+  }));
+  return Networks ? { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks } } : spec;
 }
 
 /**

@@ -134,7 +134,9 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     (live === undefined || (isHalted(live) && step.action === 'keep')) &&
     !isDataRestored(transaction.view, deployment.stack);
   const keeping = writeWithOldSites(transaction, deployment, service);
-  const bridging = keeping || isNew ? undefined : writeWithOldNetworks(transaction, deployment, service);
+  const hasCallers = live !== undefined && !isHalted(live) && !isParked(live);
+  const bridging =
+    keeping || !hasCallers ? undefined : writeWithOldNetworks(transaction, deployment, service);
   const { spec, warnings, rolloutId } = keeping ?? bridging ?? writeService(transaction, kind, service);
   transaction.add(expectInheritedPorts(transaction.view, step));
   return {
