@@ -38,6 +38,7 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
   yield* trialWarning({ view, spec, before });
   yield* overlapWarning({ view, spec, before });
   yield* departureWarning({ view, spec, before });
+  yield* replicasWarning({ view, spec, before });
   const stored = before?.spec;
   const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
   for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate)) {
@@ -109,6 +110,17 @@ function* departureWarning({ view, spec, before }: RuleInput): Objections {
   const names = [...new Set(left.map(({ description }) => description.hostname))];
   if (names.length > 0)
     yield `the new constraints move ${spec.Name} away from its anonymous volumes (or the image's VOLUME) on ${names.join(', ')}, so it starts without their data. Only a named volume can be moved`;
+}
+
+/** The label orders updates, but its name promises one writer. */
+function* replicasWarning({ spec, before }: RuleInput): Objections {
+  const sharedBy = (each: ServiceSpec): string[] =>
+    settingsOf(each).volumes.isExclusive && (each.Mode?.Replicated?.Replicas ?? 1) > 1
+      ? [...fixedVolumesOf(each.TaskTemplate)].flatMap(([name, isWritable]) => (isWritable ? name : []))
+      : [];
+  for (const volume of sharedBy(spec))
+    if (before === undefined || !sharedBy(before.spec).includes(volume))
+      yield `replicas on one node write to volume ${volume} at the same time, although it is declared exclusive. That corrupts a database, so give it one replica`;
 }
 
 /** Start-first sounds harmless, but two writers destroy most databases. */

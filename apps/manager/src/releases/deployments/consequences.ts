@@ -6,7 +6,7 @@ import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
 import { withOldNetworks } from './kept-networks.js';
-import { hasMoved } from './moved-dependencies.js';
+import { hasMoved, hasOtherAddress } from './moved-dependencies.js';
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
   const all = steps
@@ -40,7 +40,11 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
           awaited.some((other) => other.name === each.after?.Name) &&
           hasMoved(each, { before: live.spec, after }),
       )
-      .filter((each) => withOldNetworks(view, { content }, each.after!) === undefined)
+      .filter(
+        (each) =>
+          hasOtherAddress(each, { before: live.spec, after }) ||
+          withOldNetworks(view, { content }, each.after!) === undefined,
+      )
       .map((each) => `may not reach ${each.after!.Name} until both have changed`);
     return [...own, ...cuts, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence);
   });

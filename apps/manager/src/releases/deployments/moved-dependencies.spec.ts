@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { consequenceNotes } from './consequences.js';
 import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 
@@ -23,6 +24,16 @@ describe("a release that changes a back end's address", () => {
       const waiting = steps.filter(({ after }) => after?.length).map(({ name }) => name);
       expect([kind, ...waiting]).to.deep.equal(['undo', waiter]);
     });
+
+  it('warns of another port, also beside a move that is bridged', () => {
+    const stage = new Stage();
+    stage.run('deploy network=a api:1,network=a web:1,network=a,arg=http://api');
+    stage.run('run 30');
+    const before = stage.world.view;
+    stage.run('deploy network=b api:2,network=b web:2,network=b,arg=http://api:81');
+    const notes = consequenceNotes(before, historyOf(stage.world.view, 'shop').at(-1)!);
+    expect(notes.join()).to.contain('may not reach shop_api');
+  });
 });
 
 describe("a change of a back end's mode", () => {

@@ -32,7 +32,13 @@ export function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): { hos
 export function hasMoved(dependency: Versions, caller: Versions): boolean {
   const { before: present, after: next } = dependency;
   if (!present || !next || !caller.before || !caller.after) return false;
-  if (sharesNetwork(caller.after, next) && !sharesNetwork(caller.after, present)) return true;
+  const isOnOtherNetwork = sharesNetwork(caller.after, next) && !sharesNetwork(caller.after, present);
+  return isOnOtherNetwork || hasOtherAddress(dependency, caller);
+}
+
+/** Like `hasMoved`, but only for a name or a port, which no deployment can bridge. */
+export function hasOtherAddress({ before: present, after: next }: Versions, caller: Versions): boolean {
+  if (!present || !next || !caller.before || !caller.after) return false;
   const used = addressesOf(present, caller.before);
   const isOtherPort = (port: string): boolean =>
     port !== '' && used.length > 0 && used.every((each) => each.port !== '' && each.port !== port);
