@@ -46,6 +46,8 @@ import { ImageRecords, type Names } from '../../libs/images/src/store/image-reco
 import { SavedProgram } from '../../libs/network/src/kernel/saved-program.js';
 import { ContainerDisk } from '../../libs/runtime/src/container/container-record.js';
 import { noHealth } from '../../libs/runtime/src/health/health-state.js';
+import { RoundCounts } from '../../apps/agent/src/engine/standbys/round-counts.js';
+import { OutdatedVolumes } from '../../libs/runtime/src/volumes/outdated-volumes.js';
 
 /** One process's access to the files of one node. */
 export interface Writer {
@@ -178,6 +180,23 @@ export const writers: Record<string, WriterKind> = {
           return inARow((version) => store.get(`volume-${version}`)?.options?.type === 'tmpfs');
         },
       };
+    },
+  },
+  'records of outdated volumes': {
+    source: 'libs/runtime/src/volumes/outdated-volumes.ts',
+    open: (stateDir) => {
+      const records = new OutdatedVolumes(stateDir);
+      return {
+        write: (version) => records.set('data', { beforeMs: version }),
+        find: async () => (await records.get('data'))?.beforeMs ?? 0,
+      };
+    },
+  },
+  "counts of standbys' rounds": {
+    source: 'apps/agent/src/engine/standbys/round-counts.ts',
+    open: (stateDir) => {
+      const counts = new RoundCounts(stateDir);
+      return { write: (version) => counts.set('one', version), find: () => counts.of('one') };
     },
   },
   'networks of this node alone': {

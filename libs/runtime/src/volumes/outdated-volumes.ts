@@ -35,7 +35,9 @@ export class OutdatedVolumes {
     const known = await this.get(name);
     if (known?.beforeMs === record.beforeMs && known.keptAs === record.keptAs) return;
     makeFolderSync(this.#folder);
-    await replaceDurably(join(this.#folder, name), JSON.stringify(record));
+    // No volume's name begins with a dot.
+    const temporary = join(this.#folder, `.${name}`);
+    await replaceDurably(join(this.#folder, name), JSON.stringify(record), { temporary });
   }
 
   delete(name: string): Promise<void> {
