@@ -30,6 +30,8 @@ export interface NodeHealth {
     /** Set if the disk fills steadily, and will be full within about a day. */
     fullInMs?: number;
   };
+  /** Set if the volumes have had a disk of their own, which is not mounted now. It says what to do. */
+  missingDisk?: string;
   /** Absent if the node is not in a cluster. */
   certificateEndsAtMs?: number;
   /** The result of the last connectivity check to other nodes. */

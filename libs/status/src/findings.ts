@@ -13,7 +13,15 @@ import { gateway, ignoredTraefikLabels } from './findings/gateway.js';
 import { localHealth, membership, noNode, warnings } from './findings/local-node.js';
 import { managerCount, quorum } from './findings/managers.js';
 import { blockedPorts, encryption } from './findings/network.js';
-import { apiPorts, clocks, managerCrashes, nodeHealth, nodeStates, versions } from './findings/nodes.js';
+import {
+  apiPorts,
+  clocks,
+  managerCrashes,
+  missingDisks,
+  nodeHealth,
+  nodeStates,
+  versions,
+} from './findings/nodes.js';
 import { portConflicts } from './findings/ports.js';
 import { waitingRollouts } from './findings/rollouts.js';
 import { replicasOnOneNode, serviceStates } from './findings/services.js';
@@ -34,6 +42,7 @@ const clusterChecks: Check[] = [
   nodeStates,
   nodeHealth,
   apiPorts,
+  missingDisks,
   managerCrashes,
   clocks,
   blockedPorts,

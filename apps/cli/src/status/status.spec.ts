@@ -276,6 +276,15 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     ],
   ],
   [
+    'a node without the disk of its volumes',
+    withNodes(
+      manager(1),
+      manager(2, { health: { ...health, missingDisk: 'a disk is not mounted' } }),
+      manager(3),
+    ),
+    [['! On m2, a disk is not mounted', 'ssh root@10.0.1.12 findmnt --verify']],
+  ],
+  [
     'different versions',
     withNodes(manager(1), manager(2), manager(3, { version: '0.1.0' })),
     [['+ Nodes run different versions: 0.7.0 on m1 and m2, 0.1.0 on m3.', 'enxame upgrade']],

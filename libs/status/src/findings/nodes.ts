@@ -194,6 +194,20 @@ export function apiPorts({ nodes }: ClusterFacts): Identified[] {
   });
 }
 
+/** Such a node writes new volumes to its root disk, where the returning disk would hide them. */
+export function missingDisks({ nodes }: ClusterFacts): Identified[] {
+  return nodes.flatMap((node) => {
+    const fault = node.health?.missingDisk;
+    return fault === undefined
+      ? []
+      : aboutNode(
+          'volumes-disk',
+          node,
+          problem(`On ${node.name}, ${fault}`, onNode(node, 'findmnt --verify')),
+        );
+  });
+}
+
 export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
   return nodes.flatMap((node) => {
     if (node.silence === 'clock') {

@@ -14,6 +14,7 @@ import {
   type PortConflict,
 } from '#libs/model';
 import { readStoredIdentity } from '#libs/pki';
+import { whyNoVolumesDisk } from '#libs/runtime';
 import type { ClusterForward } from './cluster-forward.js';
 import { DiskForecast } from './disk-forecast.js';
 import type { ContainerHealth } from '../../node/container-health.js';
@@ -116,8 +117,10 @@ export function healthRoutes(options: {
 
 async function healthIn(stateDir: string): Promise<Omit<NodeHealth, 'nowMs'>> {
   const certificate = readStoredIdentity(stateDir)?.facts;
+  const missingDisk = await whyNoVolumesDisk(stateDir).catch(() => undefined);
   return {
     disk: await fullestDisk(stateDir),
+    ...(missingDisk === undefined ? {} : { missingDisk }),
     ...(certificate === undefined ? {} : { certificateEndsAtMs: certificate.notAfterMs }),
   };
 }

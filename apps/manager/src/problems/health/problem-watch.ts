@@ -71,7 +71,7 @@ const passMs = 10_000;
 const firstPassAfterMs = 5_000;
 /** `own` checks depend on the health report of the affected node, and `all` checks on the reports of all nodes. */
 const nodeChecks = {
-  own: ['disk', 'certificate', 'api', 'manager', 'clock', 'link'],
+  own: ['disk', 'volumes-disk', 'certificate', 'api', 'manager', 'clock', 'link'],
   all: ['link', 'port', 'warning'],
 };
 
