@@ -43,6 +43,8 @@ export interface NodeVolume {
 export interface TransferFacts {
   /** The free disk space, minus the reserve that the node keeps for its services. */
   freeBytes: number;
+  /** As in `NodeHealth`. Only set without `volume`. */
+  missingDisk?: string | undefined;
   /** Absent if the node has no such volume. */
   volume?: Omit<NodeVolume, 'sizeBytes'> & {
     labels: Record<string, string>;

@@ -5,7 +5,7 @@ export type { ManagedPlugin } from './plugins/managed-plugins.js';
 export type { PluginScope } from './plugins/network-plugins.js';
 export { NodePlugins } from './plugins/node-plugins.js';
 export { createVolumeStore, type VolumeStore } from './volumes/volume-store.js';
-export { whyNoVolumesDisk } from './volumes/volumes-disk.js';
+export { isUnderMountPoint, whyNoVolumesDisk } from './volumes/volumes-disk.js';
 export type { LocalVolume } from './volumes/volume-options.js';
 export { joinBackupCgroup } from './cgroup/backup-cgroup.js';
 export { BuildCgroup } from './cgroup/build-cgroup.js';

@@ -96,11 +96,22 @@ describe("a node's service volumes", () => {
   });
 
   it('start no task on a stray volume while the disk of the volumes is missing', async () => {
+    writeFileSync(join(stateDir, 'volumes-disk'), 'first');
     await volumes.create({ name: 'data' });
-    writeFileSync(join(stateDir, 'volumes-disk'), '');
     expect(await keeper.findFault(guarded, undefined)).to.deep.equal({ volume: 'data' });
     await volumes.note('data', { isChosen: true });
     expect(await keeper.findFault(guarded, undefined)).to.equal(undefined);
+  });
+
+  it('start no task on files that the missing disk usually hides, unless they were accepted this time', async () => {
+    await volumes.create({ name: 'data' });
+    await volumes.note('data', { images: { db: { id: 'a', reference: 'db:1' } } });
+    for (const absence of ['first', 'second']) {
+      writeFileSync(join(stateDir, 'volumes-disk'), absence);
+      expect(await keeper.findFault(guarded, undefined)).to.deep.equal({ volume: 'data' });
+      await volumes.acceptWithoutDisks('data');
+      expect(await keeper.findFault(guarded, undefined)).to.equal(undefined);
+    }
   });
 
   it('do not take a volume that has come back for the old copy, after the clock was set back', async () => {

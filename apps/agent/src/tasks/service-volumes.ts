@@ -77,7 +77,7 @@ export class ServiceVolumes {
     const { volumes } = this.#options;
     // The user has given up the data, and with it any disk that it was on.
     for (const { name, mustExist } of task.guardedVolumes ?? [])
-      if (!mustExist && volumes.get(name)?.notes?.mounts) await volumes.note(name, { mounts: undefined });
+      if (!mustExist) await volumes.acceptWithoutDisks(name);
     const fault = await findVolumeFault(this.#options, task.guardedVolumes ?? [], earlier);
     // An earlier choice does not cover a new loss. The note cannot be written if its directory is gone too.
     if (fault && !earlier && volumes.get(fault.volume)?.notes?.isChosen)

@@ -103,6 +103,8 @@ export interface VolumeNotes {
   mounts?: Record<string, number> | undefined;
   /** The user has chosen this copy, so a task that waits for its data starts even if it is empty. */
   isChosen?: true | undefined;
+  /** The `diskAbsenceOf` the node when this volume was created, arrived or was chosen without the volumes' disk. */
+  diskAbsence?: string;
   /** The move that left this copy behind. */
   leftBy?: string;
   /** The host name of that move's target. Absent once the user has chosen this copy again. */

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '#libs/concurrency/testing';
 import { createVolumeStore, type VolumeStore } from './volume-store.js';
+import { isUnderMountPoint } from './volumes-disk.js';
 
 describe('volumes on a disk of their own', () => {
   let stateDir: string;
@@ -99,6 +100,16 @@ describe('volumes on a disk of their own', () => {
     expect(await store.whyNoDisk()).to.contain('is not mounted');
     sh(stateDir, 'mount -o loop image volumes');
     expect(await store.whyNoDisk()).to.equal(undefined);
+  });
+
+  it('are set aside on both disks if a standby has taken over from leftovers under the mount point', async () => {
+    await withoutDisk();
+    sh(stateDir, 'mkdir disk; mount -o loop image disk; cp -a disk/data volumes; umount disk');
+    const store = await started();
+    expect(await isUnderMountPoint(store.get('data')!)).to.equal(true);
+    await store.setAside('data', 'data-promised', Date.now());
+    sh(stateDir, 'mount -o loop image volumes');
+    expect(filesOf(await started())).to.deep.equal([['data-promised', 'old']]);
   });
 
   it('keep their name and record if only an empty one was created without the disk', async () => {

@@ -23,7 +23,7 @@ import { OutdatedVolumes, type Outdated } from './outdated-volumes.js';
 import { VolumePlugins, type PluginVolume } from './volume-plugins.js';
 import { checkVolumeOptions, sameOrConflict } from './volume-options.js';
 import type { LocalVolume, VolumeNotes } from './volume-options.js';
-import { noteVolumesDisk, whyNoVolumesDisk } from './volumes-disk.js';
+import { diskAbsenceOf, noteVolumesDisk, whyNoVolumesDisk } from './volumes-disk.js';
 
 export interface VolumeRequest {
   name: string;
@@ -42,6 +42,8 @@ export interface VolumeStore {
   noticeLateDisk(): Promise<void>;
   /** Set if the store's directory has had a disk of its own, and is without it. */
   whyNoDisk(): Promise<string | undefined>;
+  /** Lets the volume be used as it is, without the disks that it or the store's directory once had. */
+  acceptWithoutDisks(name: string): Promise<void>;
   /** Creates the volume, or returns the existing one. Throws `invalid-argument` for an invalid name. */
   create(request: VolumeRequest): Promise<LocalVolume>;
   get(name: string): LocalVolume | undefined;
@@ -254,7 +256,9 @@ class FolderVolumeStore implements VolumeStore {
       );
     }
     if (plugin !== undefined) await this.#plugins.create(plugin, name, options);
+    const notes = await this.#absenceNote();
     const volume: LocalVolume = {
+      ...(notes && { notes }),
       name,
       source: this.sourceOf(name),
       labels: request.labels ?? {},
@@ -292,6 +296,17 @@ class FolderVolumeStore implements VolumeStore {
 
   whyNoDisk(): Promise<string | undefined> {
     return whyNoVolumesDisk(dirname(this.#folder));
+  }
+
+  async acceptWithoutDisks(name: string): Promise<void> {
+    const [notes, absence] = [this.get(name)?.notes, await this.#absenceNote()];
+    if (notes?.mounts || (absence && absence.diskAbsence !== notes?.diskAbsence))
+      await this.note(name, { mounts: undefined, ...absence });
+  }
+
+  async #absenceNote(): Promise<{ diskAbsence: string } | undefined> {
+    const diskAbsence = await diskAbsenceOf(dirname(this.#folder));
+    return diskAbsence === undefined ? undefined : { diskAbsence };
   }
 
   async note(name: string, notes: VolumeNotes): Promise<void> {
@@ -383,7 +398,10 @@ class FolderVolumeStore implements VolumeStore {
   setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean> {
     return this.#alone(name, async () => {
       const volume = this.#volumes.get(name);
-      if (volume === undefined && !this.hasLeft(name) && createdByMs < Infinity)
+      const mayReturn = volume
+        ? volume.createdAtMs <= createdByMs && (await this.#absenceNote())
+        : !this.hasLeft(name);
+      if (mayReturn && createdByMs < Infinity)
         await this.#noteOutdated(name, { beforeMs: createdByMs + 1, keptAs });
       if (volume === undefined || volume.createdAtMs > createdByMs) return false;
       await this.#markLeft(name);
@@ -447,7 +465,9 @@ class FolderVolumeStore implements VolumeStore {
     const { name } = volume;
     const createdAtMs = this.#nowMs();
     await this.#spare(name, createdAtMs);
-    await replaceDurably(join(staged, recordFile), JSON.stringify({ ...volume, createdAtMs }));
+    const absence = await this.#absenceNote();
+    const record = { ...volume, createdAtMs, ...(absence && { notes: { ...volume.notes, ...absence } }) };
+    await replaceDurably(join(staged, recordFile), JSON.stringify(record));
     const files = await readdir(this.sourceOf(name)).catch(unlessMissing);
     const keptAs = files?.length ? `${name}-replaced-${this.#timeInName()}` : undefined;
     await this.#refuseMounted(name);

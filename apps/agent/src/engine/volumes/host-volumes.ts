@@ -1,6 +1,7 @@
 /** Tells a volume on another of this node's directories or disks from one that other nodes can mount too. */
 import { requireAnswer } from '#libs/files';
 import {
+  isUnderMountPoint,
   mountedPaths,
   mountsBelow,
   requireAnswers,
@@ -55,8 +56,10 @@ export async function mountsIn(source: string): Promise<Record<string, number>> 
 }
 
 /** A disk that is not mounted, or was replaced, leaves a bare directory, on which a database would start afresh. */
-export const lacksItsData = async (volume: Pick<LocalVolume, 'source' | 'notes'>): Promise<boolean> =>
-  (await requireAnswer(volume.source)) !== 'directory' || (await lostMountOf(volume)) !== undefined;
+export const lacksItsData = async (volume: Parameters<typeof isUnderMountPoint>[0]): Promise<boolean> =>
+  (await requireAnswer(volume.source)) !== 'directory' ||
+  (await isUnderMountPoint(volume)) ||
+  (await lostMountOf(volume)) !== undefined;
 
 export async function lostMountOf({
   source,

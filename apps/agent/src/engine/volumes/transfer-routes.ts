@@ -69,7 +69,8 @@ export function transferRoutes(deps: TransferDependencies): Route[] {
     slowRoute('POST', '/:name/reinstate', async (name) => {
       const volume = volumes.get(name);
       if (volume !== undefined) await setSealed(volume, false);
-      await volumes.note(name, { movedTo: undefined, mounts: undefined, isChosen: true });
+      await volumes.note(name, { movedTo: undefined, isChosen: true });
+      await volumes.acceptWithoutDisks(name);
       return null;
     }),
     slowRoute('POST', '/:name/commit', async (name, request) => {
@@ -139,7 +140,7 @@ async function readFacts(
   const freeBytes = await spareBytes(dirname(dirname(deps.volumes.stagingOf(name))));
   await deps.volumes.noticeLateDisk();
   const volume = deps.volumes.get(name);
-  if (volume === undefined) return { freeBytes };
+  if (volume === undefined) return { freeBytes, missingDisk: await deps.volumes.whyNoDisk() };
   if (describe(deps, volume).isLocal) await requireAnswers(volume.source);
   const diskFault = await diskFaultOf(volume);
   const { labels, createdAtMs } = volume;

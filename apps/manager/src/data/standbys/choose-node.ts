@@ -51,6 +51,7 @@ async function bestNode(
       (earlierRefusal(view, group.volumes, node) ??
         (await firstObstacle(nodes, { ...job, to: node }, signal).catch(describeError)));
     if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
+    else if (facts.missingDisk) refusals.unshift(`${node.hostname}: ${facts.missingDisk}`);
     else if (obstacle && !(job.isUnprotected && obstacle.endsWith(sparesMainServices)))
       refusals.unshift(obstacle);
     else if (facts.freeBytes <= neededBytes)

@@ -104,7 +104,7 @@ export function whyUnfit(
   if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
   if (isCutOff(view, { node: reference, copy, failure }, { group, home })) return 'its rounds cannot connect';
   return failure?.isFull
-    ? 'its disk is full or has failed'
+    ? `its disk ${failure.error.includes('is not mounted') ? 'is not mounted' : 'is full or has failed'}`
     : (obstacleOf({ failure }) ??
         whyUnsuitable(view, (copy ?? handedOver) ? group.services : mainServicesOf(view, group), node) ??
         (copy && whyCrowded(view, group, node)));

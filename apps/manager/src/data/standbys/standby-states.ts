@@ -324,7 +324,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         details.push('If that disk still works, mount it again, which loses nothing.');
       else if (source.state === 'missing' && isInUse(view, volumes))
         details.push(
-          `Its tasks still run there. If a disk was mounted over the node's volumes, unmount it, which loses nothing.`,
+          `Its tasks still run there. If a disk was mounted over the node's volumes, unmount it, which loses nothing. If it is busy, first restart Enxame there.`,
         );
       const rejoin = rejoinAdvice(view, volumes[0]!);
       if (rejoin !== undefined) details.push(rejoin);
