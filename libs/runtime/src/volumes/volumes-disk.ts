@@ -23,7 +23,7 @@ export async function diskAbsenceOf(stateDir: string): Promise<string | undefine
 export async function whyNoVolumesDisk(stateDir: string): Promise<string | undefined> {
   return (await diskAbsenceOf(stateDir)) === undefined
     ? undefined
-    : `the disk of ${join(stateDir, 'volumes')} is not mounted. Mount it, or to go on without it, remove ${markerIn(stateDir)}`;
+    : `the disk of ${join(stateDir, 'volumes')} is not mounted. Mount it. If it is lost, first promote the standbys of its volumes. Only then remove ${markerIn(stateDir)}, because tasks then use any old files in that directory`;
 }
 
 /** True for files that the missing disk usually hides, such as those that were copied to it when it was new. */
