@@ -46,6 +46,8 @@ import {
 } from './volume-groups.js';
 
 export const managersMin = 3;
+/** A lost home may have been the third manager, and have left the cluster or been demoted. Its lease still counts. */
+const managersLeftMin = managersMin - 1;
 /** A copy ages by about this much between the loss of its home and the failover. */
 export const failoverMs = 60_000;
 /** The same, while the home has the long lease for a restart of its daemon. */
@@ -243,7 +245,7 @@ export function planLeases(
     if (ended.has(lease)) return leases.delete(lease.id);
     if (isRevoked(view, lease)) return [];
     // A cluster that was forced or restored from an older state has one manager, and its leases may be out of date.
-    if (lease.isConfirmed && view.managers().length < managersMin)
+    if (lease.isConfirmed && view.managers().length < managersLeftMin)
       return leases.patch(lease, { isConfirmed: undefined });
     return ending.includes(lease) ? planAbandoned(view, lease) : [];
   });
@@ -258,7 +260,7 @@ function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, 
     (each) => each.holderId === home.id && overlap(each, group),
   );
   const cause = whyStandbyCannot(view, group, newest) ?? whyNoRoom(view, group, newest);
-  if (!isOffered && cause?.startsWith('the services '))
+  if (!isOffered && cause !== undefined)
     return `${cause}. Even once that is fixed it needs your promotion, because ${home.hostname} has no lease`;
   return (
     cause ??
@@ -298,8 +300,7 @@ export function judgeFailover(
 ): Verdict {
   if (group?.maxLossMs === undefined) return { reason: 'no service asks for an automatic failover' };
   const lease = confirmedLeaseOf(view, group.volumes, home);
-  // Demoting the lost home must not end its takeover. A forced or restored cluster has one manager, which does end it.
-  const cluster = whyClusterCannot(view, lease && isRevoked(view, lease) ? managersMin - 1 : managersMin);
+  const cluster = whyClusterCannot(view, lease ? managersLeftMin : managersMin);
   if (cluster !== undefined) return { reason: cluster };
   if (isRebooting(view, home)) return { reason: `node ${home.hostname} is rebooting, and has newer data` };
   const row = lease && standbys.rows(view).get(lease.standbyId);

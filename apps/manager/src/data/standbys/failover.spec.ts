@@ -482,6 +482,15 @@ describe('the automatic failover of a database on n1', () => {
       expect(cluster.home).to.equal('n1');
     });
 
+  it('takes over from a managing home that leaves the cluster, which leaves two managers', async () => {
+    const leftAtMs = cluster.world.nowMs;
+    cluster.kill('n1');
+    cluster.setManagers(['n3', 'n4']);
+    await cluster.runFor(90_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
+    expect(latestPromotionOf(view(), 'rows')!.loss!.untilMs - leftAtMs).to.be.at.least(35_000);
+  });
+
   it('asks for another manager if two are left', () => {
     cluster.setManagers(['n1', 'n3']);
     expect(JSON.stringify(standbyFindings(view(), cluster.world.nowMs))).to.contain(

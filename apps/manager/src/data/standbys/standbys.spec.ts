@@ -483,6 +483,13 @@ describe('the standby of a database on n1', () => {
     );
   });
 
+  it('avoids a node that lacks the disk of its volumes, although that one has the most room', async () => {
+    await start(() =>
+      Object.assign(cluster.machines.get('n2')!, { missingDisk: 'no disk', freeBytes: 1e15 }),
+    );
+    expect([holders(), cluster.findings]).to.deep.equal([['n3'], []]);
+  });
+
   it('moves away from a full disk', async () => {
     cluster.machines.get('n2')!.freeBytes = 0;
     await cluster.runFor(100_000);

@@ -45,6 +45,7 @@ interface Machine {
   volumes: Volumes;
   copies: Map<string, { complete?: Volumes; received?: Volumes; isPromoted?: true }>;
   freeBytes: number;
+  missingDisk?: string;
   witness: Witness;
   /** Running containers that are no tasks, and mount all volumes. */
   containers?: string[];
@@ -110,12 +111,13 @@ export class StandbyWorld {
           : this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
       facts: (node, name, signal) =>
         this.#call(node, 'facts', signal, () => {
-          const { volumes, freeBytes, containers = [] } = this.machines.get(node.id)!;
+          const { volumes, freeBytes, missingDisk, containers = [] } = this.machines.get(node.id)!;
           const users = containers.map((each) => ({ name: each, isRunning: true }));
           const { createdAtMs, promotedFrom: moveId } = volumes.get(name) ?? {};
           const facts = { name, driver: 'local', isLocal: true, users, labels: {}, isEmpty: false };
           return {
             freeBytes,
+            ...(missingDisk && { missingDisk }),
             ...(createdAtMs && { volume: { ...facts, diskBytes: volumeBytes, createdAtMs, moveId } }),
           };
         }),
