@@ -163,7 +163,7 @@ describe('a greeting', () => {
     [200, true, true],
     [404, true, true],
     [500, false, false],
-    [503, false, true],
+    [503, false, false],
     [0, null, null],
   ] as const)
     it(`checks a back end that answers ${status || 'nothing'}`, async () => {

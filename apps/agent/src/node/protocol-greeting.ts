@@ -113,7 +113,7 @@ export async function speaks(protocol: Protocol, to: Address, site = 'localhost'
   if (protocol === 'http') return speaksHttp(to, site);
   if (protocol === 'ready' || protocol === 'works') {
     const status = await rootStatus(to, site);
-    return typeof status === 'number' ? status < 500 || (protocol === 'works' && status === 503) : status;
+    return typeof status === 'number' ? status < 500 : status;
   }
   // These greetings are the gateway's own, so a server that refuses one does the same to the gateway.
   const ask = protocol === 'h2c' ? greetH2c : greetTls;

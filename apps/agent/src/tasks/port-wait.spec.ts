@@ -169,7 +169,7 @@ describe("the wait for a new task's ports", () => {
     [
       ['answers', { 'ready:80': true, 'works:80': true }, 0, 'ready'],
       ['answers 500', { 'ready:80': false, 'works:80': false }, 60, 'failed'],
-      ['answers 503', { 'ready:80': false, 'works:80': true }, 60, 'ready'],
+      ['answers 500, but must arrive', { 'ready:80': false }, 60, 'ready'],
       ['hangs', { 'ready:80': null, 'works:80': null }, 300, 'failed'],
       ['hangs, but must arrive', { 'ready:80': null }, 60, 'ready'],
     ];

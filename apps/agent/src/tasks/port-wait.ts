@@ -19,7 +19,7 @@ export const portWaitMsMax = {
   others: 15_000,
 };
 
-/** How long a back end may fail `GET /`. With `ready` it then runs anyway, because a replica that is not elected may answer 503. */
+/** How long a back end may fail `GET /`. With `ready` it then runs anyway, and with `works` it fails. */
 const checkMsMax = { ready: 60_000, works: 60_000, silent: 300_000 };
 const isCheck = (greeting: string): boolean => /^(ready|works):/.test(greeting);
 
