@@ -41,6 +41,7 @@ export * from './memoized.js';
 export * from './resolver-config.js';
 export * from './spec-fields.js';
 export * from './service-rule.js';
+export * from './service-urls.js';
 export * from './stats.js';
 export * from './suggestion.js';
 export * from './swarm-counts.js';

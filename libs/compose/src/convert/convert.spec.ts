@@ -272,12 +272,13 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
 
   it('updates a back end start-first if a URL names it and it has no data', () => {
     const { services } = stackOf(`services:
-  web: {image: a, environment: {A: 'http://api:8000/v1', B: 'http://files', C: 'redis://cache'}}
+  web: {image: a, environment: {A: 'http://api:8000/v1', B: 'http://files', C: 'redis://cache', D: 'http://login'}}
+  auth: {image: a, container_name: login}
   api: {image: a}
   files: {image: a, volumes: [/data]}
   cache: {image: a}`);
     const startFirst = services.filter(({ spec }) => spec.UpdateConfig?.Order === 'start-first');
-    expect(startFirst.map(({ key }) => key)).to.deep.equal(['api']);
+    expect(startFirst.map(({ key }) => key)).to.have.members(['api', 'auth']);
   });
 
   it('sends a private file as a secret that keeps its permissions', () => {

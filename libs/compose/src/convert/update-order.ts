@@ -2,7 +2,15 @@
  * Makes start-first the default for a website or an HTTP back end with one replica, where that is safe. With stop-first,
  * the site would drop requests at each release.
  */
-import { hostNetwork, serviceLabels, settingsOf, type ServiceSpec, type UpdateConfig } from '#libs/model';
+import {
+  hostNamesOf,
+  hostNetwork,
+  serviceLabels,
+  settingsOf,
+  urlsOf,
+  type ServiceSpec,
+  type UpdateConfig,
+} from '#libs/model';
 import type { Field } from './field.js';
 import { mountedDataOf } from './service-data.js';
 
@@ -16,12 +24,7 @@ export function hasRoute({ Labels: labels = {} }: ServiceSpec): boolean {
 
 /** The hosts that the services name in `http://` URLs, in their environment or command. */
 export function calledHosts(specs: readonly ServiceSpec[]): Set<string> {
-  const hosts = specs.flatMap(({ TaskTemplate }) => {
-    const { Env = [], Command = [], Args = [] } = TaskTemplate.ContainerSpec ?? {};
-    const urls = [...Env, ...Command, ...Args].join(' ').matchAll(/\bhttp:\/\/(?:[^\s/@]*@)?([\w.-]+)/g);
-    return Array.from(urls, ([, host]) => host!.toLowerCase());
-  });
-  return new Set(hosts);
+  return new Set(specs.flatMap(urlsOf).flatMap(({ isHttp, host }) => (isHttp ? host : [])));
 }
 
 export function startFirstDefaults(
@@ -30,7 +33,7 @@ export function startFirstDefaults(
   called: ReadonlySet<string>,
 ): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
   const { Mode, UpdateConfig: update, RollbackConfig: rollback, TaskTemplate: template } = spec;
-  const isCalled = [spec.Name, service.key].some((name) => called.has(name.toLowerCase()));
+  const isCalled = hostNamesOf(spec).some((name) => called.has(name));
   if (!(hasRoute(spec) || isCalled) || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined)
     return {};
   // With these settings the old and the new task cannot share a node. If only one node fits, the new task would wait

@@ -13,7 +13,7 @@ import {
 } from '#libs/model';
 import { isRescue, rolloutRules } from '#libs/orchestrator';
 import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
-import { hostNamesOf, settingsTextOf } from './moved-dependencies.js';
+import { addressesOf } from './moved-dependencies.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
@@ -137,13 +137,8 @@ function checkOf(view: ClusterView, service: Readonly<Service>): Check | undefin
 
 /** The ports that the stack's other services name in `http://` URLs, with the host. Any other may not speak HTTP. */
 function httpPortsOf({ spec }: Readonly<Service>, { content }: Readonly<Deployment>): Map<number, string> {
-  const names = hostNamesOf(spec);
-  const ports = new Map<number, string>();
-  for (const { spec: caller } of content.services) {
-    if (caller.Name === spec.Name) continue;
-    const text = settingsTextOf(caller);
-    for (const [, host = '', port = 80] of text.matchAll(/\bhttp:\/\/(?:[^\s/@]*@)?([\w.-]+)(?::(\d+))?/g))
-      if (names.includes(host)) ports.set(Number(port), host);
-  }
-  return ports;
+  const urls = content.services.flatMap(({ spec: caller }) =>
+    caller.Name === spec.Name ? [] : addressesOf(spec, caller),
+  );
+  return new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));
 }

@@ -1,5 +1,5 @@
 /** Finds the dependencies that a service's other version looks for somewhere else, so that neither can change alone. Pure. */
-import { stackLabel, type ClusterView, type ServiceSpec } from '#libs/model';
+import { hostNamesOf, urlsOf, type ClusterView, type NamedUrl, type ServiceSpec } from '#libs/model';
 import type { DeployedService } from './deployment-table.js';
 
 type Versions = Record<'before' | 'after', ServiceSpec | undefined>;
@@ -9,23 +9,9 @@ export const networksOf = ({ TaskTemplate }: ServiceSpec) => TaskTemplate.Networ
 export const sharesNetwork = (one: ServiceSpec, other: ServiceSpec): boolean =>
   networksOf(one).some(({ Target }) => networksOf(other).some((each) => each.Target === Target));
 
-export function hostNamesOf(spec: ServiceSpec): string[] {
-  const { Name, Labels } = spec;
-  const aliases = networksOf(spec).flatMap(({ Aliases = [] }) => Aliases);
-  return [Name, Name.replace(`${Labels?.[stackLabel]}_`, ''), ...aliases].map((name) => name.toLowerCase());
-}
-
-/** The environment and the command, where a service is usually told the addresses of others. */
-export function settingsTextOf({ TaskTemplate }: ServiceSpec): string {
-  const { Env = [], Command = [], Args = [] } = TaskTemplate.ContainerSpec ?? {};
-  return [...Env, ...Command, ...Args].join(' ').toLowerCase();
-}
-
-export function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): { host: string; port: string }[] {
-  const urls = settingsTextOf(caller).matchAll(/(http)?:\/\/(?:[^\s/@]*@)?([\w.-]+)(?::(\d+))?/g);
-  return Array.from(urls, ([, http, host = '', port = http ? '80' : '']) => ({ host, port })).filter(
-    ({ host }) => hostNamesOf(dependency).includes(host),
-  );
+export function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): NamedUrl[] {
+  const names = hostNamesOf(dependency);
+  return urlsOf(caller).filter(({ host }) => names.includes(host));
 }
 
 /** True if the caller's next version would not reach the dependency's present one, because of a network, name or port. */
@@ -60,11 +46,15 @@ export function withMovedBackEnds(view: ClusterView, sent: readonly DeployedServ
     name === other ||
     (!seen.has(name) &&
       (services.get(name)?.after ?? []).some((each) => waitsFor(each.name, other, seen.add(name))));
+  const byHost = new Map<string, ServiceSpec[]>();
+  for (const { spec } of sent)
+    for (const host of hostNamesOf(spec)) byHost.set(host, [...(byHost.get(host) ?? []), spec]);
+  const calledBy = (caller: ServiceSpec): Set<ServiceSpec> =>
+    new Set(urlsOf(caller).flatMap(({ host }) => byHost.get(host) ?? []));
   for (const { spec: caller } of sent)
-    for (const { spec: backEnd } of settingsTextOf(caller).includes('://') ? sent : []) {
+    for (const backEnd of calledBy(caller)) {
       const service = services.get(caller.Name)!;
-      const follows =
-        hasMoved(versionsOf(backEnd), versionsOf(caller)) && addressesOf(backEnd, caller).length > 0;
+      const follows = hasMoved(versionsOf(backEnd), versionsOf(caller));
       const isOrdered = (): boolean =>
         service.after.some(({ name }) => name === backEnd.Name) || waitsFor(backEnd.Name, caller.Name);
       if (follows && !isOrdered())

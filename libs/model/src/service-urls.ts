@@ -1,0 +1,31 @@
+/** Finds the URLs by which a service calls others. Host names are in lower case. Pure. */
+import { settingsOf, stackLabel } from './labels/index.js';
+import type { ServiceSpec } from './docker-spec.js';
+
+export interface NamedUrl {
+  isHttp: boolean;
+  host: string;
+  /** Empty if the URL has none, and is not `http://`. */
+  port: string;
+}
+
+/** Looks in the environment and the command, where a service is usually told the addresses of others. */
+export function urlsOf({ TaskTemplate }: ServiceSpec): NamedUrl[] {
+  const { Env = [], Command = [], Args = [] } = TaskTemplate.ContainerSpec ?? {};
+  const text = [...Env, ...Command, ...Args].join(' ').toLowerCase();
+  return Array.from(
+    text.matchAll(/(\bhttp)?:\/\/(?:[^\s/@]*@)?([\w.-]+)(?::(\d+))?/g),
+    ([, http, host = '', port = http ? '80' : '']) => ({ isHttp: http !== undefined, host, port }),
+  );
+}
+
+/** The names by which the other services of its stack can call a service. */
+export function hostNamesOf(spec: ServiceSpec): string[] {
+  const { Name, Labels, TaskTemplate } = spec;
+  return [
+    Name,
+    Name.replace(`${Labels?.[stackLabel]}_`, ''),
+    ...(TaskTemplate.Networks ?? []).flatMap(({ Aliases = [] }) => Aliases),
+    ...(settingsOf(spec).compose.aliases ?? []),
+  ].map((name) => name.toLowerCase());
+}
