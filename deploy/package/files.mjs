@@ -54,7 +54,8 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, res
     '../lib/enxame/libs/runtime/native/build/enxame-runtime',
     join(files, 'usr/bin/enxame-runtime'),
   );
-  put(join(here, 'enxame.service'), 'usr/lib/systemd/system/enxame.service');
+  for (const unit of ['enxame.service', 'enxame-shutdown.service'])
+    put(join(here, unit), `usr/lib/systemd/system/${unit}`);
   put(join(here, 'network/networkmanager.conf'), 'usr/lib/NetworkManager/conf.d/10-enxame.conf');
   put(join(here, 'needrestart.conf'), 'etc/needrestart/conf.d/enxame.conf');
   put(join(root, 'LICENSE'), 'usr/share/doc/enxame/copyright');

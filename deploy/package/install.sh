@@ -117,7 +117,10 @@ case "${1:-}" in
   --remove | --purge)
     if [ -x /usr/bin/enxame ]; then enxame sweep; fi
     usr/lib/enxame/bin/docker-setup remove
-    if [ -d /run/systemd/system ]; then systemctl disable --quiet enxame.service || true; fi
+    if [ -d /run/systemd/system ]; then
+      systemctl disable --quiet enxame.service || true
+      systemctl stop enxame-shutdown.service || true
+    fi
     rm -f $(entries ! -type d)
     rm -rf $own_directories
     if [ "$1" = --purge ]; then purge_data; fi

@@ -1,6 +1,15 @@
 /** Enxame as it is installed on a machine: its programs and their service. */
 import { randomUUID } from 'node:crypto';
-import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { run } from '../harness/cluster.js';
@@ -45,7 +54,8 @@ export function layOutPrograms(layer: string, source = repository): string {
   writeFileSync(file('/usr/bin/enxame'), command.replaceAll(/\$home(?=\/(bin|lib)\/node)/g, '/opt/node'), {
     mode: 0o755,
   });
-  copyFileSync(join(source, 'deploy/package/enxame.service'), file('/usr/lib/systemd/system/enxame.service'));
+  for (const unit of readdirSync(join(source, 'deploy/package')).filter((name) => name.endsWith('.service')))
+    copyFileSync(join(source, 'deploy/package', unit), file(`/usr/lib/systemd/system/${unit}`));
   return layer;
 }
 

@@ -76,14 +76,32 @@ export function testShutdown(cluster: MachineCluster): void {
     await replicas('single', '1/1');
   });
 
-  itForRelease("finishes a drain's handover first, also with a manual failover", async () => {
+  /** Starts a service on machine 2 or 3 that writes a last row when it is stopped. Returns its home and its standby's node. */
+  async function createRows(volume: string, labels: string, protection: string) {
     const writing = 'trap "echo last >> /data/rows; exit" TERM; while :; do sleep 0.2; done';
     await sh(`docker service create -d -q --no-resolve-image --name rows --constraint node.hostname!=machine-1 \\
-      --mount src=rows,dst=/data -l enxame.standby=1h ${busyboxImage} sh -c '${writing}'`);
-    await cluster.machine(1).until('enxame volume ls | grep "^rows .* old"', 120_000);
+      --mount src=${volume},dst=/data ${labels} ${busyboxImage} sh -c '${writing}'`);
+    await cluster.machine(1).until(`enxame volume ls | grep "^${volume} .* ${protection}"`, 120_000);
     await replicas('rows', '1/1');
     const number = Number((await sh('docker service ps rows --format {{.Node}}')).at(-1));
-    const [home, standby] = [cluster.machine(number), cluster.machine(5 - number)];
+    return [cluster.machine(number), cluster.machine(5 - number)] as const;
+  }
+
+  it('hands a volume over although its daemon was stopped first', async () => {
+    const [home, standby] = await createRows(
+      'late',
+      '-l enxame.standby=1m -l enxame.failover=auto',
+      'automatic',
+    );
+    await home.sh('systemctl stop enxame');
+    await home.reboot();
+    await standby.until('grep last /var/lib/enxame/volumes/late/_data/rows', 30_000);
+    await sh('docker service rm rows');
+    await replicas('everywhere', '3/3');
+  });
+
+  itForRelease("finishes a drain's handover first, also with a manual failover", async () => {
+    const [home, standby] = await createRows('rows', '-l enxame.standby=1h', 'old');
     // This holds up the handover until the shutdown.
     await home.sh(`docker run -d --rm --stop-signal KILL -v rows:/data ${busyboxImage} sleep 600`);
     await sh(`docker node update --availability drain ${home.name}`);

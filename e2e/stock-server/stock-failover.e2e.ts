@@ -146,14 +146,18 @@ describe('a database with an automatic failover on a stock server', function () 
     await untilDiverged(1);
   });
 
-  it('loses no row in an announced reboot, even while the daemon is still starting', async () => {
-    await server.sh('systemctl restart enxame');
-    await server.reboot();
-    expect([await untilProtected(), await newlyLost()]).to.deep.equal(['machine-3', []]);
-    expect(await promotion())
-      .to.include({ from: home, state: 'done' })
-      .and.not.have.property('lostSince');
-  });
+  for (const [command, state] of [
+    ['restart', 'is still starting'],
+    ['stop', 'is stopped'],
+  ])
+    it(`loses no row in an announced reboot, even while the daemon ${state}`, async () => {
+      await server.sh(`systemctl ${command} enxame`);
+      await server.reboot();
+      expect([await untilProtected(), await newlyLost()]).to.deep.equal(['machine-3', []]);
+      expect(await promotion())
+        .to.include({ from: home, state: 'done' })
+        .and.not.have.property('lostSince');
+    });
 
   it('is killed while the whole daemon is frozen, before the standby takes over', async () => {
     await server.sh('pgrep postgres; systemctl freeze enxame');
