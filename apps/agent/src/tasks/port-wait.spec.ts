@@ -173,6 +173,29 @@ describe("the wait for a new task's ports", () => {
       ['hangs', { 'ready:80': null, 'works:80': null }, 300, 'failed'],
       ['hangs, but must arrive', { 'ready:80': null }, 60, 'ready'],
     ];
+  for (const [what, opensAt, isHealthy, end] of [
+    ['never listens', Infinity, false, [330, 'failed']],
+    ['listens late, and then answers with errors for a moment', 120, false, [125, 'ready']],
+    ['does not listen, but passes a health check of its image', Infinity, true, [0, 'ready']],
+  ] as const)
+    it(`ends as ${end[1]} after ${end[0]} s for a back end that ${what}`, async () => {
+      const greetings = ['ready:80:api', 'works:80:api'];
+      const ports = { entryPorts: [], otherPorts: [80], requiredPorts: [], greetings };
+      const wait = new PortWait({ ...ports, failsAfterMs: 900_000 });
+      const at = async (second: number) => {
+        const [listeners, works] = [
+          second < opensAt ? [] : [{ port: 80, isLoopback: false }],
+          second >= opensAt + 5,
+        ];
+        const greet = async (): Promise<Record<string, boolean>> =>
+          second < opensAt ? {} : { 'ready:80': works, 'works:80': works };
+        return (await wait.look(listeners, isHealthy, second * 1000, greet)).is;
+      };
+      let second = 0;
+      while ((await at(second)) === 'waiting') second++;
+      expect([second, await at(second)]).to.deep.equal(end);
+    });
+
   for (const [what, answers, seconds, verdict] of checks)
     it(`ends as ${verdict} after ${seconds} s for a back end that ${what}`, async () => {
       const wait = new PortWait({

@@ -37,7 +37,8 @@ export class PortWait {
   /** When the task was first seen with all entry ports open, and at least one port. */
   #listensSinceMs: number | undefined;
   #askedAtMs = 0;
-  #failsCheckSinceMs: number | undefined;
+  /** A program that is slow to start may answer with errors for a moment, so these are timed apart from its silence. */
+  readonly #failsCheckSinceMs: { silent?: number; works?: number } = {};
 
   constructor(ports: AwaitedPorts) {
     this.#ports = ports;
@@ -67,7 +68,10 @@ export class PortWait {
       const verdict = this.judge(reachablePorts(listeners), waitedMs);
       if (verdict.is !== 'ready') return verdict;
     }
-    const answers = await greet(this.#ports.greetings);
+    const answers = {
+      ...(!isHealthy && this.#closedChecks(reachablePorts(listeners))),
+      ...(await greet(this.#ports.greetings)),
+    };
     const refusals = Object.entries(answers).filter(([, isSpoken]) => !isSpoken);
     const refused = refusals.find(([key]) => !key.startsWith('ready:')) ?? refusals[0];
     if (refused === undefined) return { is: 'ready' };
@@ -85,11 +89,19 @@ export class PortWait {
         };
   }
 
+  /** Nothing greets a closed port, but a back end's callers use it, so it counts as silence. */
+  #closedChecks(open: readonly number[]): Record<string, null> {
+    const keys = this.#ports.greetings.filter(isCheck).map((greeting) => greeting.split(':', 2));
+    const closed = keys.filter(([, port]) => !open.includes(Number(port)));
+    return Object.fromEntries(closed.map((key) => [key.join(':'), null]));
+  }
+
   #judgeCheck(key: string, answer: boolean | null, waitedMs: number): PortVerdict {
     const [kind, port] = key.split(':');
-    const limitMs = checkMsMax[kind === 'ready' ? kind : answer === null ? 'silent' : 'works'];
-    this.#failsCheckSinceMs ??= waitedMs;
-    if (waitedMs - this.#failsCheckSinceMs < limitMs)
+    const fault = answer === null ? 'silent' : 'works';
+    const limitMs = checkMsMax[kind === 'ready' ? kind : fault];
+    const sinceMs = (this.#failsCheckSinceMs[fault] ??= waitedMs);
+    if (waitedMs - sinceMs < limitMs)
       return {
         is: 'waiting',
         message: `${waitingForPorts} port ${port} and answer GET / without an error`,
