@@ -276,6 +276,14 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     ],
   ],
   [
+    'a wrong clock on the manager that compares them',
+    withNodes(
+      manager(1),
+      ...[2, 3].map((number) => manager(number, { health: { ...health, clockAheadMs: 7_200_000 } })),
+    ),
+    [['! The clock of m1 is 2 hours behind.', 'ssh root@10.0.1.11 timedatectl set-ntp true']],
+  ],
+  [
     'a node without the disk of its volumes',
     withNodes(
       manager(1),

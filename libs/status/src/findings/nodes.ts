@@ -208,7 +208,17 @@ export function missingDisks({ nodes }: ClusterFacts): Identified[] {
   });
 }
 
+/** The clocks were compared with that of one manager, which is the wrong one if most nodes agree on another time. */
+function usualAheadMs(nodes: ClusterFacts['nodes']): number {
+  const all = nodes.flatMap(({ health }) => health?.clockAheadMs ?? []).sort((a, b) => a - b);
+  const median = all[Math.floor(all.length / 2)] ?? 0;
+  const agreeing = all.filter((each) => Math.abs(each - median) <= clockSkewMsMax).length;
+  const isWrong = Math.abs(median) > clockSkewMsMax && agreeing > Math.max(1, nodes.length / 2);
+  return isWrong ? median : 0;
+}
+
 export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
+  const usualMs = usualAheadMs(nodes);
   return nodes.flatMap((node) => {
     if (node.silence === 'clock') {
       const text =
@@ -226,7 +236,7 @@ export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
         ),
       );
     }
-    const aheadMs = node.health?.clockAheadMs ?? 0;
+    const aheadMs = (node.health?.clockAheadMs ?? usualMs) - usualMs;
     if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
     const skew = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
     return aboutNode(
