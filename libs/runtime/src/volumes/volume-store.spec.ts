@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createVolumeStore } from './volume-store.js';
@@ -7,6 +7,13 @@ import { createVolumeStore } from './volume-store.js';
 describe('volumes of a node', () => {
   const stateDir = mkdtempSync('/tmp/enxame-volumes-');
   after(() => rmSync(stateDir, { recursive: true }));
+
+  it("do not include their disk's lost+found", async () => {
+    mkdirSync(join(stateDir, 'volumes/lost+found'), { recursive: true });
+    const volumes = createVolumeStore({ stateDir, nowMs: () => 1, usedBy: () => [] });
+    await volumes.start();
+    expect(volumes.list()).to.deep.equal([]);
+  });
 
   it('that are created during their removal exist afterwards', async () => {
     const volumes = createVolumeStore({ stateDir, nowMs: () => 1, usedBy: () => [] });

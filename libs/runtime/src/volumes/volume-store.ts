@@ -147,7 +147,8 @@ class FolderVolumeStore implements VolumeStore {
           (path) => leftovers.push(path),
           (error: unknown) => this.#log?.(error, `cannot remove the leftover ${entry.name}`),
         );
-      else await this.#loadIfReadable(entry.name);
+      // A disk of its own has `lost+found`.
+      else if (namePattern.test(entry.name)) await this.#loadIfReadable(entry.name);
     }
     await removeLeftovers(leftovers, this.#log);
   }
