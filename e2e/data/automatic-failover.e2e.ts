@@ -138,6 +138,29 @@ describe('a database with an automatic failover', function () {
     expect((await database.database()).Pid).to.equal(pid);
   });
 
+  it('moves without a loss before its node leaves the cluster, which leaves two managers', async () => {
+    await database.untilProtected();
+    const old = database.home;
+    const docker = (line: string, node = 1) => cluster.docker(line.split(' '), { node });
+    const id = await docker('info -f {{.Swarm.NodeID}}', old);
+    await docker('swarm leave --force', old);
+    await database.nextRow(5 - old);
+    expect((await cluster.ask(1, 'GET', '/enxame/v1/volumes/data/promotion')).body)
+      .to.include({ from: `node-${old}`, state: 'done' })
+      .and.not.have.property('lostSince');
+    await eventually('the reason', waitMs, async () =>
+      (await docker(`node inspect -f {{.Status.Message}} ${id}`)).includes('has left the cluster'),
+    );
+    await docker(`node rm ${id}`);
+    const [token, manager] = [
+      await docker('swarm join-token -q manager'),
+      await docker('node inspect -f {{.ManagerStatus.Addr}} self'),
+    ];
+    await docker(`swarm join --token ${token} ${manager}`, old);
+    await database.untilProtected();
+    expect(database.home).to.equal(5 - old);
+  });
+
   it('needs no lease once the label is changed', async () => {
     const { Pid: pid } = await database.database();
     await cluster.docker(

@@ -254,6 +254,7 @@ export class NodeAgent {
       useAddress: (address, advertised) => network.useAddress(address, advertised),
       hasWireGuard: () => network.links.publicKey !== undefined,
       closeEnginePort: () => this.#frontDoor.closeEnginePort(),
+      handOverVolumes: () => this.#handOverVolumes(),
       clearWorkload: () =>
         clearWorkload({
           gateway: this.#gateway,
@@ -381,6 +382,13 @@ export class NodeAgent {
     // Tell the leader, so that it marks the node down at once instead of waiting for missed heartbeats.
     await member?.leave();
     await this.#end({ stopContainers: true });
+  }
+
+  async #handOverVolumes(): Promise<void> {
+    const volumes = this.#leases.leavingVolumes;
+    if (volumes.length === 0 || !this.#swarm.member?.beginLeaving()) return;
+    await stopPlainUsersOf(volumes, this.#options.runtime, this.#options.log);
+    await this.#leases.untilHandedOver();
   }
 
   async #stopContainers(graceMsMax: number | undefined): Promise<void> {

@@ -107,6 +107,7 @@ export class ClusterConnection {
   readonly #session: SessionClient;
   readonly #stats: StatsSampler;
   readonly #loads: LoadSampler;
+  #isLeaving = false;
   #stops: (() => void)[] = [];
   #keysTimer: NodeJS.Timeout | undefined;
 
@@ -388,12 +389,20 @@ export class ClusterConnection {
     });
   }
 
+  /** Has the leader drain this node as for a poweroff, although it only leaves the cluster. False without a leader. */
+  beginLeaving(): boolean {
+    this.#isLeaving = this.#session.connected;
+    if (this.#isLeaving) this.#session.announceStop('poweroff');
+    return this.#isLeaving;
+  }
+
   /**
    * Tells the leader that this node is leaving the cluster or shutting down. The leader replaces its tasks at once, so
    * those that write data are stopped first.
    */
   async farewell(): Promise<void> {
     await this.#worker.stopWriters();
+    if (this.#isLeaving) this.#session.announceStop(undefined);
     await this.#session.farewell();
   }
 

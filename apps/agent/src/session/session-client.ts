@@ -167,10 +167,10 @@ export class SessionClient implements LeaderSession {
     return this.#endWith({ $case: 'restart', restart: {} });
   }
 
-  /** Tells this leader and every later one that the machine is shutting down. */
-  announceStop(reason: MachineStop): void {
+  /** Tells this leader and every later one that the machine is shutting down. Undefined takes that back. */
+  announceStop(reason: MachineStop | undefined): void {
     this.#stopping = reason;
-    this.#send({ $case: 'stopping', stopping: { reason } });
+    this.#send({ $case: 'stopping', stopping: { reason: reason ?? '' } });
   }
 
   async #endWith(lastWord: AgentBody): Promise<void> {

@@ -161,6 +161,11 @@ export class ClusterMember {
     await this.#connection?.evacuate(reason);
   }
 
+  /** As `ClusterConnection.beginLeaving`. */
+  beginLeaving(): boolean {
+    return this.#connection?.beginLeaving() === true;
+  }
+
   /** Like `stop()`, but first tells the leader that the node is leaving the cluster or shutting down. */
   async leave(): Promise<void> {
     await this.#connection?.farewell();

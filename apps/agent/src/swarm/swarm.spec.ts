@@ -61,6 +61,7 @@ describe('docker swarm leave', () => {
       machineAddress: () => config.address,
       useAddress: () => undefined,
       closeEnginePort: step('engine port'),
+      handOverVolumes: () => Promise.resolve(),
       clearWorkload: step('workload'),
       log,
       faults: undivided,

@@ -52,6 +52,8 @@ export interface SwarmOptions {
   hasWireGuard(): boolean;
   /** Closes the engine port for other nodes. */
   closeEnginePort(): Promise<void>;
+  /** Lets the automatic standbys take over this node's volumes without a loss. */
+  handOverVolumes(): Promise<void>;
   /** Removes what the cluster has put on this node: the containers of its tasks and its networks. */
   clearWorkload(): Promise<void>;
   log: Log;
@@ -291,6 +293,8 @@ export class Swarm {
       if (role === 'manager' && !force) {
         throw new EnxameError('not-manager', leaveWarning(await this.#options.managerApi.countManagers()));
       }
+      // First, because a demotion that leaves two managers ends the automatic failover.
+      await this.#options.handOverVolumes();
       if (role === 'manager' && state === 'active') await this.#options.managerApi.resign(this.status());
       await this.#leave();
     });

@@ -73,6 +73,7 @@ const none: NoNodeFacts = {
   localClusters: [],
 };
 const withDisk = (freeBytes: number) => ({ ...health, disk: { ...health.disk, freeBytes } });
+const ahead = { health: { ...health, clockAheadMs: 7_200_000 } };
 const withNodes = (...nodes: NodeFacts[]): ClusterFacts => ({ ...well, nodes });
 const silent = (facts: NodeFacts): NodeFacts => {
   const { health: _, ...rest } = facts;
@@ -277,10 +278,7 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
   ],
   [
     'a wrong clock on the manager that compares them',
-    withNodes(
-      manager(1),
-      ...[2, 3].map((number) => manager(number, { health: { ...health, clockAheadMs: 7_200_000 } })),
-    ),
+    withNodes(manager(1), manager(2, ahead), manager(3, ahead)),
     [['! The clock of m1 is 2 hours behind.', 'ssh root@10.0.1.11 timedatectl set-ntp true']],
   ],
   [

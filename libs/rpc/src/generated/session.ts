@@ -219,7 +219,7 @@ export interface Restart {
 
 /** The machine is shutting down: the leader drains the node. A Farewell follows when all containers have stopped. */
 export interface Stopping {
-  /** reboot or poweroff. */
+  /** reboot or poweroff. Empty if the node only leaves the cluster, and has handed its volumes over. */
   reason: string;
 }
 

@@ -29,6 +29,8 @@ export function noteFact(observation: NodeObservation, fact: NodeFact): void {
     case 'linkKey':
       return register(fact.linkKey);
     case 'stopping':
-      return register({ stopping: decodeMachineStop(fact.stopping.reason) });
+      return register({
+        stopping: fact.stopping.reason ? decodeMachineStop(fact.stopping.reason) : undefined,
+      });
   }
 }
