@@ -45,7 +45,7 @@ import { certificateItemKinds } from './traffic/certificates/certificate-items.j
 import { EventHistory } from './problems/events/event-history.js';
 import { EventPublisher } from './problems/events/event-publisher.js';
 import { stackNames } from './releases/deployments/stack-names.js';
-import { BackEndChecks } from './releases/deployments/back-end-checks.js';
+import { BackEndChecks, calledPortsOf } from './releases/deployments/back-end-checks.js';
 import { PortAdviser } from './traffic/awaited-ports.js';
 import { askPorts } from './traffic/gateway/route-listeners.js';
 import { PortWatch } from './traffic/port-watch.js';
@@ -230,6 +230,7 @@ export class Manager {
     this.#grantor = new LeaseGrantor({ store: leaderStore, raft: this.#raft, clock, steadyClock });
     const backEnds = new BackEndChecks((task, greetings) => this.#portsOf(task, greetings));
     const ports = new PortAdviser({
+      calledPortsOf: (task) => calledPortsOf(store.view(), task),
       greetingsFor: (task) => backEnds.greetingsFor(store.view(), task),
       view: () => store.view(),
       listenersOf: async (task) => (await this.#portsOf(task)).listeners,

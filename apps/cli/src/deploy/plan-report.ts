@@ -1,7 +1,12 @@
 /** Formats a plan as text and as JSON. Neither includes the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
-import { removalConsequences, takeoverConsequences } from '#libs/compose/changes';
+import {
+  cutOffLines,
+  jobWriterLines,
+  removalConsequences,
+  takeoverConsequences,
+} from '#libs/compose/changes';
 import { isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
@@ -107,6 +112,8 @@ function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service
       const stopsFirst = fit?.services.find(({ name }) => name === each.spec.Name)?.stopsFirst;
       if (stopsFirst && !own.some((text) => text.startsWith('is down')))
         own.push('is down while its only task is replaced, because no node has room for a second one');
+      if (each.action !== 'unchanged' || each.needsBuild) own.push(...jobWriterLines(each.spec, all));
+      own.push(...cutOffLines(changes[index]!, all));
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
     }),
   );

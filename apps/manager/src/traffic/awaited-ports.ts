@@ -35,6 +35,8 @@ export interface PortAdviserOptions {
   listenersOf(task: Readonly<Task>): Promise<readonly ListeningPort[] | undefined>;
   /** What the version served that the service's rollout replaces, if that is known. */
   oldVersionOf(service: Readonly<Service>): Model | undefined;
+  /** The ports on which a deployment's other services will call the task. */
+  calledPortsOf?(task: Readonly<Task>): number[];
   /** The greetings that a deployment adds. */
   greetingsFor?(task: Readonly<Task>): Promise<string[]>;
 }
@@ -57,7 +59,13 @@ export class PortAdviser {
       this.#portsOf(view, service, task, query),
       this.#options.greetingsFor?.(task),
     ]);
-    return { ...ports, greetings: [...ports.greetings, ...more] };
+    // A back end that changes its port, or comes back from a wrong one, will never open those of its predecessor.
+    const called = this.#options.calledPortsOf?.(task) ?? [];
+    const hasMoved =
+      called.length > 0 &&
+      ports.otherPorts.length > 0 &&
+      !called.some((port) => [...ports.entryPorts, ...ports.otherPorts].includes(port));
+    return { ...ports, ...(hasMoved && { otherPorts: called }), greetings: [...ports.greetings, ...more] };
   }
 
   async #portsOf(

@@ -2,7 +2,13 @@ import { imageLabel, plainVolumeLabel, shownServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
-import { removalConsequences, takeoverConsequences, takesSite } from './changes.js';
+import {
+  cutOffLines,
+  jobWriterLines,
+  removalConsequences,
+  takeoverConsequences,
+  takesSite,
+} from './changes.js';
 import type { ClusterState, LiveService, LiveTask } from './cluster.js';
 import { consequencesOf } from './consequences.js';
 import type { Images } from './images.js';
@@ -186,6 +192,29 @@ describe('the consequences of a plan', () => {
       const plan = planStack(next!, deployed(old!), imagesOf(next!));
       expect(plan.services.flatMap(consequencesOf)).to.deep.equal(expected);
     });
+
+  it('include a caller that looks for its back end on another port', () => {
+    const [old, moved, respelled] = ['api:8000', 'api:9000', 'api:8000/v2'].map(
+      (url) => stackOf(withWeb(`environment: {UP: 'http://${url}'}`, '  api: {image: a}')).services,
+    );
+    const linesOf = (next: typeof old): string[] => {
+      const all = old!.map(({ spec }, index) => ({ before: spec, after: next![index]!.spec }));
+      return all.flatMap((each) => cutOffLines(each, all));
+    };
+    expect(linesOf(moved).join()).to.match(/^may not reach \w+_api until both have changed$/);
+    expect(linesOf(respelled)).to.deep.equal([]);
+  });
+
+  it("include a hook that writes to its service's exclusive volume", () => {
+    const linesOf = (labels: string, mount = 'data:/a'): string => {
+      const keys = `volumes: ['${mount}']\npre_start: [{command: x}]\n${labelled(labels)}`;
+      const [hook, web] = stackOf(withWeb(keys, 'volumes: {data: }')).services;
+      return jobWriterLines(hook!.spec, [{ before: web!.spec }]).join();
+    };
+    const exclusive = "enxame.volumes.exclusive: 'true'";
+    expect(linesOf(exclusive)).to.match(/^writes to the exclusive volume \w+_data while \w+_web does/);
+    expect([linesOf(''), linesOf(exclusive, 'data:/a:ro')]).to.deep.equal(['', '']);
+  });
 
   it('include the guard that a route leaves behind when it goes to another service', () => {
     const [guarded, open] = ['enxame.http.auth: users', ''].map(

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
-import { BackEndChecks } from './back-end-checks.js';
+import { PortAdviser } from '../../traffic/awaited-ports.js';
+import { BackEndChecks, calledPortsOf } from './back-end-checks.js';
 import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
@@ -53,6 +54,26 @@ describe("the check of a deployment's back end", () => {
       release(services);
       expect(await greetings()).to.deep.equal(expected);
     });
+
+  it('has a new task wait for the port that its callers will use, if its predecessor has another', async () => {
+    release(`${api} web:V,site,arg=http://api:808V`);
+    const { view } = stage.world;
+    const { id, revisionId } = view.serviceByName('shop_api')!;
+    const task = view.tasksOfService(id).find((each) => each.revisionId === revisionId)!;
+    const awaitedBeside = async (...open: number[]) => {
+      const adviser = new PortAdviser({
+        view: () => view,
+        listenersOf: async () => open.map((port) => ({ port, isLoopback: false })),
+        oldVersionOf: () => undefined,
+        calledPortsOf: (each) => calledPortsOf(view, each),
+      });
+      return (await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 })).otherPorts;
+    };
+    expect([await awaitedBeside(8081), await awaitedBeside(8082, 9090)]).to.deep.equal([
+      [8082],
+      [8082, 9090],
+    ]);
+  });
 
   it("stays while the old tasks' nodes cannot be asked, and ends when those tasks fail too", async () => {
     release(usual);

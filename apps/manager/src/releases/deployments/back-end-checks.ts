@@ -3,6 +3,7 @@
  * old one has gone. So during a deployment, a new task takes no connections until it answers `GET /` as the running ones do,
  * and is asked again for as long as old tasks are left.
  */
+import { addressesOf } from '#libs/compose/changes';
 import {
   isWanted,
   stackLabel,
@@ -13,7 +14,6 @@ import {
 } from '#libs/model';
 import { isRescue, rolloutRules } from '#libs/orchestrator';
 import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
-import { addressesOf } from './moved-dependencies.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
@@ -133,6 +133,15 @@ function checkOf(view: ClusterView, service: Readonly<Service>): Check | undefin
     // The new version may need a migration that follows it.
     !deployment.steps.some(({ isJob, action, state }) => isJob && action !== 'keep' && state !== 'done');
   return ports.length === 0 ? undefined : { ports, current, older, mayFail };
+}
+
+/** The ports on which the task's callers will use it once its deployment has ended. Empty for any other task. */
+export function calledPortsOf(view: ClusterView, { serviceId, rolloutId }: Readonly<Task>): number[] {
+  const service = view.services.get(serviceId);
+  const deployment = service && deployments.find(view, 'open', service.spec.Labels?.[stackLabel] ?? '');
+  const isDeployed =
+    rolloutId !== undefined && deployment?.steps.some((step) => step.rolloutId === rolloutId);
+  return isDeployed ? [...httpPortsOf(service!, deployment!).keys()] : [];
 }
 
 /** The ports that the stack's other services name in `http://` URLs, with the host. Any other may not speak HTTP. */

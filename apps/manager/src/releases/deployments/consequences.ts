@@ -1,12 +1,19 @@
 /** The consequences that the plan of an undo shows, in the words of the plan of `enxame deploy`. Pure. */
-import { consequencesOfChange, takeoverConsequences, takesOver } from '#libs/compose/changes';
-import { isWanted, type ClusterView } from '#libs/model';
+import {
+  addressesOf,
+  consequencesOfChange,
+  cutOffLine,
+  hasOtherAddress,
+  takeoverConsequences,
+  takesOver,
+} from '#libs/compose/changes';
+import { isWanted, type ClusterView, type ServiceSpec } from '#libs/model';
 import { isScheduled, runsImageOf } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
 import { withOldNetworks } from './kept-networks.js';
-import { hasMoved, hasOtherAddress } from './moved-dependencies.js';
+import { hasMoved } from './moved-dependencies.js';
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
   const all = steps
@@ -34,10 +41,15 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',
     });
+    // An undo may reverse the order, and then a step waits for its caller.
+    const dependencies = content.services.find(({ spec }) => spec.Name === name)!.after;
+    const calls = (other: ServiceSpec): boolean =>
+      dependencies.some((each) => each.name === other.Name) || addressesOf(other, after).length > 0;
     const cuts = all
       .filter(
         (each) =>
           awaited.some((other) => other.name === each.after?.Name) &&
+          calls(each.after!) &&
           hasMoved(each, { before: live.spec, after }),
       )
       .filter(
@@ -45,7 +57,7 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
           hasOtherAddress(each, { before: live.spec, after }) ||
           withOldNetworks(view, { content }, each.after!) === undefined,
       )
-      .map((each) => `may not reach ${each.after!.Name} until both have changed`);
+      .map((each) => cutOffLine(each.after!));
     return [...own, ...cuts, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence);
   });
 }

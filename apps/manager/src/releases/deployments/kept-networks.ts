@@ -2,12 +2,13 @@
  * A service that moves to another network before its dependents do would be out of their reach meanwhile. So it is on
  * both networks until all services are up, and is then updated once more. Pure.
  */
+import { addressesOf } from '#libs/compose/changes';
 import { settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import { exitsOnPurpose } from '#libs/orchestrator';
 import type { ServiceWrite } from '../../objects/services/service-changes.js';
 import { attempt } from './attempt.js';
 import type { DeployedService, Deployment, Step } from './deployment-table.js';
-import { addressesOf, networksOf, sharesNetwork } from './moved-dependencies.js';
+import { networksOf, sharesNetwork } from './moved-dependencies.js';
 import { plainly, writeService } from './service-steps.js';
 import { runsOnce } from './stack-content.js';
 import type { Transaction } from './transaction.js';

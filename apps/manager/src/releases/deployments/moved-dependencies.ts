@@ -1,5 +1,6 @@
 /** Finds the dependencies that a service's other version looks for somewhere else, so that neither can change alone. Pure. */
-import { hostNamesOf, urlsOf, type ClusterView, type NamedUrl, type ServiceSpec } from '#libs/model';
+import { hasOtherAddress } from '#libs/compose/changes';
+import { hostNamesOf, urlsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { DeployedService } from './deployment-table.js';
 
 type Versions = Record<'before' | 'after', ServiceSpec | undefined>;
@@ -9,30 +10,12 @@ export const networksOf = ({ TaskTemplate }: ServiceSpec) => TaskTemplate.Networ
 export const sharesNetwork = (one: ServiceSpec, other: ServiceSpec): boolean =>
   networksOf(one).some(({ Target }) => networksOf(other).some((each) => each.Target === Target));
 
-export function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): NamedUrl[] {
-  const names = hostNamesOf(dependency);
-  return urlsOf(caller).filter(({ host }) => names.includes(host));
-}
-
 /** True if the caller's next version would not reach the dependency's present one, because of a network, name or port. */
 export function hasMoved(dependency: Versions, caller: Versions): boolean {
   const { before: present, after: next } = dependency;
   if (!present || !next || !caller.before || !caller.after) return false;
   const isOnOtherNetwork = sharesNetwork(caller.after, next) && !sharesNetwork(caller.after, present);
   return isOnOtherNetwork || hasOtherAddress(dependency, caller);
-}
-
-/** Like `hasMoved`, but only for a name or a port, which no deployment can bridge. */
-export function hasOtherAddress({ before: present, after: next }: Versions, caller: Versions): boolean {
-  if (!present || !next || !caller.before || !caller.after) return false;
-  const used = addressesOf(present, caller.before);
-  const isOtherPort = (port: string): boolean =>
-    port !== '' && used.length > 0 && used.every((each) => each.port !== '' && each.port !== port);
-  const wanted = addressesOf(next, caller.after);
-  return (
-    wanted.length > 0 &&
-    wanted.every(({ host, port }) => !hostNamesOf(present).includes(host) || isOtherPort(port))
-  );
 }
 
 /** A caller that names a back end in a URL follows it to another network or address, even without `depends_on`. */

@@ -101,7 +101,7 @@ export function planUndo(
   if (request.stateId !== undefined && request.stateId !== stateIdOf(before, stack))
     throw new EnxameError(
       'conflict',
-      `a service of ${stack} was changed after the plan was made. Nothing was undone. Try again`,
+      `a service of ${stack} was changed after the plan was made. Nothing was undone. Start again, to get a new plan`,
     );
   if (!request.withData) requireWholeData(before, stack);
   const { wayBack } = request.cause ?? {};
@@ -340,7 +340,7 @@ function migrationNotes(
   const notes = [...new Set(jobs.map(({ name }) => name))].map((name) =>
     jobs.some((step) => step.name === name && step.state === 'done')
       ? `Job ${name} has run since then. The data stays migrated: an undo does not change it.`
-      : `Job ${name} was started since then, but did not complete. Whatever it changed in the data stays.`,
+      : `Job ${name} was started since then, but was not seen to complete. Whatever it changed in the data stays.`,
   );
   const snapshot = snapshotFor(historyOf(view, stack), keptSnapshots(view, stack), number);
   // Many programs migrate when they start, without a job.

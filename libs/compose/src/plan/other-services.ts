@@ -1,0 +1,46 @@
+/** What a change means for the services that it calls, or whose volumes it shares. Pure. */
+import { hostNamesOf, isJob, settingsOf, urlsOf, type NamedUrl, type ServiceSpec } from '#libs/model';
+import { mountedDataOf } from '../convert/service-data.js';
+import { writes } from './data.js';
+import type { SpecChange } from './sites.js';
+
+export function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): NamedUrl[] {
+  const names = hostNamesOf(dependency);
+  return urlsOf(caller).filter(({ host }) => names.includes(host));
+}
+
+/** True if the caller's next version looks for the dependency under another name or port, which no deployment can bridge. */
+export function hasOtherAddress({ before: present, after: next }: SpecChange, caller: SpecChange): boolean {
+  if (!present || !next || !caller.before || !caller.after) return false;
+  const used = addressesOf(present, caller.before);
+  const isOtherPort = (port: string): boolean =>
+    port !== '' && used.length > 0 && used.every((each) => each.port !== '' && each.port !== port);
+  const wanted = addressesOf(next, caller.after);
+  return (
+    wanted.length > 0 &&
+    wanted.every(({ host, port }) => !hostNamesOf(present).includes(host) || isOtherPort(port))
+  );
+}
+
+export const cutOffLine = ({ Name }: ServiceSpec): string => `may not reach ${Name} until both have changed`;
+
+export function cutOffLines(caller: SpecChange, all: readonly SpecChange[]): string[] {
+  const [old, next] = [caller.before, caller.after].map((spec) => JSON.stringify(spec && urlsOf(spec)));
+  return (old === next ? [] : all)
+    .filter((each) => each !== caller && hasOtherAddress(each, caller))
+    .map(({ after }) => cutOffLine(after!));
+}
+
+/** A job works beside its database on purpose, but a service with exclusive volumes has asked for one writer. */
+export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[]): string[] {
+  if (!isJob(job)) return [];
+  return all.flatMap(({ before: owner }) => {
+    if (owner === undefined || isJob(owner) || !settingsOf(owner).volumes.isExclusive) return [];
+    const shared = mountedDataOf(owner).find(
+      ({ kind, name }) => kind === 'volume' && writes(owner, name) && writes(job, name),
+    );
+    return shared
+      ? `writes to the exclusive volume ${shared.name} while ${owner.Name} does. To prevent that, first run: docker service scale ${owner.Name}=0`
+      : [];
+  });
+}
