@@ -88,8 +88,13 @@ export function failureOf(
       location,
       `its backups cannot be read without the file "config" and the one in "keys". ${putBack}`,
     );
-  if (known !== undefined)
-    return new ResticError(known, location, known === 'incomplete' || known === 'locked' ? lines[0] : '');
+  if (known === 'locked')
+    return new ResticError(
+      known,
+      location,
+      `${lines[0] ?? 'its holder is unknown'}. If that process has died, the lock ends after 30 minutes`,
+    );
+  if (known !== undefined) return new ResticError(known, location, known === 'incomplete' ? lines[0] : '');
   if (stderr.includes('Host key verification failed'))
     return new ResticError(
       'unreachable',
