@@ -38,7 +38,7 @@ export interface TaskItem {
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
   /** The task may join or replace others that serve. Without a health check, its node asks for its `AwaitedPorts`. */
   awaitsPorts?: true;
-  /** The task replaces one of another version. Its node asks also if it has a health check, or if no other task serves. */
+  /** The task replaces one of another version, or is a first task of a stack's service. Its node asks also if it has a health check, or if no other task serves. */
   isUpdate?: true;
   /** As in `Task`. */
   reportAfterMs?: number[];

@@ -55,17 +55,13 @@ export class PortAdviser {
     const task = view.tasks.get(query.taskId);
     const service = task?.nodeId === nodeId ? view.services.get(task.serviceId) : undefined;
     if (task === undefined || service === undefined) return none;
+    const called = this.#options.calledPortsOf?.(task) ?? [];
+    if (task.cause === 'create') return withCalledPorts(none, called);
     const [ports, more = []] = await Promise.all([
       this.#portsOf(view, service, task, query),
       this.#options.greetingsFor?.(task),
     ]);
-    // A back end that changes its port, or comes back from a wrong one, will never open those of its predecessor.
-    const called = this.#options.calledPortsOf?.(task) ?? [];
-    const hasMoved =
-      called.length > 0 &&
-      ports.otherPorts.length > 0 &&
-      !called.some((port) => [...ports.entryPorts, ...ports.otherPorts].includes(port));
-    return { ...ports, ...(hasMoved && { otherPorts: called }), greetings: [...ports.greetings, ...more] };
+    return { ...withCalledPorts(ports, called), greetings: [...ports.greetings, ...more] };
   }
 
   async #portsOf(
@@ -138,6 +134,20 @@ export class PortAdviser {
     }
     return answer;
   }
+}
+
+/**
+ * A back end that is new, or changes its port, has no predecessor to show where it will listen. A URL may name a port
+ * that nobody calls, so the task only waits for a while.
+ */
+function withCalledPorts(ports: AwaitedPorts, called: number[]): AwaitedPorts {
+  const known = [...ports.entryPorts, ...ports.otherPorts];
+  if (called.length === 0 || called.some((port) => known.includes(port))) return ports;
+  return {
+    ...ports,
+    ...(known.length === 0 && ports.failsAfterMs === 0 && { entryPorts: [anyPort] }),
+    otherPorts: called,
+  };
 }
 
 const isInSlotOf = (task: Readonly<Task>, other: Readonly<Task>): boolean =>

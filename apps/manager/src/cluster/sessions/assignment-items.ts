@@ -340,9 +340,12 @@ export function itemsOfTask(
   if (task.genericResources) item.genericResources = task.genericResources;
   const guardedVolumes = guardedVolumesOf(view, task);
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
+  // A stack's new service may replace another one, which only its deployment knows.
+  const isInStack = view.services.get(task.serviceId)?.spec.Labels?.[stackLabel] !== undefined;
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
+  else if (task.cause === 'update' || (task.cause === 'create' && isInStack))
+    Object.assign(item, { awaitsPorts: true, isUpdate: true });
   else if (task.cause !== 'create') item.awaitsPorts = true;
-  if (item.awaitsPorts && task.cause === 'update') item.isUpdate = true;
   const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])
     .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort !== 0)
     .map(({ Protocol: protocol, PublishedPort: port }) => ({ protocol, port }));

@@ -1,3 +1,4 @@
+import { anyPort } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { PortAdviser } from '../../traffic/awaited-ports.js';
@@ -73,6 +74,22 @@ describe("the check of a deployment's back end", () => {
       [8082],
       [8082, 9090],
     ]);
+  });
+
+  it('has a renamed back end wait for its port, because its callers and the pruning follow it', async () => {
+    release('apiV:1 web:V,site,arg=http://apiV:8080');
+    const { view } = stage.world;
+    const [task] = view.tasksOfService(view.serviceByName('shop_api2')!.id);
+    const adviser = new PortAdviser({
+      view: () => view,
+      listenersOf: async () => [],
+      oldVersionOf: () => undefined,
+      calledPortsOf: (each) => calledPortsOf(view, each),
+    });
+    expect(await adviser.answer(task!.nodeId!, { taskId: task!.id, exposedPort: 0 })).to.deep.include({
+      entryPorts: [anyPort],
+      otherPorts: [8080],
+    });
   });
 
   it("stays while the old tasks' nodes cannot be asked, and ends when those tasks fail too", async () => {

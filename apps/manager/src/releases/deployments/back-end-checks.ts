@@ -13,7 +13,7 @@ import {
   type Task,
 } from '#libs/model';
 import { isRescue, rolloutRules } from '#libs/orchestrator';
-import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
+import { deployments, historyOf, isRolloutUrgent, type Deployment } from './deployment-table.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
@@ -135,13 +135,16 @@ function checkOf(view: ClusterView, service: Readonly<Service>): Check | undefin
   return ports.length === 0 ? undefined : { ports, current, older, mayFail };
 }
 
-/** The ports on which the task's callers will use it once its deployment has ended. Empty for any other task. */
+/**
+ * The ports on which a back end's task will be called once its deployment has ended. Empty for any other task, and in a
+ * stack's first deployment, which has no callers to protect.
+ */
 export function calledPortsOf(view: ClusterView, { serviceId, rolloutId }: Readonly<Task>): number[] {
   const service = view.services.get(serviceId);
   const deployment = service && deployments.find(view, 'open', service.spec.Labels?.[stackLabel] ?? '');
-  const isDeployed =
-    rolloutId !== undefined && deployment?.steps.some((step) => step.rolloutId === rolloutId);
-  return isDeployed ? [...httpPortsOf(service!, deployment!).keys()] : [];
+  if (rolloutId === undefined || !deployment?.steps.some((step) => step.rolloutId === rolloutId)) return [];
+  const isLive = historyOf(view, deployment.stack).some(({ state }) => state === 'succeeded');
+  return isLive && !isRouted(view, service!) ? [...httpPortsOf(service!, deployment).keys()] : [];
 }
 
 /** The ports that the stack's other services name in `http://` URLs, with the host. Any other may not speak HTTP. */
