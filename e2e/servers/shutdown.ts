@@ -93,8 +93,9 @@ export function testShutdown(cluster: MachineCluster): void {
       '-l enxame.standby=1m -l enxame.failover=auto',
       'automatic',
     );
-    await home.sh('systemctl stop enxame');
+    await home.sh('systemctl disable --now enxame');
     await home.reboot();
+    await home.sh('systemctl enable --now enxame');
     await standby.until('grep last /var/lib/enxame/volumes/late/_data/rows', 30_000);
     await sh('docker service rm rows');
     await replicas('everywhere', '3/3');
