@@ -149,7 +149,7 @@ describe('a database with an automatic failover', function () {
       .to.include({ from: `node-${old}`, state: 'done' })
       .and.not.have.property('lostSince');
     await eventually('the reason', waitMs, async () =>
-      (await docker(`node inspect -f {{.Status.Message}} ${id}`)).includes('has left the cluster'),
+      (await enxame('status')).includes('is down: the node has left the cluster'),
     );
     await docker(`node rm ${id}`);
     const [token, manager] = [

@@ -7,6 +7,7 @@ import type { Route } from '#libs/docker-api';
 import type { ProcessFaults } from '#libs/faults';
 import type { ImageStore } from '#libs/images';
 import {
+  EnxameError,
   type MachineStop,
   type NodeConfig,
   type SwarmCounts,
@@ -254,7 +255,7 @@ export class NodeAgent {
       useAddress: (address, advertised) => network.useAddress(address, advertised),
       hasWireGuard: () => network.links.publicKey !== undefined,
       closeEnginePort: () => this.#frontDoor.closeEnginePort(),
-      handOverVolumes: () => this.#handOverVolumes(),
+      handOverVolumes: (force) => this.#handOverVolumes(force),
       clearWorkload: () =>
         clearWorkload({
           gateway: this.#gateway,
@@ -384,11 +385,17 @@ export class NodeAgent {
     await this.#end({ stopContainers: true });
   }
 
-  async #handOverVolumes(): Promise<void> {
-    const volumes = this.#leases.leavingVolumes;
-    if (volumes.length === 0 || !this.#swarm.member?.beginLeaving()) return;
-    await stopPlainUsersOf(volumes, this.#options.runtime, this.#options.log);
-    await this.#leases.untilHandedOver();
+  async #handOverVolumes(force: boolean): Promise<void> {
+    const { member } = this.#swarm;
+    if (!member || !this.#cluster.session?.connected || this.#leases.leavingVolumes.length === 0) return;
+    member.setLeaving(true);
+    await stopPlainUsersOf(this.#leases.leavingVolumes, this.#options.runtime, this.#options.log);
+    if ((await this.#leases.untilHandedOver()) || force) return;
+    member.setLeaving(false);
+    throw new EnxameError(
+      'failed-precondition',
+      `this node stays in the cluster, because no standby has taken over ${this.#leases.leavingVolumes.join(', ')}. See "enxame status". To leave anyway, and lose the latest writes, use --force`,
+    );
   }
 
   async #stopContainers(graceMsMax: number | undefined): Promise<void> {

@@ -514,3 +514,4 @@ export function hasVolumeNews(before: Readonly<TaskStatus>, after: Readonly<Task
 
 /** The status message of a node that went down without announcing a shutdown. */
 export const heartbeatFailure = 'heartbeat failure';
+export const nodeHasLeft = 'the node has left the cluster';

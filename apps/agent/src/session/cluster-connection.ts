@@ -389,11 +389,10 @@ export class ClusterConnection {
     });
   }
 
-  /** Has the leader drain this node as for a poweroff, although it only leaves the cluster. False without a leader. */
-  beginLeaving(): boolean {
-    this.#isLeaving = this.#session.connected;
-    if (this.#isLeaving) this.#session.announceStop('poweroff');
-    return this.#isLeaving;
+  /** Has the leader drain this node as for a poweroff, although it only leaves the cluster, or ends that drain. */
+  setLeaving(isLeaving: boolean): void {
+    if (isLeaving !== this.#isLeaving) this.#session.announceStop(isLeaving ? 'poweroff' : undefined);
+    this.#isLeaving = isLeaving;
   }
 
   /**
@@ -402,7 +401,7 @@ export class ClusterConnection {
    */
   async farewell(): Promise<void> {
     await this.#worker.stopWriters();
-    if (this.#isLeaving) this.#session.announceStop(undefined);
+    this.setLeaving(false);
     await this.#session.farewell();
   }
 

@@ -161,9 +161,9 @@ export class ClusterMember {
     await this.#connection?.evacuate(reason);
   }
 
-  /** As `ClusterConnection.beginLeaving`. */
-  beginLeaving(): boolean {
-    return this.#connection?.beginLeaving() === true;
+  /** As `ClusterConnection.setLeaving`. */
+  setLeaving(isLeaving: boolean): void {
+    this.#connection?.setLeaving(isLeaving);
   }
 
   /** Like `stop()`, but first tells the leader that the node is leaving the cluster or shutting down. */

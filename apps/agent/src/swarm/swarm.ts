@@ -52,8 +52,8 @@ export interface SwarmOptions {
   hasWireGuard(): boolean;
   /** Closes the engine port for other nodes. */
   closeEnginePort(): Promise<void>;
-  /** Lets the automatic standbys take over this node's volumes without a loss. */
-  handOverVolumes(): Promise<void>;
+  /** Lets the automatic standbys take over this node's volumes without a loss. Throws if they do not, unless forced. */
+  handOverVolumes(force: boolean): Promise<void>;
   /** Removes what the cluster has put on this node: the containers of its tasks and its networks. */
   clearWorkload(): Promise<void>;
   log: Log;
@@ -294,7 +294,7 @@ export class Swarm {
         throw new EnxameError('not-manager', leaveWarning(await this.#options.managerApi.countManagers()));
       }
       // First, because a demotion that leaves two managers ends the automatic failover.
-      await this.#options.handOverVolumes();
+      await this.#options.handOverVolumes(force);
       if (role === 'manager' && state === 'active') await this.#options.managerApi.resign(this.status());
       await this.#leave();
     });

@@ -1,5 +1,5 @@
 /** Checks of each node. */
-import { formatBytes, formatSpan, type NodeHealth } from '#libs/model';
+import { formatBytes, formatSpan, nodeHasLeft, type NodeHealth } from '#libs/model';
 import type { ClusterFacts, NodeFacts } from '../facts.js';
 import {
   aboutNode,
@@ -74,6 +74,10 @@ function stateOf(node: NodeFacts, mustStay: boolean): Found[] {
   if (node.silence === 'clock') return [];
   if (state === 'down' || state === 'disconnected') {
     const demote = node.role === 'worker' ? '' : `docker node demote ${id} && `;
+    if (message === nodeHasLeft)
+      return [
+        critical(problem(`Node ${name} is ${state}${because(message)}`, `${demote}docker node rm ${id}`)),
+      ];
     return [
       critical(
         problem(

@@ -169,11 +169,11 @@ export class LeaseKeeper {
       await sleep(pollMs);
   }
 
-  /** Keeps a machine that shuts down running until its standbys have taken over. Its containers must have stopped. */
-  async untilHandedOver(): Promise<void> {
+  /** Waits until the standbys have taken over, which needs the containers to stop. False if the wait ran out. */
+  async untilHandedOver(): Promise<boolean> {
     const wait = new HandoverWait(this.#machineStop);
     while (!wait.isOver) {
-      if (!this.#isOffered && this.#expected.length === 0) return;
+      if (!this.#isOffered && this.#expected.length === 0) return true;
       this.#isLapsing = wait.letsLeasesLapse;
       await sleep(pollMs);
       const awaited = this.#expected.filter(({ isOnlyWay }) => isOnlyWay);
@@ -183,9 +183,10 @@ export class LeaseKeeper {
         patienceMs: Math.max(...awaited.map(({ patienceMs = Infinity }) => patienceMs)),
       });
     }
-    this.#options.log('warn', 'shutting down without word that the standbys have taken over', {
+    this.#options.log('warn', 'there is no word that the standbys have taken over', {
       volumes: this.leavingVolumes,
     });
+    return false;
   }
 
   /** For a node that has left its cluster and removed its tasks. */

@@ -1,6 +1,7 @@
 /** Derives each node's stored state from its session. */
 import {
   heartbeatFailure,
+  nodeHasLeft,
   type Change,
   type ClusterView,
   type HeldTls,
@@ -168,7 +169,7 @@ function observedStatus(
     (observation?.left || (!observation?.connected && node.status.state === 'down'))
   )
     return status('down', isExpectedBack ? 'the machine is rebooting' : 'the machine has shut down');
-  if (observation?.left) return status('down', 'the node has left the cluster');
+  if (observation?.left) return status('down', nodeHasLeft);
   if (observation?.connected) {
     if (stopping !== undefined) return status('ready', 'the machine is shutting down');
     const { startFault } = observation;
