@@ -263,7 +263,7 @@ describe('tasks of a node', () => {
     expect(worker.countServing()).to.equal(1);
     await worker.evictAll();
     assign(taskOf('running'), taskOf('running', 't2'));
-    expect(last()?.state).to.equal('shutdown');
+    await eventually(() => worker.reports().filter(({ status }) => status.state === 'shutdown').length === 2);
     expect(runtime.list().map(({ phase }) => phase)).to.deep.equal(['exited']);
   });
 

@@ -45,6 +45,7 @@ export class TaskWorker {
   readonly #blocked = new Set<string>();
   #orphansLookedFor = false;
   #isClosed = false;
+  #isEvicting = false;
 
   constructor(options: TaskWorkerOptions) {
     this.#options = options;
@@ -94,11 +95,11 @@ export class TaskWorker {
   }
 
   /**
-   * Stops all container tasks and accepts no new tasks. They end as `shutdown`, whatever their exit code, so the leader
+   * Stops all container tasks and starts no new tasks. They end as `shutdown`, whatever their exit code, so the leader
    * replaces them regardless of their restart policy.
    */
   async evictAll(): Promise<void> {
-    this.#isClosed = true;
+    this.#isEvicting = true;
     for (const task of this.#containerTasks()) task.evict();
     // A controller that keeps failing must not block the shutdown. Allow twice the grace period: once to drain and once
     // to stop.
@@ -135,6 +136,15 @@ export class TaskWorker {
     revisions: ReadonlyMap<string, RevisionItem>;
   }): void {
     if (this.#isClosed) return;
+    if (this.#isEvicting) {
+      // A handover of volumes waits for the end of a task that was on its way here.
+      for (const task of assignment.tasks.values()) {
+        const revision = assignment.revisions.get(task.revisionId);
+        if (!this.#controllers.has(task.id) && !(revision && isPluginTask(revision)))
+          this.#add({ ...task, desiredState: 'shutdown' }, revision);
+      }
+      return;
+    }
     for (const task of assignment.tasks.values()) {
       const revision = assignment.revisions.get(task.revisionId);
       const controller = this.#controllers.get(task.id);

@@ -482,6 +482,15 @@ describe('the automatic failover of a database on n1', () => {
       expect(cluster.home).to.equal('n1');
     });
 
+  it('takes along a volume whose service is removed after the loss, and deployed again', async () => {
+    cluster.kill('n1');
+    cluster.world.commit([{ op: 'delete', table: 'services', id: view().serviceByName('web')!.id }]);
+    await cluster.runFor(90_000);
+    cluster.deploy(labels);
+    await cluster.runFor(30_000);
+    expect(cluster.places).to.deep.equal(['n2', 'n2']);
+  });
+
   it('takes over from a managing home that leaves the cluster, which leaves two managers', async () => {
     const leftAtMs = cluster.world.nowMs;
     cluster.kill('n1');

@@ -534,9 +534,16 @@ function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeRef
   const { standbyId: id, to } = verdict;
   const last = promotions.rows(view).get(id);
   if (last?.isAutomatic && Math.abs(nowMs - last.updatedAtMs) < retryMs) return [];
-  return [
-    storePromotion(view, { id, volumes: group.volumes, from, to, cause: 'failover', isAutomatic: true }),
-  ];
+  // A volume whose services were removed since the loss goes along, or a new deployment would find its data on two nodes.
+  const { copy } = standbys.rows(view).get(id)!;
+  const volumes = confirmedLeaseOf(view, group.volumes, from)!.volumes.filter(
+    (name) =>
+      group.volumes.includes(name) ||
+      (Object.hasOwn(copy!.volumes, name) &&
+        sourceOf(view, [name]).home?.id === from.id &&
+        !groupsIn(view).some((other) => other.volumes.includes(name))),
+  );
+  return [storePromotion(view, { id, volumes, from, to, cause: 'failover', isAutomatic: true })];
 }
 
 function expiredPromotions({ view, nowMs }: Input): Change[] {
