@@ -133,6 +133,8 @@ export function planStandbys(input: Input): StandbyPlan {
   const plan: StandbyPlan = { changes: [], jobs: [] };
   if (managersWithout(view, standbysFeature).length > 0) return plan;
   const groups = groupsIn(view);
+  const narrowed = planNarrowed(view, groups);
+  if (narrowed.length > 0) return { changes: narrowed, jobs: [] };
   const left = new Set(standbys.rows(view).all());
   const take = (matches: (row: Readonly<Standby>) => boolean): Readonly<Standby>[] =>
     [...left].filter((row) => matches(row) && left.delete(row));
@@ -170,6 +172,20 @@ export function planStandbys(input: Input): StandbyPlan {
       ),
     );
   return plan;
+}
+
+/**
+ * A standby that was to copy more volumes, which have left its group again, goes back to those that it has. Otherwise
+ * their new group could take it for its own, and overwrite the only copy of the others.
+ */
+function planNarrowed(view: ClusterView, groups: readonly VolumeGroup[]): Change[] {
+  return [...standbys.rows(view).all()].flatMap((row) => {
+    const volumes = row.volumes.filter((name) => Object.hasOwn(row.copy?.volumes ?? {}, name));
+    if (row.isDiscarded || volumes.length === 0 || volumes.length === row.volumes.length) return [];
+    const isWanted = groups.some((group) => row.volumes.every((name) => group.volumes.includes(name)));
+    const isPromoted = promotions.rows(view).get(row.id)?.state === 'running';
+    return isWanted || isPromoted ? [] : standbys.patch(row, { volumes });
+  });
 }
 
 export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast' | 'isKept'> = {}): Change =>

@@ -80,6 +80,33 @@ describe('a database whose volumes are connected to those of services without a 
     }
   });
 
+  it("keeps one part's copy from the other, if they were joined only until the first common round", () => {
+    start();
+    apply('s2', standby);
+    commit();
+    const copyOf = (...names: string[]) => ({
+      atMs: world.nowMs,
+      volumes: Object.fromEntries(names.map((name) => [name, 1])),
+      ...{ pauseMs: 1, durationMs: 1, sentBytes: 1 },
+    });
+    const common = { epoch: 1, node: node('n3') };
+    commit([
+      standbys.put({ id: 'copy', ...common, volumes: ['v', 'w'], copy: copyOf('v', 'w') }),
+      standbys.put({ id: 'other', ...common, volumes, copy: copyOf('x', 'z') }),
+    ]);
+    const plan = (): void =>
+      commit(planStandbys({ view: world.view, nowMs: world.nowMs, newId: world.newId }).changes);
+    kill(homeOf(world.view, 'v')!.node!.id);
+    world.removeService('s1' as ServiceId);
+    plan();
+    failOver();
+    plan();
+    plan();
+    expect(standbys.rows(world.view).get('other'))
+      .to.deep.include({ volumes: ['x', 'z'] })
+      .and.not.have.property('isDiscarded');
+  });
+
   it('gets one node for services that are created at once', () => {
     apply('db', standby);
     apply('s1');
