@@ -87,7 +87,9 @@ describe('a database whose volumes are connected to those of services without a 
     const copyOf = (...names: string[]) => ({
       atMs: world.nowMs,
       volumes: Object.fromEntries(names.map((name) => [name, 1])),
-      ...{ pauseMs: 1, durationMs: 1, sentBytes: 1 },
+      pauseMs: 1,
+      durationMs: 1,
+      sentBytes: 1,
     });
     const common = { epoch: 1, node: node('n3') };
     commit([
