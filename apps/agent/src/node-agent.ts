@@ -7,7 +7,6 @@ import type { Route } from '#libs/docker-api';
 import type { ProcessFaults } from '#libs/faults';
 import type { ImageStore } from '#libs/images';
 import {
-  EnxameError,
   type MachineStop,
   type NodeConfig,
   type SwarmCounts,
@@ -21,6 +20,7 @@ import { nameRuntimes, type ContainerRuntime, type NodePlugins, type VolumeStore
 import type { Telemetry } from '#libs/telemetry';
 import { routedAddress } from '#libs/configuration';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { NodeEvents } from './engine/events/node-events.js';
 import { createFrontDoor, socketOfContainers, type FrontDoor } from './engine/front-door/index.js';
 import { createEngine, type Engine } from './engine/engine.js';
@@ -43,6 +43,7 @@ import { followChanges } from './node/reload.js';
 import { hasAddress, ownInterfaces } from './node/own-interfaces.js';
 import { selfTestRoutes } from './self-test/self-test-routes.js';
 import { SelfTest } from './self-test/self-test.js';
+import { handOverBeforeLeaving } from './node/leave-handover.js';
 import { LinkCheck } from './node/link-check.js';
 import type { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { ContainerHealth } from './node/container-health.js';
@@ -387,14 +388,18 @@ export class NodeAgent {
 
   async #handOverVolumes(force: boolean): Promise<void> {
     const { member } = this.#swarm;
-    if (!member || !this.#cluster.session?.connected || this.#leases.leavingVolumes.length === 0) return;
-    member.setLeaving(true);
-    await stopPlainUsersOf(this.#leases.leavingVolumes, this.#options.runtime, this.#options.log);
-    if ((await this.#leases.untilHandedOver()) || force) return;
-    member.setLeaving(false);
-    throw new EnxameError(
-      'failed-precondition',
-      `this node stays in the cluster, because no standby has taken over ${this.#leases.leavingVolumes.join(', ')}. See "enxame status". To leave anyway, and lose the latest writes, use --force`,
+    const { runtime, log } = this.#options;
+    if (member === undefined) return;
+    await handOverBeforeLeaving(
+      {
+        leases: this.#leases,
+        hasLeader: () => this.#cluster.session?.connected === true,
+        setLeaving: (isLeaving) => member.setLeaving(isLeaving),
+        stopPlainUsersOf: async (volumes) =>
+          (await stopPlainUsersOf(volumes, runtime, log)).map(({ config }) => config.name),
+        sleep,
+      },
+      force,
     );
   }
 

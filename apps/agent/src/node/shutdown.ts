@@ -40,12 +40,12 @@ export async function stopPlainUsersOf(
   volumes: readonly string[],
   runtime: Pick<ContainerRuntime, 'list' | 'stop'>,
   log: Log,
-): Promise<void> {
+): Promise<ContainerState[]> {
   const isUser = ({ config: { labels, mounts } }: ContainerState): boolean =>
     reachesAny({ mounts }, volumes) &&
     (labels['com.docker.swarm.task.id'] === undefined ||
       !mounts.some((mount) => mount.type === 'volume' && volumes.includes(mount.name)));
-  await stopAllContainers(
+  return stopAllContainers(
     { list: () => runtime.list().filter(isUser), stop: runtime.stop.bind(runtime) },
     log,
     Infinity,

@@ -6,7 +6,7 @@ const waitsMs = { usual: 60_000, max: 300_000 };
 /** Then the leases are left to run out, so that a failover need not wait for them if the handover fails. */
 const renewedMs = 20_000;
 /** Longer than an election. */
-const leaderWaitMs = 10_000;
+export const leaderWaitMs = 10_000;
 
 export class HandoverWait {
   readonly #isPoweroff: boolean;

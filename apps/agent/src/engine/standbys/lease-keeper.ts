@@ -153,6 +153,12 @@ export class LeaseKeeper {
     return this.#holder.leases.flatMap((lease) => lease.volumes);
   }
 
+  /** Whether a lease still lets this node write. */
+  get isRunning(): boolean {
+    const { fences } = this.#options;
+    return this.volumes.some((volume) => (fences.get(volume) ?? 0) > fences.nowMs());
+  }
+
   /** Tells the standbys' nodes with every renewal from now on, because there may be no leader to tell. */
   announceStop(reason: MachineStop): void {
     this.#machineStop = reason;
