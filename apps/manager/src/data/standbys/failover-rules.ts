@@ -36,12 +36,14 @@ import { whyOneCannotRun } from './node-fit.js';
 import { fallbackOf } from './stalled-updates.js';
 import { isCutOff, obstacleOf, sparesMainServices, takesTasks, whyCrowded } from './standby-nodes.js';
 import {
+  forbidsFailover,
   groupsIn,
   isRebooting,
   isUp,
   mainServicesOf,
   overlap,
   sourceOf,
+  usersOf,
   type VolumeGroup,
 } from './volume-groups.js';
 
@@ -311,6 +313,20 @@ export function judgeFailover(
   if (!isUp(node)) return { reason: `node ${row.node!.hostname} is reconnecting` };
   const stale = whyTooStale(view, group, row, { nowMs, waitMs: forecastWaitMs(lease!, nowMs) });
   return stale === undefined ? { standbyId: row.id, to: referenceTo(node) } : { reason: stale };
+}
+
+/** A volume that has left the group since the loss goes along, or a new deployment would find its data on two nodes. */
+export function volumesToTakeOver(view: ClusterView, group: VolumeGroup, home: NodeReference): string[] {
+  const lease = confirmedLeaseOf(view, group.volumes, home)!;
+  const { copy } = standbys.rows(view).get(lease.standbyId)!;
+  return lease.volumes.filter(
+    (name) =>
+      group.volumes.includes(name) ||
+      (Object.hasOwn(copy!.volumes, name) &&
+        sourceOf(view, [name]).home?.id === home.id &&
+        !usersOf(view, [name]).some(({ spec }) => forbidsFailover(spec)) &&
+        !groupsIn(view).some((other) => other.volumes.includes(name))),
+  );
 }
 
 /**

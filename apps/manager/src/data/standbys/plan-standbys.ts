@@ -36,7 +36,13 @@ import { planReturnTo } from '../../objects/services/service-changes.js';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 import { awaitedArrivals, isRefusalKept, planArrived, refusalAfter } from './failed-arrivals.js';
 import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
-import { confirmedLeaseOf, judgeFailover, planLeases, whyNotWithoutData } from './failover-rules.js';
+import {
+  confirmedLeaseOf,
+  judgeFailover,
+  volumesToTakeOver,
+  planLeases,
+  whyNotWithoutData,
+} from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
 import { whyTooOld } from './node-fit.js';
@@ -550,15 +556,7 @@ function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeRef
   const { standbyId: id, to } = verdict;
   const last = promotions.rows(view).get(id);
   if (last?.isAutomatic && Math.abs(nowMs - last.updatedAtMs) < retryMs) return [];
-  // A volume whose services were removed since the loss goes along, or a new deployment would find its data on two nodes.
-  const { copy } = standbys.rows(view).get(id)!;
-  const volumes = confirmedLeaseOf(view, group.volumes, from)!.volumes.filter(
-    (name) =>
-      group.volumes.includes(name) ||
-      (Object.hasOwn(copy!.volumes, name) &&
-        sourceOf(view, [name]).home?.id === from.id &&
-        !groupsIn(view).some((other) => other.volumes.includes(name))),
-  );
+  const volumes = volumesToTakeOver(view, group, from);
   return [storePromotion(view, { id, volumes, from, to, cause: 'failover', isAutomatic: true })];
 }
 
