@@ -129,7 +129,7 @@ export class PortWait {
   /** The closed ports without which the task would serve a route, or all published ports, to nobody. */
   #missing(open: readonly number[]): number[] {
     const { entryPorts, requiredPorts } = this.#ports;
-    const isAnyOpen = entryPorts.some((port) => open.includes(port));
+    const isAnyOpen = entryPorts.some((port) => (port === anyPort ? open.length > 0 : open.includes(port)));
     return isAnyOpen ? requiredPorts.filter((port) => !open.includes(port)) : entryPorts;
   }
 
@@ -140,7 +140,7 @@ export class PortWait {
     const [entries, others] = [closed(entryPorts), closed(otherPorts)];
     const required = failsAfterMs > 0 ? this.#missing(open) : [];
     if (required.length > 0 && waitedMs >= failsAfterMs) {
-      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, as the service's other tasks do. If it needs longer or is not meant to listen, give it a health check`;
+      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, ${required.includes(anyPort) ? 'although it is called' : "as the service's other tasks do"}. If it needs longer or is not meant to listen, give it a health check`;
       return { is: 'failed', error };
     }
     if (entries.length === 0 && open.length > 0) this.#listensSinceMs ??= waitedMs;

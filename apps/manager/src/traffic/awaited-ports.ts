@@ -14,7 +14,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isRescue, isWriter, portSpecOf } from '#libs/orchestrator';
+import { isRescue, isWriter, portSpecOf, stableVersion } from '#libs/orchestrator';
 import { greetingsOf, portsLike, usualPortsOf, type Model } from './entry-ports.js';
 
 /** The tasks that start together share one answer from the running task's node. */
@@ -27,7 +27,7 @@ const none: AwaitedPorts = {
   failsAfterMs: 0,
 };
 /** Longer than the rollout's own limits (`rollouts/ports.ts`), so a node gives up only on a task that no rollout judges. */
-const failsAfterMs = { usual: 900_000, writer: 4_500_000 };
+const failsAfterMs = { usual: 900_000, writer: 4_500_000, backEnd: 300_000 };
 
 export interface PortAdviserOptions {
   view(): ClusterView;
@@ -56,12 +56,20 @@ export class PortAdviser {
     const service = task?.nodeId === nodeId ? view.services.get(task.serviceId) : undefined;
     if (task === undefined || service === undefined) return none;
     const called = this.#options.calledPortsOf?.(task) ?? [];
-    if (task.cause === 'create') return withCalledPorts(none, called);
+    const limitMs = called.length === 0 ? 0 : this.#listenLimitMs(view, service, task);
+    if (task.cause === 'create') return withCalledPorts(none, called, limitMs);
     const [ports, more = []] = await Promise.all([
       this.#portsOf(view, service, task, query),
       this.#options.greetingsFor?.(task),
     ]);
-    return { ...withCalledPorts(ports, called), greetings: [...ports.greetings, ...more] };
+    return { ...withCalledPorts(ports, called, limitMs), greetings: [...ports.greetings, ...more] };
+  }
+
+  /** How long a back end may listen nowhere before it fails. 0 unless it is new, or its earlier version listened. */
+  #listenLimitMs(view: ClusterView, service: Readonly<Service>, task: Readonly<Task>): number {
+    const mustListen = stableVersion(view, service) === undefined || this.#options.oldVersionOf(service);
+    if (!mustListen || isRescue(service)) return 0;
+    return failsAfterMs[isWriter(view, task) ? 'writer' : 'backEnd'];
   }
 
   async #portsOf(
@@ -138,14 +146,14 @@ export class PortAdviser {
 
 /**
  * A back end that is new, or changes its port, has no predecessor to show where it will listen. A URL may name a port
- * that nobody calls, so the task only waits for a while.
+ * that nobody calls, so the task fails only if it listens nowhere.
  */
-function withCalledPorts(ports: AwaitedPorts, called: number[]): AwaitedPorts {
+function withCalledPorts(ports: AwaitedPorts, called: number[], limitMs: number): AwaitedPorts {
   const known = [...ports.entryPorts, ...ports.otherPorts];
   if (called.length === 0 || called.some((port) => known.includes(port))) return ports;
   return {
     ...ports,
-    ...(known.length === 0 && ports.failsAfterMs === 0 && { entryPorts: [anyPort] }),
+    ...(known.length === 0 && ports.failsAfterMs === 0 && { entryPorts: [anyPort], failsAfterMs: limitMs }),
     otherPorts: called,
   };
 }

@@ -89,6 +89,7 @@ describe("the check of a deployment's back end", () => {
     expect(await adviser.answer(task!.nodeId!, { taskId: task!.id, exposedPort: 0 })).to.deep.include({
       entryPorts: [anyPort],
       otherPorts: [8080],
+      failsAfterMs: 300_000,
     });
   });
 

@@ -25,6 +25,23 @@ describe("a release that changes a back end's address", () => {
       expect([kind, ...waiting]).to.deep.equal(['undo', waiter]);
     });
 
+  for (const [title, tag, image] of [
+    ['switches the caller once the back end runs', '2', 'demo:2'],
+    ['leaves the caller as it is if the back end fails', 'bad', 'demo:1'],
+  ])
+    it(`${title}, if it is renamed`, () => {
+      const stage = new Stage();
+      stage.run('deploy api:1 web:1,arg=http://api');
+      expect(
+        historyOf(stage.world.view, 'shop')[0]!.steps.flatMap(({ after }) => after ?? []),
+      ).to.have.length(0);
+      stage.run('run 30');
+      stage.run(`deploy backend:${tag} web:2,arg=http://backend prune=service:api`);
+      expect(stage.run('spec web')).to.equal('spec: demo:1');
+      stage.run('run 90');
+      expect(stage.run('spec web')).to.equal(`spec: ${image}`);
+    });
+
   it('warns of another port, also beside a move that is bridged', () => {
     const stage = new Stage();
     stage.run('deploy network=a api:1,network=a web:1,network=a,arg=http://api');

@@ -1,6 +1,7 @@
 /** Finds the dependencies that a service's other version looks for somewhere else, so that neither can change alone. Pure. */
-import { hasOtherAddress } from '#libs/compose/changes';
-import { hostNamesOf, urlsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import { hasOtherAddress, replicasMaxOf } from '#libs/compose/changes';
+import { hostNamesOf, isJob, urlsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import { isHalted } from '#libs/orchestrator';
 import type { DeployedService } from './deployment-table.js';
 
 type Versions = Record<'before' | 'after', ServiceSpec | undefined>;
@@ -18,7 +19,16 @@ export function hasMoved(dependency: Versions, caller: Versions): boolean {
   return isOnOtherNetwork || hasOtherAddress(dependency, caller);
 }
 
-/** A caller that names a back end in a URL follows it to another network or address, even without `depends_on`. */
+/** True if the caller runs, and its next version would call a back end that does not run yet, as after a rename. */
+function isAdded(view: ClusterView, backEnd: ServiceSpec, caller: ServiceSpec): boolean {
+  const runs = ({ Name }: ServiceSpec): boolean => {
+    const live = view.serviceByName(Name);
+    return live !== undefined && !isHalted(live) && replicasMaxOf(live.spec) !== 0;
+  };
+  return runs(caller) && !runs(backEnd) && replicasMaxOf(backEnd) !== 0 && !isJob(backEnd);
+}
+
+/** A caller follows a back end that its URL names, if that is new or moves to another network or address, even without `depends_on`. */
 export function withMovedBackEnds(view: ClusterView, sent: readonly DeployedService[]): DeployedService[] {
   const services = new Map(sent.map((service) => [service.spec.Name, service]));
   const versionsOf = (after: ServiceSpec): Versions => ({
@@ -37,7 +47,7 @@ export function withMovedBackEnds(view: ClusterView, sent: readonly DeployedServ
   for (const { spec: caller } of sent)
     for (const backEnd of calledBy(caller)) {
       const service = services.get(caller.Name)!;
-      const follows = hasMoved(versionsOf(backEnd), versionsOf(caller));
+      const follows = isAdded(view, backEnd, caller) || hasMoved(versionsOf(backEnd), versionsOf(caller));
       const isOrdered = (): boolean =>
         service.after.some(({ name }) => name === backEnd.Name) || waitsFor(backEnd.Name, caller.Name);
       if (follows && !isOrdered())
