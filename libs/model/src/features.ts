@@ -47,6 +47,8 @@ export const features = {
   'stack-names': '0.8.0',
   // Stores nothing. It tells the leader which nodes read `EndpointItem.targetPorts`. Early builds of 0.9.0 do not.
   'task-ports': '0.9.0',
+  // Stores nothing new. It tells the leader that its successors end the holds of a deployment's jobs. Early builds of 0.9.0 do not.
+  'job-holds': '0.9.0',
   stats: '0.3.0',
   cron: '0.4.0',
   'cron-control': '0.5.0',

@@ -103,6 +103,15 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
   ];
 }
 
+/** Includes the indirect ones. */
+function dependentsOf(first: ServicePlan, all: readonly ServicePlan[]): string[] {
+  const reached = new Set([first]);
+  for (const { service } of reached)
+    for (const other of all)
+      if (other.service.after.some(({ key }) => key === service.key)) reached.add(other);
+  return [...reached].map(({ spec }) => spec.Name);
+}
+
 function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service'], string[]> {
   const changes = plan.services.map(({ live, spec }) => ({ before: live?.Spec, after: spec }));
   const all = [...changes, ...(prunes ? plan.departed.map((before) => ({ before })) : [])];
@@ -112,7 +121,8 @@ function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service
       const stopsFirst = fit?.services.find(({ name }) => name === each.spec.Name)?.stopsFirst;
       if (stopsFirst && !own.some((text) => text.startsWith('is down')))
         own.push('is down while its only task is replaced, because no node has room for a second one');
-      if (each.action !== 'unchanged' || each.needsBuild) own.push(...jobWriterLines(each.spec, all));
+      if (each.action !== 'unchanged' || each.needsBuild)
+        own.push(...jobWriterLines(each.spec, all, dependentsOf(each, plan.services)));
       own.push(...cutOffLines(changes[index]!, all));
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
     }),

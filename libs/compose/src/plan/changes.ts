@@ -11,7 +11,14 @@ import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange }
 export { mountedDataOf, replicasMaxOf, writes };
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
-export { addressesOf, cutOffLine, cutOffLines, hasOtherAddress, jobWriterLines } from './other-services.js';
+export {
+  addressesOf,
+  cutOffLine,
+  cutOffLines,
+  exclusiveVolumeOf,
+  hasOtherAddress,
+  jobWriterLines,
+} from './other-services.js';
 export { differences, type Difference } from './differences.js';
 export {
   fitsBetter,

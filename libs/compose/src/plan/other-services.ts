@@ -32,15 +32,21 @@ export function cutOffLines(caller: SpecChange, all: readonly SpecChange[]): str
 }
 
 /** A job works beside its database on purpose, but a service with exclusive volumes has asked for one writer. */
-export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[]): string[] {
-  if (!isJob(job)) return [];
+export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string | undefined {
+  if (!isJob(job) || isJob(owner) || !settingsOf(owner).volumes.isExclusive) return undefined;
+  return mountedDataOf(owner).find(
+    ({ kind, name }) => kind === 'volume' && writes(owner, name) && writes(job, name),
+  )?.name;
+}
+
+/** `waiting` names the services that wait for the job. A deployment stops those, and any other may be needed by the job. */
+export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], waiting: string[]): string[] {
   return all.flatMap(({ before: owner }) => {
-    if (owner === undefined || isJob(owner) || !settingsOf(owner).volumes.isExclusive) return [];
-    const shared = mountedDataOf(owner).find(
-      ({ kind, name }) => kind === 'volume' && writes(owner, name) && writes(job, name),
-    );
-    return shared
-      ? `writes to the exclusive volume ${shared.name} while ${owner.Name} does. To prevent that, first run: docker service scale ${owner.Name}=0`
-      : [];
+    const volume = owner && exclusiveVolumeOf(owner, job);
+    if (volume === undefined) return [];
+    const { Name: name } = owner!;
+    return waiting.includes(name)
+      ? `stops ${name} while it runs, because both write to the exclusive volume ${volume}`
+      : `writes to the exclusive volume ${volume} while ${name} does. To prevent that, let ${name} depend on this job`;
   });
 }

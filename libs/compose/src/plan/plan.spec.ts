@@ -206,13 +206,16 @@ describe('the consequences of a plan', () => {
   });
 
   it("include a hook that writes to its service's exclusive volume", () => {
-    const linesOf = (labels: string, mount = 'data:/a'): string => {
+    const linesOf = (labels: string, mount = 'data:/a', waits = true): string => {
       const keys = `volumes: ['${mount}']\npre_start: [{command: x}]\n${labelled(labels)}`;
       const [hook, web] = stackOf(withWeb(keys, 'volumes: {data: }')).services;
-      return jobWriterLines(hook!.spec, [{ before: web!.spec }]).join();
+      return jobWriterLines(hook!.spec, [{ before: web!.spec }], waits ? [web!.spec.Name] : []).join();
     };
     const exclusive = "enxame.volumes.exclusive: 'true'";
-    expect(linesOf(exclusive)).to.match(/^writes to the exclusive volume \w+_data while \w+_web does/);
+    expect(linesOf(exclusive)).to.match(/^stops \w+_web while it runs/);
+    expect(linesOf(exclusive, 'data:/a', false)).to.match(
+      /^writes to the exclusive volume \w+_data while \w+_web does/,
+    );
     expect([linesOf(''), linesOf(exclusive, 'data:/a:ro')]).to.deep.equal(['', '']);
   });
 

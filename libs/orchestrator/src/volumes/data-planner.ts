@@ -92,8 +92,8 @@ export class DataPlanner {
     if (hold !== undefined) {
       return {
         nodeIds: [],
-        waitsFor: `the data of stack ${hold.stack} is being restored`,
-        wayOut: 'The service starts when the undo has brought its version back',
+        waitsFor: `the data of stack ${hold.stack} is being restored or migrated`,
+        wayOut: 'The service starts when the deployment has reached it',
         endsByItself: true,
       };
     }

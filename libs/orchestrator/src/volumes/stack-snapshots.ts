@@ -79,6 +79,7 @@ export function planCopyRemoved(view: ClusterView, name: string, nodeId: NodeId)
 /**
  * A service whose tasks may not run, because an undo is replacing its stack's data. Stopping only the tasks that mount
  * the volumes is not enough: a newer version of an application would migrate the restored database again.
+ * A deployment also holds a service while a job writes to its exclusive volume.
  */
 export interface HeldService extends ObjectMeta {
   /** The service's ID. */

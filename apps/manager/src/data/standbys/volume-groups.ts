@@ -31,6 +31,7 @@ import {
   volumeOperations,
   type NodeReference,
 } from '#libs/orchestrator';
+import { isForJob } from '../../releases/deployments/deployment-table.js';
 import { sharedVolumesOf } from '../volume-backups/backup-sources.js';
 import { protectedVersionOf } from './stalled-updates.js';
 import { formerHomesOf, homesOf, isStraddling, strayVolumesOf } from './stray-volumes.js';
@@ -197,7 +198,8 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
       return { state: 'busy', home, reason: `volume ${name} is being ${volumeOperations[lock.operation]}` };
   }
   // A stack's undo gives up its locks when the leader changes, perhaps with only some volumes replaced.
-  if (usersOf(view, volumes).some(({ id }) => heldServices.rows(view).get(id)?.allowsCurrent === false))
+  const holds = usersOf(view, volumes).flatMap(({ id }) => heldServices.rows(view).get(id) ?? []);
+  if (holds.some((hold) => !hold.allowsCurrent && !isForJob(view, hold)))
     return { state: 'busy', home, reason: "an undo is replacing its stack's data" };
   const faults = usersOf(view, volumes)
     .flatMap(({ id }) => view.tasksOfService(id))

@@ -1,22 +1,12 @@
 /** Plans the part of an undo that restores a snapshot, and keeps services stopped meanwhile. Pure. */
 import { mountedDataOf } from '#libs/compose/changes';
-import {
-  formatSpan,
-  isWanted,
-  type Change,
-  type ClusterView,
-  type Service,
-  type ServiceSpec,
-} from '#libs/model';
+import { formatSpan, type Change, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import {
   dataNodesOf,
-  heldServices,
-  holdOn,
   isLostVolume,
   keptSnapshots,
   lostVolumes,
   servicesMounting,
-  type HeldService,
   type NodeReference,
   type SnapshotCopy,
   type StackSnapshot,
@@ -28,7 +18,6 @@ import { historyOf, type DataStep, type DataVolume, type Deployment, type Step }
 import { isRunningJob, isUp } from './judge-service.js';
 import { beforeFailures, refusal, requireVolumes, snapshotFor, usableNode } from './snapshot-rules.js';
 import { differencesOf, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
-import { halt } from './step-writes.js';
 
 export interface DataUndo {
   snapshot: Readonly<StackSnapshot>;
@@ -290,53 +279,6 @@ export function restoreStep(
     stops,
     announcements: notes,
   };
-}
-
-/** Returns the changes that make the stack's holds match the deployment. An ended deployment holds nothing. */
-export function planHolds(
-  view: ClusterView,
-  { stack, state, data, steps }: Pick<Deployment, 'stack' | 'state' | 'data' | 'steps'>,
-): Change[] {
-  if (data?.action !== 'restore') return [];
-  const wanted = new Map<string, boolean>();
-  for (const name of state === 'running' && data.isStopping ? data.stops : []) {
-    const step = steps.find((each) => each.kind === 'service' && each.name === name);
-    const isBack = step === undefined || step.action === 'keep' || step.hasWritten === true;
-    const service = view.serviceByName(name);
-    if (service !== undefined) wanted.set(service.id, data.state === 'done' && isBack);
-  }
-  const held = heldServices.where(view, 'stack', stack);
-  const isCutShort = data.state === 'done' && (state === 'failed' || state === 'cancelled');
-  return [
-    ...(isCutShort ? held.flatMap((row) => keepNewerStopped(view, row, steps)) : []),
-    ...held.flatMap((row) => {
-      const allowsCurrent = wanted.get(row.id);
-      if (allowsCurrent === undefined) return heldServices.delete(row.id, row.version);
-      return allowsCurrent === row.allowsCurrent ? [] : heldServices.patch(row, { allowsCurrent });
-    }),
-    ...[...wanted].flatMap(([id, allowsCurrent]) =>
-      heldServices.rows(view).get(id) ? [] : heldServices.put({ id, stack, allowsCurrent }),
-    ),
-  ];
-}
-
-/**
- * Stops the versions that an undo has not replaced. An undo that ends early releases its holds, and those newer
- * versions must not run on the restored data.
- */
-function keepNewerStopped(
-  view: ClusterView,
-  { id, allowsCurrent }: Readonly<HeldService>,
-  steps: readonly Step[],
-): Change[] {
-  const service = view.services.get(id);
-  if (service === undefined || runsOnce(view, service.spec)) return [];
-  if (!steps.some(({ kind, name }) => kind === 'service' && name === service.spec.Name)) return [];
-  if (!allowsCurrent) return [halt(service)];
-  return view
-    .tasksOfService(service.id)
-    .filter((task) => isWanted(task) && holdOn(view, task) !== undefined)
-    .map((task) => ({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'shutdown' } }));
 }
 
 /** True from the first swap until every service has its old spec. A stop in between would run new code on old data. */

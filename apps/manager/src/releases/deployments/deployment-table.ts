@@ -23,6 +23,7 @@ import {
   isScheduled,
   mayBeRunning,
   withDigest,
+  type HeldService,
   type NodeReference,
   type RolloutHold,
 } from '#libs/orchestrator';
@@ -307,6 +308,10 @@ export function reserverOf(
 ): string | undefined {
   return reservationsIn(view).find(({ stack, specs }) => stack !== exceptStack && specs.some(uses))?.stack;
 }
+
+/** Only an undo restores data, so any other deployment's hold is for a job. */
+export const isForJob = (view: ClusterView, { stack }: Readonly<HeldService>): boolean =>
+  deployments.find(view, 'open', stack)?.kind === 'deploy';
 
 export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
   const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};

@@ -11,7 +11,7 @@ import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { whyNotUndone } from './automatic-undo.js';
 import type { BackEndChecks } from './back-end-checks.js';
 import { withFailedRuns } from './cron-outcome.js';
-import { finishCommand, planHolds } from './data-undo.js';
+import { finishCommand } from './data-undo.js';
 import {
   deployments,
   historyOf,
@@ -24,6 +24,7 @@ import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, failedIfStopped, withDisplacedWarning } from './final-verdict.js';
 import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
+import { planHolds } from './holds.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { leaveOldNetworks } from './kept-networks.js';
 import { takesUndoBack } from './late-undo-failure.js';
@@ -248,7 +249,7 @@ export function planDeployment(
     (isUnsuccessful(fields) && undoesHandovers())
   )
     return {
-      changes: withUndo(transaction, deployment, steps, fields, stranded().map(handoverNote)),
+      changes: [...holds, ...withUndo(transaction, deployment, steps, fields, stranded().map(handoverNote))],
       watches,
     };
   if (isUnsuccessful(fields))

@@ -20,7 +20,8 @@ import { planReplaced } from '../../data/volume-backups/replaced-data.js';
 import { checkOnlyTasksUse } from '../../data/volumes/move-rules.js';
 import type { HeldLock } from '../../data/volumes/volume-locks.js';
 import type { DataRun } from './data-run.js';
-import { placesOf, planHolds, requireNoJob } from './data-undo.js';
+import { placesOf, requireNoJob } from './data-undo.js';
+import { planHolds } from './holds.js';
 import type { DataVolume, Deployment } from './deployment-table.js';
 import { refusal } from './snapshot-rules.js';
 

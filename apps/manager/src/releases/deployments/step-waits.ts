@@ -6,6 +6,7 @@ import { dependenciesOf, findDependency, isWorker } from '#libs/orchestrator';
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
 import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
+import { awaitsWriter, writerWait } from './job-holds.js';
 import { isBeforeLast } from './live-site.js';
 import { awaitedPromotions, awaitsPromotedVersion } from './promotion-order.js';
 import { failureBeforePruning } from './route-outcome.js';
@@ -87,7 +88,7 @@ export function awaitedBy(
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&
     steps.some((each) => handsOver(view, deployment, step, each));
-  return (step.after ?? []).flatMap(({ name, isRequired }) => {
+  const dependencies = (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
     if (other.state === 'ready' && handsOverSite(view, deployment, step.name, name)) return name;
@@ -96,6 +97,10 @@ export function awaitedBy(
     if (other.state === 'ready' && (givesFirst() || stops())) return name;
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
+  // Last, because this wait stops a service.
+  return dependencies.length === 0 && awaitsWriter(view, deployment, step, steps)
+    ? [writerWait]
+    : dependencies;
 }
 
 /**
@@ -175,7 +180,8 @@ export function isUnderWay(
   return steps.some((step) => {
     const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
     return (
-      awaited?.length === 0 || [jobWait, standbyWait, promotedWait, drainWait].includes(awaited?.[0] ?? '')
+      awaited?.length === 0 ||
+      [jobWait, standbyWait, promotedWait, drainWait, writerWait].includes(awaited?.[0] ?? '')
     );
   });
 }

@@ -21,6 +21,7 @@ import {
   volumeMoves,
 } from '#libs/orchestrator';
 import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
+import { isForJob } from '../../releases/deployments/deployment-table.js';
 
 /**
  * For a service without endpoints, returns true if its last task was stopped by an update, a move or a promotion,
@@ -57,9 +58,9 @@ function isSuccessor(task: Readonly<Task>): boolean {
 
 function canStart(view: ClusterView, task: Readonly<Task>): boolean {
   // A task that is held for a restore or an import does not count, because those can take hours.
-  const lock = lockHolding(view, task);
-  if (holdOn(view, task) !== undefined || (lock && lock.operation !== 'promotion')) return false;
-  if (lock !== undefined || isHandedOver(view, task)) return true;
+  const [lock, hold] = [lockHolding(view, task), holdOn(view, task)];
+  if ((hold && !isForJob(view, hold)) || (lock && lock.operation !== 'promotion')) return false;
+  if (lock !== undefined || hold !== undefined || isHandedOver(view, task)) return true;
   const { state, error } = task.status;
   if (state !== 'pending') return task.nodeId === undefined || mayBalanceTo(view.nodes.get(task.nodeId));
   // An update stops a task before its successor has a node only if that makes room for the successor.

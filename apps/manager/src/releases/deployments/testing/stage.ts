@@ -52,7 +52,7 @@ import { serviceHealth } from '../../../problems/health/service-health.js';
 import { describeCancel } from '../cancel-plan.js';
 import { changesSince } from '../changes-since.js';
 import { neededImages } from '../consequences.js';
-import { planHolds } from '../data-undo.js';
+import { planHolds } from '../holds.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
 import type { DeploymentRequestDto, ServiceRequestDto } from '../deployments.dto.js';

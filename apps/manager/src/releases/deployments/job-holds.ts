@@ -1,0 +1,56 @@
+/** Stops a service while a job that it waits for, such as its hook, writes to its exclusive volume. Pure. */
+import { exclusiveVolumeOf } from '#libs/compose/changes';
+import { isTerminal, managersWithout, type ClusterView, type Service } from '#libs/model';
+import { isTold } from '../../cluster/sessions/assignment-items.js';
+import type { Deployment, Step } from './deployment-table.js';
+import { reachedFrom } from './handover-order.js';
+import { needsAnotherTry } from './judge-service.js';
+
+type Plan = Pick<Deployment, 'kind' | 'content'>;
+
+export const writerWait = 'the writer of its exclusive volume to stop';
+
+/** A service that does not wait for the job is left alone, because the job may need it. */
+function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: readonly Step[]) {
+  if (kind !== 'deploy' || !job.isJob || job.stage !== 'services') return [];
+  const spec = content.services.find((each) => each.spec.Name === job.name)?.spec;
+  const live = view.serviceByName(job.name);
+  const runs = job.hasWritten || job.action !== 'keep' || (live && needsAnotherTry(view, live));
+  // An earlier leader would never end the hold.
+  if (spec === undefined || !runs || managersWithout(view, 'job-holds').length > 0) return [];
+  const own = steps.filter(({ stage }) => stage === 'services');
+  return own.flatMap((step): { step: Step; service: Readonly<Service> }[] => {
+    const service = view.serviceByName(step.name);
+    if (service === undefined || exclusiveVolumeOf(service.spec, spec) === undefined) return [];
+    const after = new Map(own.map(({ name, after: names = [] }) => [name, names]));
+    return reachedFrom(step.name, after).has(job.name) ? [{ step, service }] : [];
+  });
+}
+
+export function awaitsWriter(view: ClusterView, plan: Plan, job: Step, steps: readonly Step[]): boolean {
+  return ownersOf(view, plan, job, steps)
+    .flatMap(({ service }) => view.tasksOfService(service.id))
+    .filter(({ nodeId = '' }) => (view.nodes.get(nodeId)?.status.state ?? 'down') !== 'down')
+    .some((task) => isTold(task) && !isTerminal(task.status.state));
+}
+
+/**
+ * Maps the services to hold to their `allowsCurrent`. A hold lasts until the service's own step has written it, so that
+ * the old version does not start on the migrated data in between.
+ */
+export function jobHolds(
+  view: ClusterView,
+  plan: Plan & Pick<Deployment, 'steps'>,
+  isDue: (job: Step) => boolean,
+): Map<string, boolean> {
+  const holds = new Map<string, boolean>();
+  for (const job of plan.steps)
+    for (const { step, service } of ownersOf(view, plan, job, plan.steps)) {
+      const isWriting = job.state === 'queued' ? isDue(job) : ['running', 'failing'].includes(job.state);
+      const awaitsUpdate = job.state === 'done' && step.state === 'queued' && step.action !== 'keep';
+      if (isWriting || awaitsUpdate) holds.set(service.id, false);
+      else if (job.state === 'done' && step.state === 'running' && !holds.has(service.id))
+        holds.set(service.id, true);
+    }
+  return holds;
+}
