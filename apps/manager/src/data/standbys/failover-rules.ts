@@ -40,6 +40,7 @@ import {
   groupsIn,
   isRebooting,
   isUp,
+  localVolumeNames,
   mainServicesOf,
   overlap,
   sourceOf,
@@ -292,14 +293,13 @@ function forecastWaitMs({ outlastedAtMs = 0 }: Readonly<Lease>, nowMs: number): 
   return outlastedAtMs - nowMs > slowFailoverMs ? 0 : Math.max(0, outlastedAtMs - nowMs);
 }
 
-type Verdict = { standbyId: string; to: NodeReference; reason?: undefined } | { reason: string };
+type Verdict =
+  | { standbyId: string; to: NodeReference; volumes: string[]; reason?: undefined }
+  | { reason: string };
+type Loss = { home: NodeReference; nowMs: number };
 
 /** Says whether the standby may take over by itself from `home`, which is down. The promotion then waits for the lease to end. */
-export function judgeFailover(
-  view: ClusterView,
-  group: VolumeGroup | undefined,
-  { home, nowMs }: { home: NodeReference; nowMs: number },
-): Verdict {
+function judgeFailover(view: ClusterView, group: VolumeGroup | undefined, { home, nowMs }: Loss): Verdict {
   if (group?.maxLossMs === undefined) return { reason: 'no service asks for an automatic failover' };
   const lease = confirmedLeaseOf(view, group.volumes, home);
   const cluster = whyClusterCannot(view, lease ? managersLeftMin : managersMin);
@@ -311,22 +311,54 @@ export function judgeFailover(
   if (reason !== undefined) return { reason };
   const node = resolveNode(view, row.node!);
   if (!isUp(node)) return { reason: `node ${row.node!.hostname} is reconnecting` };
+  const volumes = volumesToTakeOver(view, group, lease!);
+  const manual = usersOf(view, volumes).find(({ spec }) => forbidsFailover(spec))?.spec.Name;
+  if (manual !== undefined)
+    return {
+      reason: `service ${manual} shares the copy and has ${serviceLabels.standby.failover.name}=manual`,
+    };
   const stale = whyTooStale(view, group, row, { nowMs, waitMs: forecastWaitMs(lease!, nowMs) });
-  return stale === undefined ? { standbyId: row.id, to: referenceTo(node) } : { reason: stale };
+  return stale === undefined ? { standbyId: row.id, to: referenceTo(node), volumes } : { reason: stale };
 }
 
-/** A volume that has left the group since the loss goes along, or a new deployment would find its data on two nodes. */
-export function volumesToTakeOver(view: ClusterView, group: VolumeGroup, home: NodeReference): string[] {
-  const lease = confirmedLeaseOf(view, group.volumes, home)!;
+/** A copy takes over as a whole, also with volumes that have left the group since the loss. They have no other standby. */
+function volumesToTakeOver(view: ClusterView, group: VolumeGroup, lease: Readonly<Lease>): string[] {
   const { copy } = standbys.rows(view).get(lease.standbyId)!;
   return lease.volumes.filter(
     (name) =>
       group.volumes.includes(name) ||
-      (Object.hasOwn(copy!.volumes, name) &&
-        sourceOf(view, [name]).home?.id === home.id &&
-        !usersOf(view, [name]).some(({ spec }) => forbidsFailover(spec)) &&
-        !groupsIn(view).some((other) => other.volumes.includes(name))),
+      (Object.hasOwn(copy!.volumes, name) && sourceOf(view, [name]).home?.id === lease.holderId),
   );
+}
+
+/** Groups that were joined since the loss still have their own leases and copies. Those take over together, if one node has them all. */
+export function judgeFailovers(view: ClusterView, group: VolumeGroup, context: Loss): Verdict[] {
+  const own = [...leases.rows(view).all()].filter(
+    (lease) => lease.isConfirmed && lease.holderId === context.home.id && overlap(lease, group),
+  );
+  const isCovered = group.volumes.every((name) => own.some(({ volumes }) => volumes.includes(name)));
+  if (own.length < 2 || !isCovered) return [judgeFailover(view, group, context)];
+  if (new Set(own.map((lease) => witnessOf(view, lease))).size > 1)
+    return [{ reason: 'the copies of its volumes are on different nodes' }];
+  return own.map(({ volumes }) => judgeFailover(view, { ...group, volumes }, context));
+}
+
+/** Why an automatic promotion that has begun may not go on. Its volumes may be in several groups by now, or in part of one. */
+export function whyNotAutomatic(
+  view: ClusterView,
+  promotion: Readonly<Promotion>,
+  context: Loss,
+): string | undefined {
+  const strictestOf = (volumes: readonly string[]): VolumeGroup | undefined =>
+    groupsIn(view)
+      .filter((each) => each.maxLossMs !== undefined && overlap(each, { volumes }))
+      .sort((a, b) => a.maxLossMs! - b.maxLossMs!)[0];
+  const { volumes } = promotion;
+  // Once the first copy of a joined group has taken over, the other volumes are on another node, and so in no group.
+  const group =
+    strictestOf(volumes) ??
+    strictestOf(usersOf(view, volumes).flatMap((each) => localVolumeNames(view, each)));
+  return judgeFailover(view, group && { ...group, volumes }, context).reason;
 }
 
 /**

@@ -491,15 +491,6 @@ describe('the automatic failover of a database on n1', () => {
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
   });
 
-  it('leaves a volume that has left the group since the loss, if its service asks for a manual failover', async () => {
-    cluster.kill('n1');
-    const { id, spec } = structuredClone(view().serviceByName('web')!);
-    spec.TaskTemplate.ContainerSpec!.Mounts = spec.TaskTemplate.ContainerSpec!.Mounts!.slice(1);
-    cluster.world.updateService(id, { ...spec, Labels: { ...spec.Labels, 'enxame.failover': 'manual' } });
-    await cluster.runFor(90_000);
-    expect(latestPromotionOf(view(), 'rows')?.volumes ?? []).to.not.include('uploads');
-  });
-
   it('takes over from a managing home that leaves the cluster, which leaves two managers', async () => {
     const leftAtMs = cluster.world.nowMs;
     cluster.kill('n1');

@@ -1,7 +1,7 @@
 import type { NodeId } from '#libs/model';
 import { referenceTo, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { judgeFailover } from './failover-rules.js';
+import { judgeFailovers } from './failover-rules.js';
 import { FullStandbys } from './full-standbys.js';
 import { dueHandovers } from './handover-items.js';
 import { StandbyWorld } from './testing/standby-world.js';
@@ -35,7 +35,10 @@ describe('a full standby of a home that is being switched off', () => {
         steadyClock: { nowMs: () => world.nowMs },
       }).check();
       const { view, nowMs } = world;
-      const { reason } = judgeFailover(view, groupsIn(view)[0], { home: referenceTo(nodeOf('n1')), nowMs });
+      const { reason } = judgeFailovers(view, groupsIn(view)[0]!, {
+        home: referenceTo(nodeOf('n1')),
+        nowMs,
+      })[0]!;
       return { reason, endsCopyEarly: 'patienceMs' in dueHandovers.build(view, 'first')! };
     }
     const able = { reason: undefined, endsCopyEarly: true };

@@ -38,8 +38,8 @@ import { awaitedArrivals, isRefusalKept, planArrived, refusalAfter } from './fai
 import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
 import {
   confirmedLeaseOf,
-  judgeFailover,
-  volumesToTakeOver,
+  judgeFailovers,
+  whyNotAutomatic,
   planLeases,
   whyNotWithoutData,
 } from './failover-rules.js';
@@ -58,6 +58,7 @@ import {
   whyUnfit,
   whyUnsuitable,
 } from './standby-nodes.js';
+import { unlessColliding } from './collisions.js';
 import { groupsIn, isUp, mainServicesOf, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
@@ -147,10 +148,12 @@ export function planStandbys(input: Input): StandbyPlan {
 
   for (const row of take(({ isDiscarded }) => isDiscarded === true)) planDiscarded(input, plan, row);
   const running = [...promotions.rows(view).all()].filter(({ state }) => state === 'running');
-  for (const promotion of running) planRunning(input, plan, promotion, groups);
+  for (const promotion of running)
+    unlessColliding(plan.changes, () => planRunning(input, plan, promotion, groups));
   for (const group of groups) {
     const rows = take((row) => overlap(row, group));
-    if (!running.some((promotion) => overlap(promotion, group))) planGroup(input, plan, group, rows);
+    if (!running.some((promotion) => overlap(promotion, group)))
+      unlessColliding(plan.changes, () => planGroup(input, plan, group, rows));
   }
   for (const row of left) {
     const { state, home } = sourceOf(view, row.volumes);
@@ -259,7 +262,7 @@ function planRunning(
   const job = { standbyId, from: source.home, to: referenceTo(node), dueAtMs: 0 };
   const group = groups.find((each) => overlap(each, promotion));
   if (promotion.isAutomatic) {
-    const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
+    const reason = whyNotAutomatic(view, promotion, { home: source.home, nowMs });
     if (reason !== undefined) return fail(reason);
   }
   const doubt = whyNotWithoutData(view, promotion, nowMs);
@@ -551,13 +554,15 @@ const isOutdated = ({ view, nowMs }: Input, { copy }: Readonly<Standby>): boolea
   copy !== undefined && (replacedVolumesOf(view, copy, nowMs).length > 0 || lacksJob(view, copy, nowMs));
 
 function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {
-  const verdict = judgeFailover(view, group, { home: from, nowMs });
-  if (verdict.reason !== undefined) return [];
-  const { standbyId: id, to } = verdict;
-  const last = promotions.rows(view).get(id);
-  if (last?.isAutomatic && Math.abs(nowMs - last.updatedAtMs) < retryMs) return [];
-  const volumes = volumesToTakeOver(view, group, from);
-  return [storePromotion(view, { id, volumes, from, to, cause: 'failover', isAutomatic: true })];
+  const verdicts = judgeFailovers(view, group, { home: from, nowMs });
+  const changes = verdicts.flatMap((verdict) => {
+    if (verdict.reason !== undefined) return [];
+    const { standbyId: id, to, volumes } = verdict;
+    const last = promotions.rows(view).get(id);
+    if (last?.isAutomatic && Math.abs(nowMs - last.updatedAtMs) < retryMs) return [];
+    return storePromotion(view, { id, volumes, from, to, cause: 'failover', isAutomatic: true });
+  });
+  return changes.length === verdicts.length ? changes : [];
 }
 
 function expiredPromotions({ view, nowMs }: Input): Change[] {

@@ -42,7 +42,7 @@ import { planReplaced } from '../volume-backups/replaced-data.js';
 import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { arrivalsOf, planFreshStarts } from './failed-arrivals.js';
-import { judgeFailover, leaseToOutlast, whyNotWithoutData } from './failover-rules.js';
+import { leaseToOutlast, whyNotAutomatic, whyNotWithoutData } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
 import { fallbackOf } from './stalled-updates.js';
@@ -257,7 +257,11 @@ function outcomeFor(
       const wait = `service ${service.spec.Name} will wait, because`;
       if (node.id === from.id) {
         if (promoted.length > 0 || !isUp(resolveNode(view, from)))
-          waits.push(`${wait} the standby has no copy of volume ${volume}`);
+          waits.push(
+            completeStandbysOf(view, volume).length > 0
+              ? `${wait} volume ${volume} has a standby of its own. Afterwards, run: enxame volume promote ${volume}`
+              : `${wait} the standby has no copy of volume ${volume}`,
+          );
       } else if (promoted.length > 0)
         waits.push(
           `${wait} volume ${volume} stays on ${node.hostname}. ${isUp(resolveNode(view, node)) ? 'Afterwards,' : 'When that node is back,'} run: enxame volume move ${volume} --to ${to.hostname}`,
@@ -403,8 +407,7 @@ function requireOneWriter(view: ClusterView, promotion: Readonly<Promotion>, pro
   const doubt = whyNotWithoutData(view, promotion, promoted.nowMs);
   if (doubt !== undefined) throw new EnxameError('conflict', doubt);
   if (!promotion.isAutomatic) return;
-  const group = groupsOf(view).find((each) => overlap(each, promotion));
-  const { reason } = judgeFailover(view, group, { home: promotion.from, nowMs: promoted.nowMs });
+  const reason = whyNotAutomatic(view, promotion, { home: promotion.from, nowMs: promoted.nowMs });
   if (reason !== undefined || lease === undefined)
     throw new EnxameError('conflict', reason ?? `node ${promotion.from.hostname} has no lease`);
 }

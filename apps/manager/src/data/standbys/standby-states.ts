@@ -32,7 +32,7 @@ import {
   confirmedLeaseOf,
   failoverMs,
   isTooLong,
-  judgeFailover,
+  judgeFailovers,
   managersMin,
 } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
@@ -166,7 +166,8 @@ function failoverOf(
   if (source.state !== 'down' && lease !== undefined && isTooLong(view, lease, nowMs)) return not();
   if (source.state !== 'usable') {
     if (source.state === 'busy') return { isReady: lease !== undefined };
-    const { reason } = judgeFailover(view, group, { home: source.home, nowMs });
+    const { reason } =
+      judgeFailovers(view, group, { home: source.home, nowMs }).find((each) => each.reason) ?? {};
     return reason === undefined ? { isReady: true } : not(reason);
   }
   const { reason } = chooseSuccessor(view, group, source.node, nowMs);
