@@ -89,6 +89,9 @@ export interface PromotionPlan {
   warnings: string[];
 }
 
+const hasNewerCopy = (view: ClusterView, volume: string, { copy }: { copy: StandbyCopy }): boolean =>
+  completeStandbysOf(view, volume).some((other) => other.copy.atMs > copy.atMs);
+
 /** `loss` is the home's own answer, if it has lost a volume. The cluster may not know that yet. */
 export function planPromotion(view: ClusterView, volume: string, loss?: string): PromotionPlan {
   const refuse = (reason: string): EnxameError =>
@@ -114,8 +117,11 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
   const node = resolveNode(view, row.node);
   if (!isUp(node))
     throw refuse(`its node ${row.node.hostname} ${node ? 'cannot be reached' : 'has left the cluster'}`);
+  // Until its next round, the copy still has a volume that has left the group, and may have a newer standby by now.
+  const isOutdated = (name: string): boolean =>
+    name !== volume && !group?.volumes.includes(name) && hasNewerCopy(view, name, row);
   const copied = Object.keys(row.copy.volumes).filter(
-    (name) => home && dataNodesOf(view, name).some(({ id }) => id === home.id),
+    (name) => home && dataNodesOf(view, name).some(({ id }) => id === home.id) && !isOutdated(name),
   );
   const known = sourceOf(view, copied);
   const source: Source =
@@ -140,17 +146,24 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
   // A handover can wait for a standby that suits the update.
   const versionOf = (each: Readonly<Service>) =>
     (source.state !== 'usable' && fallbackOf(view, each, row)) || each;
+  const isLeftOut = (each: Readonly<Service>): boolean =>
+    isFinished(view, each) || (group !== undefined && usersOf(view, group.volumes).includes(each));
   const services = usersOf(view, volumes)
-    .flatMap((each) =>
-      group ? group.services.filter(({ id }) => id === each.id) : isFinished(view, each) ? [] : each,
-    )
+    .flatMap((each) => group?.services.find(({ id }) => id === each.id) ?? (isLeftOut(each) ? [] : each))
     .map(versionOf);
   const obstacle = takesTasks(node)
     ? whyUnsuitable(view, services, node)
     : `it takes no tasks. Run "docker node update --availability active ${row.node.hostname}"`;
   const cannotRun = `the services cannot run on ${row.node.hostname}: ${obstacle}`;
   const request = { id: row.id, volumes, from: source.home, to: referenceTo(node) };
-  const { restarting, waits } = outcomeFor(view, group?.services.map(versionOf) ?? services, request);
+  const { restarting, waits } = outcomeFor(
+    view,
+    [
+      ...(group?.services.map(versionOf) ?? []),
+      ...services.filter(({ id }) => !group?.services.some((each) => each.id === id)),
+    ],
+    request,
+  );
   for (const { spec } of services.filter((each) => fallbackOf(view, each, row)))
     waits.push(`the update of service ${spec.Name} cannot start, and will be rolled back`);
   const plan = { services: restarting, copiedAtMs: row.copy.atMs };
@@ -426,6 +439,8 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   // The group was split, and the other part has lost its node too.
   const hasLastCopy = ({ copy }: Readonly<Standby>): boolean =>
     Object.keys(copy?.volumes ?? {}).some((name) => !volumes.includes(name) && isStandbyLastCopy(view, name));
+  const isNewer = ({ copy }: Readonly<Standby>): boolean =>
+    lastRound === undefined && (copy?.atMs ?? 0) > row.copy!.atMs;
   const changes = [
     ...planFreshStarts(view, volumes, from),
     // Discard the standbys of these volumes: their copies are older than the promoted one, or have diverged from it.
@@ -437,7 +452,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
         standbys.patch(each, {
           isDiscarded: true,
           failure: undefined,
-          ...(hasLastCopy(each) && { isKept: true }),
+          ...((hasLastCopy(each) || isNewer(each)) && { isKept: true }),
         }),
       ),
     // A lease that may still have a writer stays, and the new tasks wait for its end.

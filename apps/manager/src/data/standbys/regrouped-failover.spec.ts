@@ -1,10 +1,10 @@
 import { leases, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { planRequest } from './promotion-rules.js';
+import { planPromotion, planRequest } from './promotion-rules.js';
 import { standbyFindings } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
-describe('an automatic failover whose volumes are grouped anew after the loss of n1', () => {
+describe('a takeover from n1 whose volumes are regrouped', () => {
   let cluster: StandbyWorld;
   const auto = { 'enxame.standby': '10s', 'enxame.failover': 'auto' };
   const view = () => cluster.world.view;
@@ -49,6 +49,29 @@ describe('an automatic failover whose volumes are grouped anew after the loss of
     await cluster.runFor(60_000);
     expect(cluster.places).to.deep.equal(['n2', 'n2']);
   });
+
+  for (const [title, labels, volumes, services] of [
+    ['leaves it to its newer standby', { 'enxame.standby': '10s' }, ['rows'], ['db']],
+    ['takes it along and names its service', {}, ['rows', 'uploads'], ['db', 'web2']],
+  ] as const)
+    it(`${title}, if a volume has left the group since the last round`, async () => {
+      cluster.deploy({ 'enxame.standby': '1h' });
+      await cluster.runFor(20_000);
+      replaceWeb(['uploads'], labels);
+      await cluster.runFor(40_000);
+      cluster.kill('n1');
+      await cluster.runFor(20_000);
+      const plan = planPromotion(view(), 'rows');
+      expect([plan.request.volumes, plan.services.map(({ spec }) => spec.Name)]).to.deep.equal([
+        volumes,
+        services,
+      ]);
+      for (const name of ['rows', 'uploads'].slice(0, 3 - volumes.length)) {
+        cluster.commit(planRequest(view(), name, { acceptsLoss: true, isOldNodeOff: true }));
+        await cluster.runFor(30_000);
+      }
+      expect(cluster.places.map((place) => /^n[234]$/.test(place))).to.deep.equal([true, true]);
+    });
 
   it('takes both copies if two groups are joined', async () => {
     replaceWeb(['uploads'], auto);
