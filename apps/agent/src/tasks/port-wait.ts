@@ -140,7 +140,7 @@ export class PortWait {
     const [entries, others] = [closed(entryPorts), closed(otherPorts)];
     const required = failsAfterMs > 0 ? this.#missing(open) : [];
     if (required.length > 0 && waitedMs >= failsAfterMs) {
-      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, ${required.includes(anyPort) ? 'although it is called' : "as the service's other tasks do"}. If it needs longer or is not meant to listen, give it a health check`;
+      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, where its callers expect it. If it needs longer or is not meant to listen, give it a health check`;
       return { is: 'failed', error };
     }
     if (entries.length === 0 && open.length > 0) this.#listensSinceMs ??= waitedMs;

@@ -1,7 +1,7 @@
 /** Lets the automatic standbys take over before this node leaves its cluster. */
 import { EnxameError } from '#libs/model';
-import { leaderWaitMs } from '../engine/standbys/handover-wait.js';
-import type { LeaseKeeper } from '../engine/standbys/lease-keeper.js';
+import { leaderWaitMs } from './handover-wait.js';
+import type { LeaseKeeper } from './lease-keeper.js';
 
 export interface LeavingNode {
   leases: Pick<LeaseKeeper, 'isRunning' | 'leavingVolumes' | 'untilHandedOver'>;
