@@ -57,9 +57,8 @@ export class PortAdviser {
     if (task === undefined || service === undefined) return none;
     const called = this.#options.calledPortsOf?.(task) ?? [];
     const limitMs = called.length === 0 ? 0 : this.#listenLimitMs(view, service, task);
-    if (task.cause === 'create') return withCalledPorts(none, called, limitMs);
     const [ports, more = []] = await Promise.all([
-      this.#portsOf(view, service, task, query),
+      task.cause === 'create' ? none : this.#portsOf(view, service, task, query),
       this.#options.greetingsFor?.(task),
     ]);
     return { ...withCalledPorts(ports, called, limitMs), greetings: [...ports.greetings, ...more] };
@@ -145,15 +144,19 @@ export class PortAdviser {
 }
 
 /**
- * A back end that is new, or changes its port, has no predecessor to show where it will listen. A URL may name a port
- * that nobody calls, so the task fails only if it listens nowhere.
+ * A back end that is new, or changes its port, has no predecessor to show where it will listen. It needs one of the called
+ * ports. A URL without a port may get it from another variable, so any port will do in place of 80.
  */
 function withCalledPorts(ports: AwaitedPorts, called: number[], limitMs: number): AwaitedPorts {
   const known = [...ports.entryPorts, ...ports.otherPorts];
   if (called.length === 0 || called.some((port) => known.includes(port))) return ports;
   return {
     ...ports,
-    ...(known.length === 0 && ports.failsAfterMs === 0 && { entryPorts: [anyPort], failsAfterMs: limitMs }),
+    ...(known.length === 0 &&
+      ports.failsAfterMs === 0 && {
+        entryPorts: limitMs === 0 || called.includes(80) ? [anyPort] : called,
+        failsAfterMs: limitMs,
+      }),
     otherPorts: called,
   };
 }

@@ -342,8 +342,9 @@ export function itemsOfTask(
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
   // A stack's new service may replace another one, which only its deployment knows.
   const isInStack = view.services.get(task.serviceId)?.spec.Labels?.[stackLabel] !== undefined;
+  const isOnTrial = task.cause === 'create' || (task.cause === 'restart' && task.rolloutId !== undefined);
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
-  else if (task.cause === 'update' || (task.cause === 'create' && isInStack))
+  else if (task.cause === 'update' || (isInStack && isOnTrial))
     Object.assign(item, { awaitsPorts: true, isUpdate: true });
   else if (task.cause !== 'create') item.awaitsPorts = true;
   const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])

@@ -1,4 +1,3 @@
-import { anyPort } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { PortAdviser } from '../../traffic/awaited-ports.js';
@@ -87,10 +86,19 @@ describe("the check of a deployment's back end", () => {
       calledPortsOf: (each) => calledPortsOf(view, each),
     });
     expect(await adviser.answer(task!.nodeId!, { taskId: task!.id, exposedPort: 0 })).to.deep.include({
-      entryPorts: [anyPort],
+      entryPorts: [8080],
       otherPorts: [8080],
       failsAfterMs: 300_000,
     });
+  });
+
+  it('asks a renamed back end what the pruned one answers', async () => {
+    release('api:1 web:0,site,arg=http://api:8080');
+    stage.run('run 30');
+    stage.run('deploy next:2 web:0,site,arg=http://next:8080 prune=service:api');
+    const { view } = stage.world;
+    const [task] = view.tasksOfService(view.serviceByName('shop_next')!.id);
+    expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
   });
 
   it("stays while the old tasks' nodes cannot be asked, and ends when those tasks fail too", async () => {

@@ -13,7 +13,7 @@ import {
   type Task,
 } from '#libs/model';
 import { isRescue, rolloutRules } from '#libs/orchestrator';
-import { deployments, historyOf, isRolloutUrgent, type Deployment } from './deployment-table.js';
+import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
@@ -44,9 +44,10 @@ export class BackEndChecks {
   /** Returns what to add to a starting task's `AwaitedPorts.greetings`. */
   async greetingsFor(view: ClusterView, task: Readonly<Task>): Promise<string[]> {
     const service = view.services.get(task.serviceId);
-    const check = service && checkOf(view, service);
+    const check = service && checkOf(view, service, renamedTasksOf(view, service));
     if (check === undefined) return [];
     const { ports, current, older } = check;
+    if (task.cause === 'create' && older.length === 0) return [];
     const peers = older.length > 0 ? older : current;
     const answers = await Promise.all(
       peers.map((peer) => this.#answersOf(view, peer, greetings('ready', ports))),
@@ -115,14 +116,34 @@ interface Check {
 const greetings = (kind: 'ready' | 'works', ports: Check['ports']): string[] =>
   ports.map(([port, host]) => `${kind}:${port}:${host}`);
 
-function checkOf(view: ClusterView, service: Readonly<Service>): Check | undefined {
+const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
+
+/** For a new service: the tasks that its callers use now, and that the deployment will prune. */
+function renamedTasksOf(view: ClusterView, { id, spec }: Readonly<Service>): Readonly<Task>[] {
+  const { steps = [], content } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
+  if (!steps.some(({ objectId, isNew }) => isNew && objectId === id)) return [];
+  const callers = content!.services.flatMap(({ spec: next }) =>
+    addressesOf(spec, next).length > 0 ? (view.serviceByName(next.Name)?.spec ?? []) : [],
+  );
+  return steps.flatMap(({ stage, kind, objectId = '' }) => {
+    const pruned = stage === 'prune' && kind === 'service' ? view.services.get(objectId) : undefined;
+    const isCalled = pruned && callers.some((caller) => addressesOf(pruned.spec, caller).length > 0);
+    return isCalled ? view.tasksOfService(pruned.id).filter(runs) : [];
+  });
+}
+
+function checkOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  renamed: Readonly<Task>[] = [],
+): Check | undefined {
   const { id, spec, revisionId } = service;
   const deployment = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '');
   if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
   if (test !== 'NONE' || isRouted(view, service) || isRolloutUrgent(view, service)) return undefined;
   const ports = [...httpPortsOf(service, deployment)].slice(0, portsMax);
-  const running = view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
+  const running = [...view.tasksOfService(id).filter(runs), ...renamed];
   const sample = (isCurrent: boolean) =>
     running.filter((task) => (task.revisionId === revisionId) === isCurrent).slice(0, peersMax);
   const [current, older] = [sample(true), sample(false)];
@@ -135,16 +156,12 @@ function checkOf(view: ClusterView, service: Readonly<Service>): Check | undefin
   return ports.length === 0 ? undefined : { ports, current, older, mayFail };
 }
 
-/**
- * The ports on which a back end's task will be called once its deployment has ended. Empty for any other task, and in a
- * stack's first deployment, which has no callers to protect.
- */
+/** The ports on which a back end's task will be called once its deployment has ended. Empty for any other task. */
 export function calledPortsOf(view: ClusterView, { serviceId, rolloutId }: Readonly<Task>): number[] {
   const service = view.services.get(serviceId);
   const deployment = service && deployments.find(view, 'open', service.spec.Labels?.[stackLabel] ?? '');
   if (rolloutId === undefined || !deployment?.steps.some((step) => step.rolloutId === rolloutId)) return [];
-  const isLive = historyOf(view, deployment.stack).some(({ state }) => state === 'succeeded');
-  return isLive && !isRouted(view, service!) ? [...httpPortsOf(service!, deployment).keys()] : [];
+  return isRouted(view, service!) ? [] : [...httpPortsOf(service!, deployment).keys()];
 }
 
 /** The ports that the stack's other services name in `http://` URLs, with the host. Any other may not speak HTTP. */

@@ -76,7 +76,7 @@ function requestTrouble(
   const wasWarned = row.steps.some(
     ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
   );
-  const isExcused = wasWarned && (hasSuccess(later) || total(later, 'faults') === 0);
+  const isExcused = wasWarned && hasSuccess(later);
   const isSeen =
     comesAndGoes(later) ||
     (whyBroken(service, { recent: later, before: [] }, shares.failure) !== undefined && !hasRecovered(later));

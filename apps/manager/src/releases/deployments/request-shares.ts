@@ -135,10 +135,14 @@ export function whyBroken(
 }
 
 /** Earlier errors excuse new ones, but not that nothing works at all. */
-export const whyDead = (service: Readonly<Service>, { recent }: ServiceRequests): string | undefined =>
-  hasSuccess(recent) || total(recent, 'faults') < countMin
+export function whyDead(service: Readonly<Service>, { recent }: ServiceRequests): string | undefined {
+  const served = recent.findIndex((batch) => hasSuccess([batch]));
+  // A quiet site that works may get a few requests in a row for one broken page.
+  const [since, faultsMin] = served < 0 ? [recent, countMin] : [recent.slice(0, served), 4 * countMin];
+  return total(since, 'faults') < faultsMin
     ? undefined
-    : whyBroken(service, { recent, before: [] }, 1);
+    : whyBroken(service, { recent: since, before: [] }, 1);
+}
 
 /** A few lucky requests do not clear a service whose errors have reached the share. */
 function lingering(batches: readonly Batch[], share: number): Failures | undefined {
