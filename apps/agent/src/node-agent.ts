@@ -257,6 +257,7 @@ export class NodeAgent {
       hasWireGuard: () => network.links.publicKey !== undefined,
       closeEnginePort: () => this.#frontDoor.closeEnginePort(),
       handOverVolumes: (force) => this.#handOverVolumes(force),
+      leavingVolumes: () => this.#leases.leavingVolumes,
       clearWorkload: () =>
         clearWorkload({
           gateway: this.#gateway,

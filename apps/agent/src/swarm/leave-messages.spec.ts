@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { leaveWarning, type ManagerCounts } from './leave-messages.js';
+import { leaveWarning, volumesWarning, type ManagerCounts } from './leave-messages.js';
 
 describe('warning before a manager leaves', () => {
   const cases: [ManagerCounts | undefined, string][] = [
@@ -16,4 +16,9 @@ describe('warning before a manager leaves', () => {
       expect(leaveWarning(counts)).to.contain(words).and.to.contain('--force');
     });
   }
+
+  it('names the volumes whose writes a forced leave may lose', () => {
+    expect(volumesWarning([])).to.equal('');
+    expect(volumesWarning(['data', 'files'])).to.match(/home of data, files\..*first drain the node/);
+  });
 });

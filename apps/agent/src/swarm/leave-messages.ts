@@ -22,3 +22,10 @@ export function leaveWarning(counts: ManagerCounts | undefined): string {
     ? `${opening}Removing this node leaves ${left} managers out of ${all}. Without a Raft quorum your swarm will be inaccessible. ${closing}`
     : opening + closing;
 }
+
+/** A manager always needs `--force`, which also gives up these volumes' latest writes if their handover fails. */
+export function volumesWarning(volumes: readonly string[]): string {
+  return volumes.length === 0
+    ? ''
+    : `\nThis node is also the home of ${volumes.join(', ')}. If no standby can take over, \`--force\` loses the latest writes. To be safe, first drain the node, and wait until "enxame volume ls" shows another home.`;
+}

@@ -62,6 +62,7 @@ describe('docker swarm leave', () => {
       useAddress: () => undefined,
       closeEnginePort: step('engine port'),
       handOverVolumes: () => Promise.resolve(),
+      leavingVolumes: () => [],
       clearWorkload: step('workload'),
       log,
       faults: undivided,

@@ -25,7 +25,7 @@ import {
 } from './addresses.js';
 import { memberStateIn, removeMemberState, type ClusterMember } from './cluster-member.js';
 import { initMembership } from './init-request.js';
-import { leaveWarning } from './leave-messages.js';
+import { leaveWarning, volumesWarning } from './leave-messages.js';
 import type { ManagerApi } from './manager-api.js';
 import { readSwarmState, writeSwarmState, type SwarmState } from './swarm-file.js';
 import type { SwarmInitDto, SwarmJoinDto } from '../engine/front-door/swarm-requests.dto.js';
@@ -54,6 +54,7 @@ export interface SwarmOptions {
   closeEnginePort(): Promise<void>;
   /** Lets the automatic standbys take over this node's volumes without a loss. Throws if they do not, unless forced. */
   handOverVolumes(force: boolean): Promise<void>;
+  leavingVolumes(): string[];
   /** Removes what the cluster has put on this node: the containers of its tasks and its networks. */
   clearWorkload(): Promise<void>;
   log: Log;
@@ -291,7 +292,8 @@ export class Swarm {
       if (state === 'inactive') throw new EnxameError('not-manager', notInSwarm);
       if (state === 'locked' && !force) throw new EnxameError('not-manager', locked);
       if (role === 'manager' && !force) {
-        throw new EnxameError('not-manager', leaveWarning(await this.#options.managerApi.countManagers()));
+        const warning = leaveWarning(await this.#options.managerApi.countManagers());
+        throw new EnxameError('not-manager', warning + volumesWarning(this.#options.leavingVolumes()));
       }
       // First, because a demotion that leaves two managers ends the automatic failover.
       await this.#options.handOverVolumes(force);
