@@ -116,7 +116,9 @@ function couldNotStart(
   });
 }
 
-function unhealthy({ trouble: { healthCheck }, service }: Case, message: string): CauseDto {
+function unhealthy({ view, trouble: { healthCheck }, service }: Case, message: string): CauseDto {
+  const { Healthcheck } = view.serviceByName(service)?.spec.TaskTemplate.ContainerSpec ?? {};
+  const seconds = Math.max(60, 2 * Math.ceil((Healthcheck?.StartPeriod ?? 0) / 1e9));
   const output = healthCheck?.output ? `: ${healthCheck.output}` : '.';
   return cause('unhealthy', message, {
     details: healthCheck ? [`The health check exited with code ${healthCheck.exitCode}${output}`] : [],
@@ -124,7 +126,7 @@ function unhealthy({ trouble: { healthCheck }, service }: Case, message: string)
       suggest("Check that the health check's command exists in the image and uses the right port"),
       suggest(
         'If the program starts slowly, give it more time',
-        `docker service update --health-start-period 60s ${service}`,
+        `docker service update --health-start-period ${seconds}s ${service}`,
       ),
       readLogs(service),
     ],
