@@ -81,18 +81,15 @@ export function withTrial(input: RequestInput, after: ClusterView, step: Step): 
   if ((old.revisionId === service.revisionId && old.rollout === undefined) || !mayBeHeld(service))
     return step;
   if (settingsOf(service.spec).rollout.strategy !== undefined) return step;
+  const onTrial = { ...step, text: step.text + trialNote };
   if (!isRouted(view, old))
-    return tasksOf(view, old).current > 0 && sitesServe({ ...input, requests }, old)
-      ? { ...step, text: step.text + trialNote }
-      : step;
+    return tasksOf(view, old).current > 0 && sitesServe({ ...input, requests }, old) ? onTrial : step;
   const { recent, before } = requests.of(view, old, nowMs);
   const visits = recent.filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
   // An earlier step of this deployment may be why the site fails just now.
   const beganAtMs = historyOf(view, old.spec.Labels?.[stackLabel] ?? '').at(-1)?.begunAtMs ?? nowMs;
   const hasServed = hasSuccess(before.filter(({ atMs }) => beganAtMs - atMs < trialsMs.usual));
-  return (hasServed ? total(visits, 'requests') : successesIn(visits)) >= visitsMin
-    ? { ...step, text: step.text + trialNote }
-    : step;
+  return (hasServed ? total(visits, 'requests') : successesIn(visits)) >= visitsMin ? onTrial : step;
 }
 
 export function holdOf(
@@ -173,10 +170,16 @@ export function holdOf(
   };
 }
 
-/** True if the service's stack has visitors, and they get answers. Otherwise keeping its old tasks helps nobody. */
+/**
+ * True if the service's stack has visitors, and they get answers. Otherwise keeping its old tasks helps nobody. Nothing
+ * counts the visitors of a published port, so it is assumed to have some.
+ */
 function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service>): boolean {
-  const visits = (historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.content.services ?? [])
-    .flatMap((each) => view.serviceByName(each.spec.Name) ?? [])
+  const services = (historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.content.services ?? []).flatMap(
+    (each) => view.serviceByName(each.spec.Name) ?? [],
+  );
+  if (services.some((each) => servesPort(view, each))) return true;
+  const visits = services
     .filter((each) => isRouted(view, each))
     .flatMap((each) => {
       const { recent } = requests.of(view, each, nowMs);
@@ -184,6 +187,12 @@ function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service
     })
     .filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
   return successesIn(visits) >= visitsMin && total(visits, 'errors') < countMin;
+}
+
+function servesPort(view: ClusterView, service: Readonly<Service>): boolean {
+  if (!service.spec.EndpointSpec?.Ports?.length) return false;
+  const { current, older } = tasksOf(view, service);
+  return current + older > 0;
 }
 
 /** Gives up if another service has changed, and would be taken back too. After a migration, only the new version may fit the data. */
