@@ -1,6 +1,7 @@
 /** While an update has not started, the earlier version goes on writing, so its data needs the protection. Pure. */
 import {
   isJob,
+  isWanted,
   serviceLabels,
   taskStateOrder,
   wantedReplicas,
@@ -79,6 +80,19 @@ function earlierVersionOf(view: ClusterView, service: Readonly<Service>): Readon
   return { ...service, revisionId: revision.id, spec: { ...base, TaskTemplate: revision.taskTemplate } };
 }
 
+/** The tasks of the wanted version. After a rollback, those that ended before another version's turn say nothing about it. */
+export function presentTasksOf(view: ClusterView, { id, revisionId }: Readonly<Service>): Readonly<Task>[] {
+  const tasks = view.tasksOfService(id);
+  const turnAtMs = tasks.reduce(
+    (latest, task) =>
+      task.revisionId !== revisionId && task.nodeId ? Math.max(latest, task.createdAtMs) : latest,
+    -Infinity,
+  );
+  return tasks.filter(
+    (task) => task.revisionId === revisionId && (isWanted(task) || task.createdAtMs >= turnAtMs),
+  );
+}
+
 /** The earlier version, if it still runs beside a failed update, or no later task has started and could have changed the data. */
 export function servingVersionOf(
   view: ClusterView,
@@ -86,7 +100,7 @@ export function servingVersionOf(
 ): Readonly<Service> | undefined {
   const earlier = earlierVersionOf(view, service);
   if (earlier === undefined) return undefined;
-  const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const tasks = presentTasksOf(view, service);
   const isUnstarted = tasks.every(
     ({ nodeId, status }) =>
       nodeId === undefined ||

@@ -7,7 +7,16 @@ import {
   type Revision,
   type Service,
 } from '#libs/model';
-import { canonical, latestRollout, resolveNode, servingVersionOf, type Standby } from '#libs/orchestrator';
+import {
+  canonical,
+  dataNodesOf,
+  fixedVolumesOf,
+  latestRollout,
+  leases,
+  resolveNode,
+  servingVersionOf,
+  type Standby,
+} from '#libs/orchestrator';
 import { missingImagesOf } from './image-errors.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { formerHomesOf, homesOf, isStraddling } from './stray-volumes.js';
@@ -47,6 +56,22 @@ function wayBackOf(view: ClusterView, service: Readonly<Service>): Readonly<Serv
   return former.some(wasLost) ? undefined : serving;
 }
 
+/** True if a lost home has a lease for some of the service's volumes, but has others too, which no failover may take. */
+function outgrowsLease(view: ClusterView, { spec }: Readonly<Service>): boolean {
+  const names = [...fixedVolumesOf(spec.TaskTemplate).keys()];
+  const lost = [...leases.rows(view).all()].filter(
+    ({ isConfirmed, holderId, volumes }) =>
+      isConfirmed &&
+      view.nodes.get(holderId)?.status.state === 'down' &&
+      volumes.some((name) => names.includes(name)),
+  );
+  return names.some(
+    (name) =>
+      !lost.some(({ volumes }) => volumes.includes(name)) &&
+      dataNodesOf(view, name).some(({ id }) => lost.some(({ holderId }) => holderId === id)),
+  );
+}
+
 /** The version that needs a standby: the earlier one, if the update has failed, wants data elsewhere, or no other node could start it either. */
 export function protectedVersionOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
   const serving = wayBackOf(view, service);
@@ -59,6 +84,7 @@ export function protectedVersionOf(view: ClusterView, service: Readonly<Service>
     (homes.length > 0 && homesOf(view, service).some((id) => !homes.includes(id))) ||
     tasks.some(({ status }) => status.state === 'rejected') ||
     isStraddling(view, service) ||
+    outgrowsLease(view, service) ||
     (tasks.every(({ nodeId }) => nodeId === undefined) &&
       [...view.nodes.all()].every(
         (node) => homes.includes(node.id) || whyOneCannotRun(view, [service], node),

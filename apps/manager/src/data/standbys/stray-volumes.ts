@@ -7,6 +7,7 @@ import {
   dataNodesOf,
   fixedVolumesOf,
   hasStandbyOrLease,
+  presentTasksOf,
   servingVersionOf,
   stableVersion,
   volumeHomes,
@@ -22,9 +23,9 @@ const nodesOf = (view: ClusterView, names: readonly string[]): string[] => [
 ];
 
 /** False if the version has run, because its volumes are then being moved one by one, and their copies must stay. */
-export const isStraddling = (view: ClusterView, { id, spec, revisionId }: Readonly<Service>): boolean =>
-  nodesOf(view, namesIn(view, spec)).length > 1 &&
-  !view.tasksOfService(id).some((task) => task.revisionId === revisionId && task.nodeId !== undefined);
+export const isStraddling = (view: ClusterView, service: Readonly<Service>): boolean =>
+  nodesOf(view, namesIn(view, service.spec)).length > 1 &&
+  presentTasksOf(view, service).every(({ nodeId }) => nodeId === undefined);
 
 /** Where the service's earlier version has its data. */
 export const formerHomesOf = (view: ClusterView, service: Readonly<Service>): string[] =>
