@@ -18,8 +18,8 @@ export const divergedVolumes: ItemKind = {
   },
   onChange(change, view, rebuild) {
     if (change.table === promotions.name) rebuild(change.id);
-    // Also rebuild when a node is added, because it may be an old home that has rejoined under a new ID.
-    if (change.table === volumeHomes.name || (change.table === 'nodes' && change.before === undefined))
+    // An old home may rejoin under a new ID, which counts once its old entry is gone too.
+    if (change.table === volumeHomes.name || (change.table === 'nodes' && !(change.before && change.after)))
       for (const id of divergedVolumes.ids(view)) rebuild(id);
   },
   audience: ({ description }) => description.features?.includes(standbysFeature) === true,

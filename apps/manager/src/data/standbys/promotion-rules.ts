@@ -133,7 +133,9 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
       `${source.reason}. Try again when it is back or counts as down, usually within half a minute`,
     );
   if (source.state === 'unclear' || source.state === 'busy') throw refuse(source.reason);
-  const volumes = source.state === 'usable' ? (group?.volumes ?? copied) : copied;
+  if (source.state === 'usable' && group === undefined)
+    throw refuse(`no service with a standby mounts it any more. Use "enxame volume move ${volume}"`);
+  const volumes = source.state === 'usable' ? group!.volumes : copied;
   const whole = sourceOf(view, volumes);
   if (source.state === 'usable' && (whole.state === 'unclear' || whole.state === 'missing')) {
     const split = group && splitOf(view, group);

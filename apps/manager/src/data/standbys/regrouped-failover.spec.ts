@@ -1,6 +1,8 @@
+import type { AppliedChange, NodeId } from '#libs/model';
 import { leases, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { planPromotion, planRequest } from './promotion-rules.js';
+import { divergedVolumes } from './diverged-items.js';
+import { planPromotion, planRequest, storePromotion } from './promotion-rules.js';
 import { standbyFindings } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -72,6 +74,25 @@ describe('a takeover from n1 whose volumes are regrouped', () => {
       }
       expect(cluster.places.map((place) => /^n[234]$/.test(place))).to.deep.equal([true, true]);
     });
+
+  it('refuses to move the rest of the copy for a volume that has left the group', async () => {
+    cluster.deploy({ 'enxame.standby': '1h' });
+    await cluster.runFor(20_000);
+    replaceWeb(['uploads'], {});
+    await cluster.runFor(20_000);
+    expect(() => planPromotion(view(), 'uploads')).to.throw('enxame volume move uploads');
+  });
+
+  it('tells a home that has joined again about its old volumes once its former entry is removed', () => {
+    const rebuilt: string[] = [];
+    const node = { id: 'n1' as NodeId, hostname: 'n1' };
+    cluster.world.commit([
+      storePromotion(view(), { id: 'copy', volumes: ['rows'], from: node, to: node, cause: 'failover' }),
+    ]);
+    const change = { table: 'nodes', id: 'n1', before: view().nodes.get('n1') } as AppliedChange;
+    divergedVolumes.onChange!(change, view(), (id) => rebuilt.push(id));
+    expect(rebuilt).to.deep.equal(['copy']);
+  });
 
   it('takes both copies if two groups are joined', async () => {
     replaceWeb(['uploads'], auto);
