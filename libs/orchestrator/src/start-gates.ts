@@ -6,6 +6,7 @@ import type { ServiceBoard, Slot } from './service-board.js';
 import { findPredecessor, type Departure } from './single-writer.js';
 import { hasEnded, isAssigned, isLive, isLost } from './task-predicates.js';
 import { hasWaited, ownTime } from './term.js';
+import { holdOn } from './volumes/stack-snapshots.js';
 
 /**
  * How much longer than its stop grace period a task may take to stop. After that its successor starts regardless, unless both write
@@ -22,6 +23,8 @@ export function planStartGates(board: ServiceBoard, departures: () => readonly D
       const isOpen = gateIsOpen(board, slot, task);
       if (dependencies.holds(slot, task) || !isOpen) continue;
       if (board.input.view.revisions.get(task.revisionId) === undefined) continue;
+      // The job that the hold is for may still be stopping when the hold ends, so the search must come after that.
+      if (holdOn(board.input.view, task) !== undefined) continue;
       const writer = findPredecessor(board, slot, task, departures);
       if (writer !== undefined) waitFor(board, task, writer);
       else if (task.waitsFor === undefined) board.desire(task, board.goal);

@@ -41,8 +41,9 @@ export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string 
 
 /** `waiting` names the services that wait for the job. A deployment stops those, and any other may be needed by the job. */
 export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], waiting: string[]): string[] {
-  return all.flatMap(({ before: owner }) => {
-    const volume = owner && exclusiveVolumeOf(owner, job);
+  return all.flatMap(({ before: owner, after }) => {
+    // An owner that is pruned makes way for its successor before the job starts.
+    const volume = owner && after && exclusiveVolumeOf(owner, job);
     if (volume === undefined) return [];
     const { Name: name } = owner!;
     return waiting.includes(name)

@@ -209,7 +209,11 @@ describe('the consequences of a plan', () => {
     const linesOf = (labels: string, mount = 'data:/a', waits = true): string => {
       const keys = `volumes: ['${mount}']\npre_start: [{command: x}]\n${labelled(labels)}`;
       const [hook, web] = stackOf(withWeb(keys, 'volumes: {data: }')).services;
-      return jobWriterLines(hook!.spec, [{ before: web!.spec }], waits ? [web!.spec.Name] : []).join();
+      return jobWriterLines(
+        hook!.spec,
+        [{ before: web!.spec, after: web!.spec }],
+        waits ? [web!.spec.Name] : [],
+      ).join();
     };
     const exclusive = "enxame.volumes.exclusive: 'true'";
     expect(linesOf(exclusive)).to.match(/^stops \w+_web while it runs/);

@@ -1,5 +1,5 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
-import { mountedDataOf, replicasMaxOf, writes as writesData } from '#libs/compose/changes';
+import { exclusiveVolumeOf, mountedDataOf, replicasMaxOf, writes as writesData } from '#libs/compose/changes';
 import {
   compareTaskStates,
   EnxameError,
@@ -108,4 +108,15 @@ export function* repairRule({ view, spec, before }: RuleInput): Objections {
         )
       : `${fact}, and ${spec.Name} starts beside it`;
   }
+}
+
+/** For a job that is started by hand. A deployment stops the volume's owner while its own jobs run. */
+export function jobWriterWarnings(view: ClusterView, job: ServiceSpec): string[] {
+  if (!isJob(job)) return [];
+  return [...view.services.all()].flatMap((owner) => {
+    const volume = exclusiveVolumeOf(owner.spec, job);
+    return volume === undefined || replicasMaxOf(owner.spec) === 0 || isHalted(owner)
+      ? []
+      : `this job writes to the exclusive volume ${volume} while ${owner.spec.Name} does. To prevent that, scale ${owner.spec.Name} to 0 first`;
+  });
 }

@@ -26,6 +26,7 @@ import { restoredDataWarnings } from '../../releases/deployments/restored-data.j
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import type { UpdatePlanDto } from './admission/update-plan.dto.js';
 import { describeUpdate } from './admission/update-plan.js';
+import { jobWriterWarnings } from './exclusive-volumes.js';
 import {
   planCreate,
   planRemoval,
@@ -127,8 +128,13 @@ export class ServiceWriter {
       if (write.refusals.length > 0) throw write.refusals[0];
       return write.changes;
     });
+    const view = this.store.view();
     // Which service wins a route is known only once the spec is stored.
-    const warnings = [...write.warnings, ...routeWarnings(write.spec, this.store.view())];
+    const warnings = [
+      ...write.warnings,
+      ...routeWarnings(write.spec, view),
+      ...jobWriterWarnings(view, write.spec),
+    ];
     return { warnings, rolloutId: write.rolloutId! };
   }
 
