@@ -1,4 +1,5 @@
 /** Commands that run programs in a service and forward ports to it. */
+import { InvalidArgumentError } from 'commander';
 import { withFullName } from '../service-name.js';
 import type { CliCommand } from './command.js';
 import { lazy } from './lazy.js';
@@ -6,17 +7,19 @@ import { lazy } from './lazy.js';
 const { exec, run } = lazy(() => import('../exec/exec.js'));
 const { forward } = lazy(() => import('../exec/forward.js'));
 
+/** Without `--`, the code in `node -e CODE` arrives here, and a bare `node` would then exit with 0. */
+export function addVariable(text: string, earlier: string[] = []): string[] {
+  if (/^[^=]*[\s()'";]/.test(text)) throw new InvalidArgumentError('It must be NAME=VALUE.');
+  return [...earlier, text];
+}
+
 export function addExecCommands(program: CliCommand): void {
   const command = (name: string, description: string): CliCommand =>
     program
       .command(name)
       .description(`${description}. Exits with the command's exit code`)
       .argument('<service>', 'Service name or ID')
-      .option(
-        '-e, --env <name=value>',
-        'Set a variable. Can be repeated',
-        (value, earlier: string[] = []) => [...earlier, value],
-      )
+      .option('-e, --env <name=value>', 'Set a variable. Can be repeated', addVariable)
       .option('-u, --user <user>', 'Run as this user')
       .option('-T, --no-tty', 'Use pipes even in a terminal')
       .showHelpAfterError(
