@@ -15,9 +15,13 @@ export function urlsOf({ TaskTemplate }: ServiceSpec): NamedUrl[] {
   const text = [...Env, ...Command, ...Args].join(' ').toLowerCase();
   return Array.from(
     text.matchAll(/(\bhttp)?:\/\/(?:[^\s/@]*@)?([\w.-]+)(?::(\d+))?/g),
-    ([, http, host = '', port = http ? '80' : '']) => ({ isHttp: http !== undefined, host, port }),
-  );
+    ([, http, name = '', port = http ? '80' : '']) =>
+      [...new Set([name, serviceIn(name)])].map((host) => ({ isHttp: http !== undefined, host, port })),
+  ).flat();
 }
+
+/** A service also answers to `tasks.NAME` and `NAME.NETWORK`. A stack's network has an underscore, which no public domain has. */
+const serviceIn = (host: string): string => host.replace(/^tasks\.|\.[^.]*_[^.]*$/g, '');
 
 /** The names by which the other services of its stack can call a service. */
 export function hostNamesOf(spec: ServiceSpec): string[] {

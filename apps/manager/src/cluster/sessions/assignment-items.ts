@@ -342,7 +342,7 @@ export function itemsOfTask(
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
   // A stack's new service may replace another one, which only its deployment knows.
   const isInStack = view.services.get(task.serviceId)?.spec.Labels?.[stackLabel] !== undefined;
-  const isOnTrial = task.cause === 'create' || (task.cause === 'restart' && task.rolloutId !== undefined);
+  const isOnTrial = task.cause === 'create' || (task.cause !== 'drain' && task.rolloutId !== undefined);
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
   else if (task.cause === 'update' || (isInStack && isOnTrial))
     Object.assign(item, { awaitsPorts: true, isUpdate: true });

@@ -1,5 +1,7 @@
+import { isWanted } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
+import { itemsOfTask } from '../../cluster/sessions/assignment-items.js';
 import { PortAdviser } from '../../traffic/awaited-ports.js';
 import { BackEndChecks, calledPortsOf } from './back-end-checks.js';
 import { historyOf } from './deployment-table.js';
@@ -100,6 +102,22 @@ describe("the check of a deployment's back end", () => {
     const [task] = view.tasksOfService(view.serviceByName('shop_next')!.id);
     expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
   });
+
+  for (const [first, ending] of [
+    ['crash', 'run 1'],
+    ['2', 'cancel'],
+  ])
+    it(`checks a renamed back end again after a try with the image ${first} that ends by "${ending}"`, async () => {
+      const deploy = (tag = '2') => `deploy next:${tag} web:0,site,arg=http://next:8080 prune=service:api`;
+      release('api:1 web:0,site,arg=http://api:8080');
+      for (const line of ['run 30', deploy(first), 'run 0.5', ending!, 'run 90', deploy(), 'run 0.5'])
+        stage.run(line);
+      const { view } = stage.world;
+      const task = view.tasksOfService(view.serviceByName('shop_next')!.id).find(isWanted)!;
+      expect(itemsOfTask(view, task, ({ desiredState }) => desiredState)[0]).to.include({ isUpdate: true });
+      expect(calledPortsOf(view, task)).to.deep.equal([8080]);
+      expect(await checks.greetingsFor(view, task)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
+    });
 
   it("stays while the old tasks' nodes cannot be asked, and ends when those tasks fail too", async () => {
     release(usual);

@@ -12,7 +12,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isRescue, rolloutRules } from '#libs/orchestrator';
+import { isRescue, rolloutRules, stableVersion } from '#libs/orchestrator';
 import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
 import { isRouted } from './route-outcome.js';
 
@@ -118,10 +118,11 @@ const greetings = (kind: 'ready' | 'works', ports: Check['ports']): string[] =>
 
 const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
-/** For a new service: the tasks that its callers use now, and that the deployment will prune. */
-function renamedTasksOf(view: ClusterView, { id, spec }: Readonly<Service>): Readonly<Task>[] {
+/** For a service that has never worked: the tasks that its callers use now, and that the deployment will prune. */
+function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly<Task>[] {
+  const { spec } = service;
   const { steps = [], content } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
-  if (!steps.some(({ objectId, isNew }) => isNew && objectId === id)) return [];
+  if (steps.length === 0 || stableVersion(view, service) !== undefined) return [];
   const callers = content!.services.flatMap(({ spec: next }) =>
     addressesOf(spec, next).length > 0 ? (view.serviceByName(next.Name)?.spec ?? []) : [],
   );

@@ -28,6 +28,7 @@ describe("a release that changes a back end's address", () => {
   for (const [title, tag, image] of [
     ['switches the caller once the back end runs', '2', 'demo:2'],
     ['leaves the caller as it is if the back end fails', 'bad', 'demo:1'],
+    ['leaves the caller as it is if the back end crashes soon', 'lives3s', 'demo:1'],
   ])
     it(`${title}, if it is renamed`, () => {
       const stage = new Stage();
@@ -40,6 +41,14 @@ describe("a release that changes a back end's address", () => {
       expect(stage.run('spec web')).to.equal('spec: demo:1');
       stage.run('run 90');
       expect(stage.run('spec web')).to.equal(`spec: ${image}`);
+    });
+
+  for (const host of ['tasks.backend', 'backend.shop_default', 'tasks.shop_backend.shop_default'])
+    it(`waits for a new back end that is called as ${host}`, () => {
+      const stage = new Stage();
+      for (const line of ['deploy web:1', 'run 30', `deploy backend:bad web:2,arg=http://${host}`, 'run 90'])
+        stage.run(line);
+      expect(stage.run('spec web')).to.equal('spec: demo:1');
     });
 
   it('warns of another port, also beside a move that is bridged', () => {

@@ -2,7 +2,7 @@
 import { replicasMaxOf } from '#libs/compose/changes';
 import { isWanted, type ClusterView, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { dependenciesOf, findDependency, isWorker } from '#libs/orchestrator';
+import { dependenciesOf, findDependency, isWorker, stableVersion } from '#libs/orchestrator';
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
 import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
@@ -88,6 +88,10 @@ export function awaitedBy(
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&
     steps.some((each) => handsOver(view, deployment, step, each));
+  const isProven = ({ name }: Step): boolean => {
+    const service = view.serviceByName(name);
+    return service !== undefined && stableVersion(view, service) !== undefined;
+  };
   const dependencies = (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
@@ -95,6 +99,15 @@ export function awaitedBy(
     if (other.state === 'ready' && other.withheldSites?.length) return name;
     if (other.state === 'ready' && isRequired && awaitsProof(view, deployment, step, other)) return name;
     if (other.state === 'ready' && (givesFirst() || stops())) return name;
+    // A dependency without a proven version is stopped if it crashes, and would take a dependent that works with it.
+    if (
+      other.state === 'ready' &&
+      deployment.kind === 'deploy' &&
+      step.action === 'update' &&
+      isProven(step) &&
+      !isProven(other)
+    )
+      return name;
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
   // Last, because this wait stops a service.
