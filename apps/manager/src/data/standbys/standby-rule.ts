@@ -153,7 +153,7 @@ export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
   if (auto === undefined) return;
   const joined = groupsOf(view).filter((each) => overlap(each, { volumes: own }));
   if (joined.length > 1)
-    yield `service ${spec.Name} joins the standbys of ${joined.map(({ owner }) => owner.spec.Name).join(' and ')} into one. Until one node has a copy of all their volumes, they may not fail over by themselves`;
+    yield `service ${spec.Name} joins the standbys of ${joined.map(({ owner }) => owner.spec.Name).join(' and ')} into one. They may not fail over by themselves until one node has a copy of all their volumes, and "enxame volume ls" shows it as automatic`;
   const { name } = serviceLabels.standby.failover;
   const manual = group.find(forbidsFailover);
   const undecided = group.find((each) => !isAuto(each) && asks(each));
