@@ -86,7 +86,7 @@ function serviceOf(text: string): ServiceRequestDto {
         'enxame.rollout.step-time': '1s',
       }),
       ...(has('canary') && { 'enxame.rollout': 'canary' }),
-      ...(has('volume') && { 'enxame.volumes': 'pinned' }),
+      ...(has('volume') && { 'enxame.volumes': 'pinned', ...(has('copied') && { 'enxame.standby': '1m' }) }),
       ...(has('sleeps') && { 'enxame.scale': '0..3' }),
       ...(has('range') && { 'enxame.scale': values('range')[0]! }),
       ...(has('login') && { 'enxame.http.auth': `${stack}_${values('login')[0]}` }),
