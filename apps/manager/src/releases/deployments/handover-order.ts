@@ -11,6 +11,7 @@ import {
 } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { handsOverSite, specChangeOf } from './site-handover.js';
+import { calls } from './moved-dependencies.js';
 
 /** Adds only waits that form no cycle, so an earlier rule wins over a later one. */
 export function withHandoverOrder(
@@ -52,7 +53,8 @@ export function withHandoverOrder(
     if (changes.some((taker) => takesOver(taker, { before: stopped.before }))) continue;
     const needsIt = (spec: ServiceSpec | undefined): boolean | undefined =>
       spec &&
-      dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.spec === stopped.before);
+      (calls(spec, stopped.before!) ||
+        dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.spec === stopped.before));
     // A dependent that is pruned or stopped too may serve until all services are up.
     const isNeededToTheEnd = [...view.services.all()].some(
       ({ spec }) =>

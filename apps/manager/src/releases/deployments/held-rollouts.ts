@@ -11,6 +11,8 @@ import { latestRollout, rolloutRules } from '#libs/orchestrator';
 import type { BackEndChecks } from './back-end-checks.js';
 import { historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
+import { keepsCrashing } from './live-site.js';
+import { calls } from './moved-dependencies.js';
 import { failingShare, mayStartSlowly, type RequestInput, type Requests } from './request-outcome.js';
 import {
   countMin,
@@ -112,6 +114,11 @@ export function holdOf(
   const sinceMs = tasks.current === 0 && tasks.starting > 0 ? undefined : (seenMs ?? nowMs);
   const ageMs = nowMs - (sinceMs ?? nowMs);
   const held = wasHeld ? step : { ...step, warnings: [...warnings, holdWarning] };
+  const crashing = tasks.older > 0 && !isUndo ? crashingBackEndOf(given, service) : undefined;
+  if (crashing !== undefined) {
+    const text = `its new version calls ${crashing.spec.Name}, which keeps crashing`;
+    return { step: released, sinceMs, verdict: { state: 'running', text, isBlocked: true, blockedMsMax: 0 } };
+  }
   const check = given.backEnds?.judge(view, service, nowMs);
   if (check === 'fails') {
     const text = 'GET / fails on its new tasks, and not on the old ones';
@@ -168,6 +175,24 @@ export function holdOf(
       blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },
   };
+}
+
+/** A back end that only the new version calls. Its own step has ended, so nothing else acts on its crashes yet. */
+function crashingBackEndOf(
+  { view, nowMs }: RequestInput,
+  { spec, previousSpec }: Readonly<Service>,
+): Readonly<Service> | undefined {
+  const { steps = [] } = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1) ?? {};
+  return steps
+    .flatMap((step) =>
+      servicesOf(view, step.state === 'done' ? [step] : []).filter(
+        (each) =>
+          calls(spec, each.spec) &&
+          !calls(previousSpec, each.spec) &&
+          keepsCrashing(view, each, step.doneAtIndex ?? Infinity, nowMs),
+      ),
+    )
+    .at(0);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Finds the dependencies that a service's other version looks for somewhere else, so that neither can change alone. Pure. */
-import { hasOtherAddress, replicasMaxOf } from '#libs/compose/changes';
-import { hostNamesOf, isJob, urlsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import { addressesOf, hasOtherAddress, replicasMaxOf } from '#libs/compose/changes';
+import { hostNamesOf, isJob, stackLabel, urlsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import { isHalted } from '#libs/orchestrator';
 import type { DeployedService } from './deployment-table.js';
 
@@ -19,13 +19,21 @@ export function hasMoved(dependency: Versions, caller: Versions): boolean {
   return isOnOtherNetwork || hasOtherAddress(dependency, caller);
 }
 
-/** True if the caller runs, and its next version would call a back end that does not run yet, as after a rename. */
+/** True if a URL of `caller` names the back end, which is in the same stack. */
+export const calls = (caller: ServiceSpec | undefined, backEnd: ServiceSpec): boolean =>
+  caller !== undefined &&
+  caller.Name !== backEnd.Name &&
+  caller.Labels?.[stackLabel] === backEnd.Labels?.[stackLabel] &&
+  addressesOf(backEnd, caller).length > 0;
+
+/** True if the caller runs, and its next version would call a back end that is new to it or does not run yet, as after a rename. */
 function isAdded(view: ClusterView, backEnd: ServiceSpec, caller: ServiceSpec): boolean {
   const runs = ({ Name }: ServiceSpec): boolean => {
     const live = view.serviceByName(Name);
     return live !== undefined && !isHalted(live) && replicasMaxOf(live.spec) !== 0;
   };
-  return runs(caller) && !runs(backEnd) && replicasMaxOf(backEnd) !== 0 && !isJob(backEnd);
+  const isNew = !runs(backEnd) || !calls(view.serviceByName(caller.Name)?.spec, backEnd);
+  return runs(caller) && isNew && replicasMaxOf(backEnd) !== 0 && !isJob(backEnd);
 }
 
 /** A caller follows a back end that its URL names, if that is new or moves to another network or address, even without `depends_on`. */

@@ -8,6 +8,7 @@ import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
 import { awaitsWriter, writerWait } from './job-holds.js';
 import { isBeforeLast } from './live-site.js';
+import { calls } from './moved-dependencies.js';
 import { awaitedPromotions, awaitsPromotedVersion } from './promotion-order.js';
 import { failureBeforePruning } from './route-outcome.js';
 import { handsOverSite } from './site-handover.js';
@@ -88,10 +89,6 @@ export function awaitedBy(
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&
     steps.some((each) => handsOver(view, deployment, step, each));
-  const isProven = ({ name }: Step): boolean => {
-    const service = view.serviceByName(name);
-    return service !== undefined && stableVersion(view, service) !== undefined;
-  };
   const dependencies = (step.after ?? []).flatMap(({ name, isRequired }) => {
     const other = serviceStepOf(name, steps);
     // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
@@ -99,21 +96,30 @@ export function awaitedBy(
     if (other.state === 'ready' && other.withheldSites?.length) return name;
     if (other.state === 'ready' && isRequired && awaitsProof(view, deployment, step, other)) return name;
     if (other.state === 'ready' && (givesFirst() || stops())) return name;
-    // A dependency without a proven version is stopped if it crashes, and would take a dependent that works with it.
-    if (
-      other.state === 'ready' &&
-      deployment.kind === 'deploy' &&
-      step.action === 'update' &&
-      isProven(step) &&
-      !isProven(other)
-    )
-      return name;
+    if (other.state === 'ready' && risksOutage(view, deployment, step, other)) return name;
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
   // Last, because this wait stops a service.
   return dependencies.length === 0 && awaitsWriter(view, deployment, step, steps)
     ? [writerWait]
     : dependencies;
+}
+
+/**
+ * True if `step` would make a service that works rely on one that may still crash, and that has no proven version to
+ * return to, or that it does not call yet.
+ */
+function risksOutage(
+  view: ClusterView,
+  { kind, content }: Readonly<Deployment>,
+  step: Step,
+  other: Step,
+): boolean {
+  const [live, needed] = [view.serviceByName(step.name), view.serviceByName(other.name)];
+  if (kind !== 'deploy' || step.action !== 'update' || !live || !needed || !stableVersion(view, live))
+    return false;
+  const next = content.services.find(({ spec }) => spec.Name === step.name)?.spec;
+  return !stableVersion(view, needed) || (calls(next, needed.spec) && !calls(live.spec, needed.spec));
 }
 
 /**

@@ -46,6 +46,7 @@ import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { keptNetworksWarning, writeWithOldNetworks } from './kept-networks.js';
 import { isOnlyRelabelled } from './manual-changes.js';
+import { calls } from './moved-dependencies.js';
 import { completionOf, mayBeMigrating } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
@@ -376,6 +377,13 @@ export function stopIfGivenUp(
     return { ...step, text: `${step.text}; it stays, because a service was removed to make way for it` };
   if (cancel && !cancel.stopsJobs && mayBeMigrating(view, service))
     return { ...step, text: `${step.text}; it runs to its end` };
+  // Between its crashes it still answers, and its callers have nothing else.
+  const caller = servicesOf(
+    view,
+    steps.filter(({ hasWritten, isJob, action }) => hasWritten && !isJob && action === 'update'),
+  ).find(({ spec }) => calls(spec, service.spec));
+  if (caller && !isServing && stableVersion(view, service))
+    return { ...step, text: `${step.text}; it keeps restarting, because ${caller.spec.Name} calls it now` };
   if (mayBeNeeded && isServing)
     return {
       ...step,
