@@ -41,12 +41,14 @@ export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string 
 
 /** `waiting` names the services that wait for the job. A deployment stops those, and any other may be needed by the job. */
 export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], waiting: string[]): string[] {
-  return all.flatMap(({ before: owner, after }) => {
-    // An owner that is pruned makes way for its successor before the job starts.
-    const volume = owner && after && exclusiveVolumeOf(owner, job);
+  return all.flatMap(({ before: owner, after: next }) => {
+    const volume = owner && exclusiveVolumeOf(owner, job);
     if (volume === undefined) return [];
     const { Name: name } = owner!;
-    return waiting.includes(name)
+    const hasWaitingSuccessor =
+      next === undefined &&
+      all.some(({ after }) => after && waiting.includes(after.Name) && writes(after, volume));
+    return waiting.includes(name) || hasWaitingSuccessor
       ? `stops ${name} while it runs, because both write to the exclusive volume ${volume}`
       : `writes to the exclusive volume ${volume} while ${name} does. To prevent that, let ${name} depend on this job`;
   });

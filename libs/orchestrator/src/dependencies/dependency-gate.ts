@@ -5,6 +5,7 @@ import {
   canScaleToZero,
   isJob,
   isWanted,
+  settingsOf,
   wantedReplicas,
   type Service,
   type StartCondition,
@@ -14,7 +15,8 @@ import { isScheduled } from '../cron/labels.js';
 import { isHalted } from '../job.js';
 import { isProven } from '../rollouts/record.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
-import { isAssigned, isLive } from '../task-predicates.js';
+import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
+import { isAssigned, isLive, isLost } from '../task-predicates.js';
 import { dependenciesOf, findDependency } from './label.js';
 
 /** A node that has just reconnected may have rebooted. It reports the tasks that did not survive within this time. */
@@ -78,6 +80,8 @@ export class DependencyGate {
     const { service, input } = this.#board;
     for (const { name, condition } of dependenciesOf(service.spec)) {
       const other = findDependency(input.view, service.spec, name);
+      if (other !== undefined && this.#writesExclusiveData(other))
+        return `${waitPrefix}${other.spec.Name} to complete: it is writing to an exclusive volume`;
       // A proven version has had the run that it needed. A later run, which may fail, must not keep it down. Nor must a
       // dependency that was renamed or pruned, or one that was stopped while it ran on.
       const mayNeverRun =
@@ -93,6 +97,19 @@ export class DependencyGate {
       if (why !== undefined) return `${waitPrefix}${other?.spec.Name ?? name} to ${verbs[condition]}: ${why}`;
     }
     return undefined;
+  }
+
+  /** True for a job that runs or is about to. A retry that only waits does not count, because there may be no end to those. */
+  #writesExclusiveData({ id, spec }: Readonly<Service>): boolean {
+    const { service, input } = this.#board;
+    if (!isJob(spec) || isJob(service.spec) || !settingsOf(service.spec).volumes.isExclusive) return false;
+    const own = fixedVolumesOf(service.spec.TaskTemplate);
+    return input.view
+      .tasksOfService(id)
+      .filter((task) => isAssigned(task) && isLive(task) && !isLost(input.view, task))
+      .filter(({ cause, desiredState }) => cause !== 'restart' || desiredState !== 'ready')
+      .flatMap((task) => dataMountsOf(input.view, task))
+      .some(({ localVolume = '', isWritable }) => isWritable && own.get(localVolume));
   }
 
   #whyUnmet(service: Readonly<Service>, condition: StartCondition): string | undefined {

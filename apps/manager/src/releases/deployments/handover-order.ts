@@ -79,13 +79,14 @@ export function withLateStops(
   const needs = new Map(
     pruned.map((step) => {
       const { spec } = view.serviceByName(step.name)!;
-      return [
-        step.name,
-        dependenciesOf(spec).map(({ name }) => ({
-          name: findDependency(view, spec, name)?.spec.Name ?? name,
-          isRequired: true,
-        })),
-      ];
+      const declared = dependenciesOf(spec).map(
+        ({ name }) => findDependency(view, spec, name)?.spec.Name ?? name,
+      );
+      const called = steps.flatMap(({ kind, name }) => {
+        const backEnd = kind === 'service' ? view.serviceByName(name) : undefined;
+        return backEnd && calls(spec, backEnd.spec) ? name : [];
+      });
+      return [step.name, [...declared, ...called].map((name) => ({ name, isRequired: true }))];
     }),
   );
   const needed = [...needs.values()].flat().map(({ name }) => name);
@@ -114,7 +115,7 @@ export function withLateStops(
 /** The steps that need the port or data of a service that is removed early. Empty in an undo, and if they are unknown. */
 export function successorsOf(
   view: ClusterView,
-  { kind, content }: Readonly<Deployment>,
+  { kind, content }: Pick<Deployment, 'kind' | 'content'>,
   removal: Step,
   steps: readonly Step[],
 ): Step[] {

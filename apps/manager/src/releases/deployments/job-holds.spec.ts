@@ -3,21 +3,38 @@ import { World } from '../../cluster/leader/testing/world.js';
 import { Stage } from './testing/stage.js';
 
 describe('a service whose hook writes to its exclusive volume', () => {
-  it('waits for the exit of a hook that a cancel has stopped', () => {
+  const owner = 'volume,exclusive,after=migrate,needs=migrate:completed';
+  let stage: Stage;
+
+  /** Returns the sets of services that ran together, in their order. */
+  function turnsIn(seconds: number): string[] {
+    const turns = new Set<string>();
+    for (let ms = 0; ms < seconds * 1_000; ms += 500) {
+      stage.run('run 0.5');
+      const { tasks, revisions } = stage.world.view;
+      const running = [...tasks.all()].filter(({ status }) => status.state === 'running');
+      turns.add(running.map(({ revisionId }) => revisions.get(revisionId)!.serviceName).join(' and '));
+    }
+    return [...turns].filter(Boolean);
+  }
+
+  beforeEach(() => {
     const timing = { prepareMs: () => 500, startMs: () => 500, stopMs: () => 8_000, lifeMs: () => 3_000 };
-    const stage = new Stage(new World(timing));
-    const running = (): string[] =>
-      [...stage.world.view.tasks.all()]
-        .filter(({ status }) => status.state === 'running')
-        .map(({ revisionId }) => stage.world.view.revisions.get(revisionId)!.serviceName);
-    stage.run('deploy web:1,volume,exclusive');
-    stage.run('run 10');
-    stage.run('deploy migrate:endless,job,volume web:2,volume,exclusive,after=migrate');
-    stage.run('run 15');
-    stage.run('cancel jobs');
-    stage.run('run 5');
-    expect(running()).to.deep.equal(['shop_migrate']);
-    stage.run('run 10');
-    expect(running()).to.deep.equal(['shop_web']);
+    stage = new Stage(new World(timing));
+    stage.run(`deploy migrate:done1,job,volume web:1,${owner}`);
+    stage.run('run 20');
+  });
+
+  for (const command of ['cancel jobs', 'update migrate:done-lives8s'])
+    it(`waits for the hook's exit after "${command}"`, () => {
+      stage.run(`deploy migrate:endless,job,volume web:2,${owner}`);
+      stage.run('run 15');
+      stage.run(command);
+      expect(turnsIn(60)).to.deep.equal(['shop_migrate', 'shop_web']);
+    });
+
+  it('stops for the hook of its successor', () => {
+    stage.run(`deploy migrate:done2,job,volume app:1,${owner} prune=service:web`);
+    expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_app']);
   });
 });

@@ -3,7 +3,7 @@ import { exclusiveVolumeOf } from '#libs/compose/changes';
 import { isTerminal, managersWithout, type ClusterView, type Service } from '#libs/model';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import type { Deployment, Step } from './deployment-table.js';
-import { reachedFrom } from './handover-order.js';
+import { reachedFrom, successorsOf } from './handover-order.js';
 import { needsAnotherTry } from './judge-service.js';
 
 type Plan = Pick<Deployment, 'kind' | 'content'>;
@@ -19,12 +19,16 @@ function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: 
   // An earlier leader would never end the hold.
   if (spec === undefined || !runs || managersWithout(view, 'job-holds').length > 0) return [];
   const own = steps.filter(({ stage }) => stage === 'services');
-  return own.flatMap((step): { step: Step; service: Readonly<Service> }[] => {
-    const service = view.serviceByName(step.name);
-    if (service === undefined || exclusiveVolumeOf(service.spec, spec) === undefined) return [];
-    const after = new Map(own.map(({ name, after: names = [] }) => [name, names]));
-    return reachedFrom(step.name, after).has(job.name) ? [{ step, service }] : [];
-  });
+  return [...own, ...steps.filter(({ stage }) => stage === 'make-way')].flatMap(
+    (step): { step: Step; service: Readonly<Service> }[] => {
+      const service = view.serviceByName(step.name);
+      if (service === undefined || exclusiveVolumeOf(service.spec, spec) === undefined) return [];
+      const after = new Map(own.map(({ name, after: names = [] }) => [name, names]));
+      // A service that is renamed waits for the job through its successor.
+      const waiters = step.stage === 'services' ? [step] : successorsOf(view, { kind, content }, step, steps);
+      return waiters.some(({ name }) => reachedFrom(name, after).has(job.name)) ? [{ step, service }] : [];
+    },
+  );
 }
 
 export function awaitsWriter(view: ClusterView, plan: Plan, job: Step, steps: readonly Step[]): boolean {

@@ -1,5 +1,6 @@
 import { isWanted } from '#libs/model';
 import { expect } from 'chai';
+import { World } from '../../cluster/leader/testing/world.js';
 import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 
@@ -38,6 +39,16 @@ describe('a release whose caller turns to another back end', () => {
     expect([missedBackEnds(), last().state]).to.deep.equal([[], 'succeeded']);
     run('undo');
     expect([missedBackEnds(), last().state]).to.deep.equal([[], 'succeeded']);
+  });
+
+  it('prunes a caller, and its back end only when the caller has exited', () => {
+    const timing = { prepareMs: () => 500, startMs: () => 500, stopMs: () => 8_000, lifeMs: () => 3_000 };
+    stage = new Stage(new World(timing));
+    run('deploy x:1 web:1,arg=http://x', 'run 30', 'deploy z:1 prune=service:x prune=service:web', 'run 10');
+    const left = () => Array.from(stage.world.view.services.all(), ({ spec }) => spec.Name).sort();
+    expect(left()).to.deep.equal(['shop_x', 'shop_z']);
+    run('run 20');
+    expect(left()).to.deep.equal(['shop_z']);
   });
 
   it('leaves the caller alone on every try if the new one crashes', () => {

@@ -152,12 +152,15 @@ function isStoppingUser(view: ClusterView, task: Readonly<Task>, needed: string)
   const specs = new Set<ServiceSpec>([
     { Name: revision.serviceName, Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate },
   ]);
-  for (const spec of specs)
+  const backEnd = view.serviceByName(needed)?.spec;
+  for (const spec of specs) {
+    if (backEnd && calls(spec, backEnd)) return true;
     for (const { name } of dependenciesOf(spec)) {
       const next = findDependency(view, spec, name)?.spec;
       if (next?.Name === needed) return true;
       if (next !== undefined) specs.add(next);
     }
+  }
   return false;
 }
 
