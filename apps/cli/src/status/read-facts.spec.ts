@@ -66,6 +66,15 @@ describe('facts of a cluster', () => {
     rmSync(folder, { recursive: true });
   });
 
+  it('are only those of the node on a manager that was removed', async () => {
+    const info = answers['/info'] as object;
+    const error = 'the cluster refuses this node (it is not part of this cluster)';
+    answers['/info'] = { ...info, Swarm: { ControlAvailable: true, Error: error } };
+    answers[clusterHealth] = healthOf(0);
+    const facts = await readFacts({ host: `unix://${socket}` }).finally(() => (answers['/info'] = info));
+    expect(facts).to.include({ kind: 'node', error });
+  });
+
   it('have the IDs of nodes that share a name, for the suggested commands', async () => {
     const nodes = answers['/nodes'];
     answers[clusterHealth] = healthOf(0);

@@ -42,7 +42,8 @@ export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Fa
     throw new UserError(`${endpoint.host} is another container engine, not Enxame. See: docker context ls`);
   if (product === undefined) return absent(socket, 'other-engine');
   const info = await read<Info>(endpoint, '/info');
-  if (info.Swarm.ControlAvailable) {
+  // A manager that was removed while it was off gets no answers from the others, and would report a lost quorum.
+  if (info.Swarm.ControlAvailable && !info.Swarm.Error.includes('the cluster refuses this node')) {
     const health = await tryRead<ClusterHealth>(
       endpoint,
       isCheck ? `${clusterHealth}?check=1` : clusterHealth,
