@@ -103,6 +103,15 @@ describe("the check of a deployment's back end", () => {
     expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
   });
 
+  it('asks a back end that is renamed together with its caller', async () => {
+    release('api:1 web:0,site,arg=http://api:8080');
+    stage.run('run 30');
+    stage.run('deploy next:2 www:0,site,arg=http://next:8080 prune=service:api prune=service:web');
+    const { view } = stage.world;
+    const [task] = view.tasksOfService(view.serviceByName('shop_next')!.id);
+    expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
+  });
+
   for (const [first, ending] of [
     ['crash', 'run 1'],
     ['2', 'cancel'],

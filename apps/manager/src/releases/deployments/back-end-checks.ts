@@ -123,14 +123,22 @@ function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly
   const { spec } = service;
   const { steps = [], content } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
   if (steps.length === 0 || stableVersion(view, service) !== undefined) return [];
-  const callers = content!.services.flatMap(({ spec: next }) =>
-    addressesOf(spec, next).length > 0 ? (view.serviceByName(next.Name)?.spec ?? []) : [],
+  const pruned = steps.flatMap(
+    ({ stage, kind, objectId = '' }) =>
+      (stage === 'prune' && kind === 'service' && view.services.get(objectId)) || [],
   );
-  return steps.flatMap(({ stage, kind, objectId = '' }) => {
-    const pruned = stage === 'prune' && kind === 'service' ? view.services.get(objectId) : undefined;
-    const isCalled = pruned && callers.some((caller) => addressesOf(pruned.spec, caller).length > 0);
-    return isCalled ? view.tasksOfService(pruned.id).filter(runs) : [];
-  });
+  // A caller that is new may be one that was renamed too.
+  const callers = content!.services
+    .filter(({ spec: next }) => addressesOf(spec, next).length > 0)
+    .flatMap(({ spec: next }) => {
+      const live = view.serviceByName(next.Name);
+      return live && stableVersion(view, live) ? [live] : pruned;
+    });
+  return pruned
+    .filter((old) =>
+      callers.some((caller) => caller !== old && addressesOf(old.spec, caller.spec).length > 0),
+    )
+    .flatMap((old) => view.tasksOfService(old.id).filter(runs));
 }
 
 function checkOf(
