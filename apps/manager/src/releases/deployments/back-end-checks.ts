@@ -14,6 +14,7 @@ import {
 } from '#libs/model';
 import { isRescue, rolloutRules, stableVersion } from '#libs/orchestrator';
 import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
+import { calls } from './moved-dependencies.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
@@ -129,15 +130,13 @@ function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly
   );
   // A caller that is new may be one that was renamed too.
   const callers = content!.services
-    .filter(({ spec: next }) => addressesOf(spec, next).length > 0)
+    .filter(({ spec: next }) => calls(next, spec))
     .flatMap(({ spec: next }) => {
       const live = view.serviceByName(next.Name);
       return live && stableVersion(view, live) ? [live] : pruned;
     });
   return pruned
-    .filter((old) =>
-      callers.some((caller) => caller !== old && addressesOf(old.spec, caller.spec).length > 0),
-    )
+    .filter((old) => callers.some((caller) => calls(caller.spec, old.spec)))
     .flatMap((old) => view.tasksOfService(old.id).filter(runs));
 }
 
