@@ -83,14 +83,12 @@ function earlierVersionOf(view: ClusterView, service: Readonly<Service>): Readon
 /** The tasks of the wanted version. After a rollback, those that ended before another version's turn say nothing about it. */
 export function presentTasksOf(view: ClusterView, { id, revisionId }: Readonly<Service>): Readonly<Task>[] {
   const tasks = view.tasksOfService(id);
-  const turnAtMs = tasks.reduce(
-    (latest, task) =>
-      task.revisionId !== revisionId && task.nodeId ? Math.max(latest, task.createdAtMs) : latest,
-    -Infinity,
-  );
-  return tasks.filter(
-    (task) => task.revisionId === revisionId && (isWanted(task) || task.createdAtMs >= turnAtMs),
-  );
+  const others = tasks.filter((task) => task.revisionId !== revisionId && task.nodeId !== undefined);
+  // As in `earlierVersionOf`, both orders must agree. Otherwise a wrong clock would hide a task that has changed the data.
+  const isPast = (task: Readonly<Task>): boolean =>
+    !isWanted(task) &&
+    others.some((other) => other.createdAtMs > task.createdAtMs && other.version > task.version);
+  return tasks.filter((task) => task.revisionId === revisionId && !isPast(task));
 }
 
 /** The earlier version, if it still runs beside a failed update, or no later task has started and could have changed the data. */

@@ -1,4 +1,5 @@
-import type { ServiceSpec } from '#libs/model';
+import { isWanted, type ServiceSpec } from '#libs/model';
+import { presentTasksOf } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { rootAccess } from '../../api/routing/access.js';
 import { planRestore, rollbackTarget } from '../../objects/services/service-changes.js';
@@ -39,6 +40,13 @@ describe('a rollback that brings a mount back, beside an automatic failover', ()
     cluster.kill(home);
     await cluster.runFor(90_000);
     expect(cluster.places).to.deep.equal([standby, standby]);
+  });
+
+  it('counts an ended task of the wanted version that only a wrong clock puts before the earlier version', () => {
+    const tasks = cluster.world.view.tasksOfService(web().id);
+    const ended = { ...tasks.find(isWanted)!, createdAtMs: -60_000, desiredState: 'shutdown' };
+    const view = { tasksOfService: () => [...tasks.filter((task) => !isWanted(task)), ended] };
+    expect(presentTasksOf(view as never, web())).to.deep.equal([ended]);
   });
 
   it('fails over without that volume if the home was already silent', async () => {
