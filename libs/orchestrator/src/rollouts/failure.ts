@@ -1,7 +1,7 @@
 /** Ends rollouts, and handles failed updates. */
 import { isWanted, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
-import { givesUpUndo } from './careful-undo.js';
+import { givesUpUndo } from './failed-undo.js';
 import { refutationOf } from './lookup.js';
 import { amended, holdsEarlierPorts, latestOf, leavesProven, rolloutRules, type Failure } from './record.js';
 import { isOnTrial, taskFailure } from './status.js';

@@ -11,7 +11,7 @@ import type { ServiceBoard, Slot } from '../service-board.js';
 import { isWriter } from '../task-data.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
 import { holdsExclusiveVolumes } from '../volumes/pins.js';
-import { roomAmongServing } from './careful-undo.js';
+import { roomAmongServing } from './first-tasks.js';
 import { isOfRollout } from './proof.js';
 import { latestOf } from './record.js';
 import { mayHaveSlept } from './sleeping.js';
