@@ -12,7 +12,7 @@ export { isWorker, takesRequests } from './takes-requests.js';
 export { isWriter } from './task-data.js';
 export { canonical, TemplateComparison, withDigest } from './template.js';
 export { beginTerm } from './term.js';
-export { dependenciesOf, dependencyRule, findDependency } from './dependencies/label.js';
+export { dependenciesOf, dependencyRule, findDependency, jobsBefore } from './dependencies/label.js';
 export * from './scaling/index.js';
 export * from './volumes/index.js';
 export {

@@ -20,7 +20,7 @@ import {
   type TaskId,
   type TaskSpec,
 } from '#libs/model';
-import { dependenciesOf } from './dependencies/label.js';
+import { dependenciesOf, jobsBefore } from './dependencies/label.js';
 import type { PlanningInput } from './planning.js';
 import { nodeAvailability } from './node-availability.js';
 import { isProven, latestOf, rolloutRules } from './rollouts/record.js';
@@ -94,7 +94,8 @@ export class ServiceBoard {
     const mode = service.spec.Mode;
     this.isGlobal = mode?.Global !== undefined || mode?.GlobalJob !== undefined;
     this.isJob = isJob(service.spec) || run !== undefined;
-    this.hasDependencies = dependenciesOf(service.spec).length > 0;
+    this.hasDependencies =
+      dependenciesOf(service.spec).length + jobsBefore(input.view, service.spec).length > 0;
     this.#templates = new TemplateComparison(input.view);
     for (const task of tasks) this.slotFor(task).tasks.push(task);
     for (const slot of this.slots.values()) slot.tasks.sort(byAge);

@@ -3,7 +3,7 @@
  * Our own additions (dependencies, aliases, pinned volumes) are service labels, so that switching between the two
  * commands replaces no task.
  */
-import { isJob, serviceLabels, serviceNameLengthMax, type ServiceSpec } from '#libs/model';
+import { hookNameOf, isJob, serviceLabels, serviceNameLengthMax, type ServiceSpec } from '#libs/model';
 import { ComposeError } from '../contract.js';
 import type { Project } from '../load/project.js';
 import type { ExistingData } from './bind-volumes.js';
@@ -13,7 +13,7 @@ import { aliasesOf, dependenciesOf, type Dependency } from './dependencies.js';
 import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from './deploy-section.js';
 import { endpointOf, networksOf } from './endpoints.js';
 import { compact, Field, unlessEmpty } from './field.js';
-import { hookKeyPrefix, withHooks } from './hooks.js';
+import { withHooks } from './hooks.js';
 import { imageNameOf, imageOf } from './image.js';
 import type { MountContext } from './mounts.js';
 import { ProjectBinds } from './project-binds.js';
@@ -74,7 +74,7 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
     payloads: [...resources.payloads.values()],
     externals: [...resources.externals.values()],
     inactive: project.inactive
-      .flatMap((key) => [key, hookKeyPrefix(key)])
+      .flatMap((key) => [key, hookNameOf(key)])
       .map((key) => resources.serviceName(key)),
     dataDirectories: binds.dataDirectories(),
     warnings: project.sources.warnings,

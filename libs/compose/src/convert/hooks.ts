@@ -1,13 +1,11 @@
 /** `pre_start` hooks, and Uncloud's `x-pre_deploy`: each becomes a job that must succeed before its service is deployed. */
-import type { ContainerSpec, ServiceSpec } from '#libs/model';
+import { hookNameOf, type ContainerSpec, type ServiceSpec } from '#libs/model';
 import { environmentOf } from './container.js';
 import { compact, type Field } from './field.js';
 import { imageOf } from './image.js';
 import type { Resources } from './resources.js';
 import { mountedDataOf, pinLabelOf } from './service-data.js';
 import { imageLabel, type StackService } from './stack.js';
-
-export const hookKeyPrefix = (key: string): string => `${key}-pre-start`;
 
 /** Returns the jobs in their order, followed by the service. */
 export function withHooks(owner: StackService, service: Field, resources: Resources): StackService[] {
@@ -16,7 +14,7 @@ export function withHooks(owner: StackService, service: Field, resources: Resour
   );
   let { after } = owner;
   const jobs = hooks.map((hook, index): StackService => {
-    const key = hookKeyPrefix(owner.key) + (index === 0 ? '' : `-${index + 1}`);
+    const key = hookNameOf(owner.key, index);
     const job = {
       key,
       at: hook.at,

@@ -1,10 +1,9 @@
 /** Compares a stack with the cluster. The same plan feeds `--dry-run`, the question to the user and the deployment. */
-import { bridgeNetwork, hostNetwork, isJob, plainVolumeLabel, serviceLabels } from '#libs/model';
+import { hookNameOf, bridgeNetwork, hostNetwork, isJob, plainVolumeLabel, serviceLabels } from '#libs/model';
 import { type ContainerSpec, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { ComposeError, type Warning } from '../contract.js';
 import { compact } from '../convert/field.js';
-import { hookKeyPrefix } from '../convert/hooks.js';
 import { imageLabel, stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
 import type { StackPayload } from '../convert/stack.js';
 import { publishedPortsOf } from './changes.js';
@@ -239,7 +238,7 @@ function isSameNetwork(spec: NetworkSpec, live: LiveNetwork): boolean {
 function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: ClusterState): Leftover[] {
   const wanted = new Set(stack.services.map(({ spec }) => spec.Name));
   const isInactive = ({ Spec: { Name: name } }: LiveService): boolean =>
-    stack.inactive.some((each) => name === each || name.startsWith(hookKeyPrefix(each)));
+    stack.inactive.some((each) => name === each || name.startsWith(hookNameOf(each)));
   const ports = new Set(stack.services.flatMap(({ spec }) => publishedPortsOf(spec)));
   const inUse = new Set(resourcesOf(stack));
   for (const { Spec } of cluster.services.filter(isInactive)) {

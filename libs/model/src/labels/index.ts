@@ -5,7 +5,7 @@ export { invalidLabel, type Label, type LabelGroup, type Labelled } from './labe
 export { bindingKey, formatBindings } from './ports.js';
 export type { ScaleRange } from './scale.js';
 export * from './settings.js';
-export type { Dependency, StartCondition } from './start-order.js';
+export { hookNameOf, type Dependency, type StartCondition } from './start-order.js';
 export * as labelValues from './values.js';
 
 /** Docker's label for the stack that a service, network, secret or config belongs to. */

@@ -46,3 +46,7 @@ function parseDependencies(text: string): readonly Dependency[] {
   }
   return dependencies;
 }
+
+/** The name of the job that runs a service's `pre_start` hook. No label names it, because a restart must not wait for it. */
+export const hookNameOf = (service: string, index = 0): string =>
+  `${service}-pre-start${index === 0 ? '' : `-${index + 1}`}`;

@@ -5,7 +5,6 @@ import {
   canScaleToZero,
   isJob,
   isWanted,
-  settingsOf,
   wantedReplicas,
   type Service,
   type StartCondition,
@@ -16,8 +15,8 @@ import { isHalted } from '../job.js';
 import { isProven } from '../rollouts/record.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
 import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
-import { isAssigned, isLive, isLost } from '../task-predicates.js';
-import { dependenciesOf, findDependency } from './label.js';
+import { hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
+import { dependenciesOf, findDependency, jobsBefore } from './label.js';
 
 /** A node that has just reconnected may have rebooted. It reports the tasks that did not survive within this time. */
 export const reconnectSettleMs = 5_000;
@@ -78,10 +77,11 @@ export class DependencyGate {
 
   #firstUnmet(isRestart: boolean): string | undefined {
     const { service, input } = this.#board;
+    const writer = jobsBefore(input.view, service.spec).find((job) => this.#writesExclusiveData(job));
+    if (writer !== undefined)
+      return `${waitPrefix}${writer.spec.Name} to complete: it is writing to an exclusive volume`;
     for (const { name, condition } of dependenciesOf(service.spec)) {
       const other = findDependency(input.view, service.spec, name);
-      if (other !== undefined && this.#writesExclusiveData(other))
-        return `${waitPrefix}${other.spec.Name} to complete: it is writing to an exclusive volume`;
       // A proven version has had the run that it needed. A later run, which may fail, must not keep it down. Nor must a
       // dependency that was renamed or pruned, or one that was stopped while it ran on.
       const mayNeverRun =
@@ -100,13 +100,13 @@ export class DependencyGate {
   }
 
   /** True for a job that runs or is about to. A retry that only waits does not count, because there may be no end to those. */
-  #writesExclusiveData({ id, spec }: Readonly<Service>): boolean {
+  #writesExclusiveData({ id }: Readonly<Service>): boolean {
     const { service, input } = this.#board;
-    if (!isJob(spec) || isJob(service.spec) || !settingsOf(service.spec).volumes.isExclusive) return false;
     const own = fixedVolumesOf(service.spec.TaskTemplate);
     return input.view
       .tasksOfService(id)
-      .filter((task) => isAssigned(task) && isLive(task) && !isLost(input.view, task))
+      .filter((task) => (isAssigned(task) ? !hasEnded(task) : isLive(task) && !isUnplaceable(task)))
+      .filter((task) => !isLost(input.view, task))
       .filter(({ cause, desiredState }) => cause !== 'restart' || desiredState !== 'ready')
       .flatMap((task) => dataMountsOf(input.view, task))
       .some(({ localVolume = '', isWritable }) => isWritable && own.get(localVolume));

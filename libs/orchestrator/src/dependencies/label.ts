@@ -1,5 +1,7 @@
 /** The label `enxame.depends-on`. Pure. */
 import {
+  hookNameOf,
+  isJob,
   serviceLabels,
   settingsOf,
   stackLabel,
@@ -27,6 +29,17 @@ export function findDependency(
   name: string,
 ): Readonly<Service> | undefined {
   return candidatesOf(spec, name).flatMap((each) => view.serviceByName(each) ?? [])[0];
+}
+
+/** For a service with exclusive volumes: the jobs that run before it, which are its hooks and some of its dependencies. */
+export function jobsBefore(view: ClusterView, spec: ServiceSpec): Readonly<Service>[] {
+  if (isJob(spec) || !settingsOf(spec).volumes.isExclusive) return [];
+  const found = dependenciesOf(spec).flatMap(({ name }) => findDependency(view, spec, name) ?? []);
+  for (let index = 0; ; index++) {
+    const hook = view.serviceByName(hookNameOf(spec.Name, index));
+    if (hook === undefined) return found.filter((each) => isJob(each.spec));
+    found.push(hook);
+  }
 }
 
 /** Returns the service names on a dependency cycle through `spec`, as the graph would be once `spec` is stored. */

@@ -54,19 +54,27 @@ export function* volumeRule({ view, spec, before }: RuleInput): Objections {
           ? `volume ${volume} is no longer pinned once its node has answered. If that node is unavailable later, tasks start elsewhere without the data`
           : `volume ${volume} is no longer pinned: if its node is unavailable, tasks start elsewhere without the data`;
     const wasWritable = stored && fixedVolumesOf(stored.TaskTemplate).get(volume);
-    const writer = others.find(
+    const writers = others.filter(
       (other) => !isJob(other) && !isStopped(other) && fixedVolumesOf(other.TaskTemplate).get(volume),
     );
     const beginsToWrite =
       isWritable && !isStopped(spec) && (!wasWritable || isStopped(stored!) || isHalted(before!));
-    if (beginsToWrite && writer !== undefined)
-      yield secondWriterWarning({ volume, first: writer.Name, second: spec.Name });
+    if (beginsToWrite && writers.length > 0) yield sharingWarning(volume, writers, spec);
     if (wasWritable === undefined && !isPerNode(spec)) yield* splitWarning({ view, spec }, volume);
     if (!isPerNode(spec) && needsSeveralNodes(spec))
       yield `volume ${volume} is pinned to one node, so the tasks of ${spec.Name} that need other nodes will wait. For a separate directory on each node, add the label ${perNode}`;
     if (isPerNode(spec) && pinner !== undefined && (!isPerNode(stored) || wasWritable === undefined))
       yield `service ${pinner.Name} pins volume ${volume} to one node. With ${perNode}, the tasks of ${spec.Name} on other nodes will not see its files`;
   }
+}
+
+/** A stack's services usually share a volume on purpose, so a deployment hides the usual warning, but not the other. */
+function sharingWarning(volume: string, writers: readonly ServiceSpec[], spec: ServiceSpec): string {
+  const owner = [...writers, spec].find((each) => settingsOf(each).volumes.isExclusive);
+  const first = (owner === spec ? writers[0]! : (owner ?? writers[0]!)).Name;
+  return owner === undefined || isJob(spec)
+    ? secondWriterWarning({ volume, first, second: spec.Name })
+    : `${first} and ${spec.Name} will write to volume ${volume} at the same time, although ${owner.Name} declares it exclusive. That corrupts a database: mount it read-only in one of them, make a migration a job, or remove a service that is being replaced first`;
 }
 
 /**

@@ -1,20 +1,76 @@
-import type { ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { Stage } from '../../releases/deployments/testing/stage.js';
-import { jobWriterWarnings } from './exclusive-volumes.js';
+import { abortTarget } from '../../releases/rollouts/rollout-commands.js';
+import { rootAccess } from '../../api/routing/index.js';
+import { jobWriterObjections } from './exclusive-volumes.js';
+import { planRestore, rollbackTarget } from './service-changes.js';
+
+function staged(...lines: string[]): Stage {
+  const stage = new Stage();
+  for (const line of lines) stage.run(line);
+  return stage;
+}
 
 describe('a job that is started by hand', () => {
-  for (const [owner, count] of [
-    ['web:1,volume,exclusive', 1],
-    ['web:1,volume,exclusive,replicas=0', 0],
-    ['web:1,volume', 0],
+  const waits = 'after=migrate,needs=migrate:completed';
+  for (const [owner, expected] of [
+    [`web:1,volume,exclusive,${waits}`, ['refusal']],
+    ['web:1,volume,exclusive', ['warning']],
+    [`web:1,volume,exclusive,replicas=0,${waits}`, []],
+    [`web:1,volume,${waits}`, []],
   ] as const)
-    it(`gets ${count} warnings beside ${owner}`, () => {
-      const stage = new Stage();
-      stage.run(`deploy ${owner}`);
-      stage.run('run 10');
-      const { view } = stage.world;
-      const job = { ...view.serviceByName('shop_web')!.spec, Name: 'job', Mode: { ReplicatedJob: {} } };
-      expect(jobWriterWarnings(view, job as ServiceSpec)).to.have.length(count);
+    it(`gets ${expected[0] ?? 'no objection'} beside ${owner}`, () => {
+      const { view } = staged(`deploy migrate:done1,job,volume ${owner}`, 'run 20').world;
+      const objections = jobWriterObjections(view, view.serviceByName('shop_migrate')!.spec);
+      expect(
+        Array.from(objections, (each) => (typeof each === 'string' ? 'warning' : 'refusal')),
+      ).to.deep.equal(expected);
+    });
+
+  it('gets no objection while a deployment has stopped the owner', () => {
+    const web = `volume,exclusive,${waits}`;
+    const { view } = staged(
+      `deploy migrate:done1,job,volume web:1,${web}`,
+      'run 20',
+      `deploy migrate:endless,job,volume web:2,${web}`,
+      'run 10',
+    ).world;
+    expect([...jobWriterObjections(view, view.serviceByName('shop_migrate')!.spec)]).to.deep.equal([]);
+  });
+});
+
+describe('going back from a migration that runs', () => {
+  const running = () =>
+    staged('deploy migrate:done1,job', 'run 20', 'deploy migrate:endless,job', 'run 5').world;
+
+  it('is refused for an abort, which names the command that stops it', () => {
+    const { view } = running();
+    expect(() => abortTarget(view, view.serviceByName('shop_migrate')!)).to.throw(
+      'enxame stack cancel shop --stop-jobs',
+    );
+  });
+
+  it('gets a warning for a rollback, which runs the earlier one as in Swarm', () => {
+    const { view, nowMs, newId } = running();
+    const job = view.serviceByName('shop_migrate')!;
+    const { warnings } = planRestore(
+      { view, nowMs, newId, access: rootAccess() },
+      job,
+      rollbackTarget(view, job),
+    );
+    expect(warnings.join()).to.contain('runs the earlier command');
+  });
+});
+
+describe('a second writer in a deployment', () => {
+  for (const [services, isWarned] of [
+    ['web:1,volume,exclusive worker:1,volume', true],
+    ['web:1,volume worker:1,volume,exclusive', true],
+    ['web:1,volume,exclusive once:done1,volume,no-restart', true],
+    ['web:1,volume worker:1,volume', false],
+  ] as const)
+    it(`is ${isWarned ? '' : 'not '}called a conflict in ${services}`, () => {
+      const stage = staged(`deploy ${services}`, 'run 20');
+      expect(stage.run('warnings').includes('declares it exclusive')).to.equal(isWarned);
     });
 });

@@ -13,8 +13,9 @@ import {
   type RuleInput,
   type Service,
   type ServiceSpec,
+  type Task,
 } from '#libs/model';
-import { isHalted, isScheduled } from '#libs/orchestrator';
+import { isHalted, isScheduled, jobsBefore } from '#libs/orchestrator';
 
 /** Host paths and remote volumes count as volumes here. A job works beside its database on purpose. */
 export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
@@ -110,13 +111,23 @@ export function* repairRule({ view, spec, before }: RuleInput): Objections {
   }
 }
 
-/** For a job that is started by hand. A deployment stops the volume's owner while its own jobs run. */
-export function jobWriterWarnings(view: ClusterView, job: ServiceSpec): string[] {
-  if (!isJob(job)) return [];
-  return [...view.services.all()].flatMap((owner) => {
-    const volume = exclusiveVolumeOf(owner.spec, job);
-    return volume === undefined || replicasMaxOf(owner.spec) === 0 || isHalted(owner)
-      ? []
-      : `this job writes to the exclusive volume ${volume} while ${owner.spec.Name} does. To prevent that, scale ${owner.spec.Name} to 0 first`;
-  });
+/**
+ * For a job that is started by hand. A deployment stops the volume's owner while a job runs that the owner waits for, so
+ * that job is refused. Any other may need the owner.
+ */
+export function* jobWriterObjections(view: ClusterView, job: ServiceSpec): Objections {
+  if (!isJob(job)) return;
+  for (const { id, spec: owner } of view.services.all()) {
+    const volume = exclusiveVolumeOf(owner, job);
+    const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.desiredState !== 'ready';
+    if (volume === undefined || !view.tasksOfService(id).some(runs)) continue;
+    const advice = `scale ${owner.Name} to 0 first`;
+    const isAwaited = jobsBefore(view, owner).some(({ spec }) => spec.Name === job.Name);
+    yield isAwaited && !isScheduled(view, { spec: job })
+      ? new EnxameError(
+          'failed-precondition',
+          `job ${job.Name} would write to the exclusive volume ${volume} while ${owner.Name} does. Change it with "enxame deploy", or ${advice}`,
+        )
+      : `this job writes to the exclusive volume ${volume} while ${owner.Name} does. To prevent that, ${advice}`;
+  }
 }

@@ -22,6 +22,7 @@ import {
 import {
   archiveAll,
   isHalted,
+  isScheduled,
   keptDigestWarnings,
   restoredCount,
   restoredSpec,
@@ -218,13 +219,15 @@ function writeSpec(
       new EnxameError('failed-precondition', `cannot go back to that version of ${sent.Name}: ${taken}`),
     );
   const restarts = !isSameTemplate(service.spec.TaskTemplate, sent.TaskTemplate);
+  const runsJobAgain = rollback?.isAutomatic === false && isJob(sent) && !isScheduled(view, { spec: sent });
   // `sent` may name the previous image by its digest.
   if (
     rollback &&
     !intent.isWithStack &&
-    restarts &&
-    sent.Mode?.Replicated?.Replicas !== 0 &&
-    [sent, service.previousSpec].some((each) => hasCompletedBefore(view, each))
+    (runsJobAgain ||
+      (restarts &&
+        sent.Mode?.Replicated?.Replicas !== 0 &&
+        [sent, service.previousSpec].some((each) => hasCompletedBefore(view, each))))
   ) {
     const text = `going back runs the earlier command of service ${sent.Name} again, which may change the data`;
     if (rollback.isAutomatic) admission.refusals.push(new EnxameError('failed-precondition', text));

@@ -26,7 +26,7 @@ import { restoredDataWarnings } from '../../releases/deployments/restored-data.j
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import type { UpdatePlanDto } from './admission/update-plan.dto.js';
 import { describeUpdate } from './admission/update-plan.js';
-import { jobWriterWarnings } from './exclusive-volumes.js';
+import { jobWriterObjections } from './exclusive-volumes.js';
 import {
   planCreate,
   planRemoval,
@@ -96,7 +96,8 @@ export class ServiceWriter {
     const context = this.#context(access);
     const service = findInScope(context, reference);
     const spec = { ...sent, Name: sent.Name ?? service.spec.Name };
-    return describeUpdate(context, service, planUpdate(context, service, spec, { version: service.version }));
+    const write = planUpdate(context, service, spec, { version: service.version });
+    return describeUpdate(context, service, besideOwners(context.view, write));
   }
 
   /** Says what `restore` would do. */
@@ -110,7 +111,7 @@ export class ServiceWriter {
     return describeUpdate(
       context,
       service,
-      planRestoreByHand(context, service, choose(context.view, service)),
+      besideOwners(context.view, planRestoreByHand(context, service, choose(context.view, service))),
     );
   }
 
@@ -124,17 +125,14 @@ export class ServiceWriter {
   async #write(access: Access, plan: (context: WriteContext) => ServiceWrite): Promise<Written> {
     let write!: ServiceWrite;
     await proposeInSequence(this.store, () => {
-      write = plan(this.#context(access));
+      const context = this.#context(access);
+      write = besideOwners(context.view, plan(context));
       if (write.refusals.length > 0) throw write.refusals[0];
       return write.changes;
     });
     const view = this.store.view();
     // Which service wins a route is known only once the spec is stored.
-    const warnings = [
-      ...write.warnings,
-      ...routeWarnings(write.spec, view),
-      ...jobWriterWarnings(view, write.spec),
-    ];
+    const warnings = [...write.warnings, ...routeWarnings(write.spec, view)];
     return { warnings, rolloutId: write.rolloutId! };
   }
 
@@ -161,4 +159,13 @@ function findInScope({ view, access }: WriteContext, reference: string): Readonl
 function planRestoreByHand(context: WriteContext, service: Readonly<Service>, to: Restoration): ServiceWrite {
   const write = planRestore(context, service, to);
   return { ...write, warnings: [...write.warnings, ...restoredDataWarnings(context.view, service)] };
+}
+
+/** Not an admission rule, because a deployment writes the same job and stops the owner. */
+function besideOwners(view: ClusterView, write: ServiceWrite): ServiceWrite {
+  if (write.refusals.length > 0) return write;
+  const objections = [...jobWriterObjections(view, write.spec)];
+  const refusals = objections.filter((each) => typeof each !== 'string');
+  const warnings = [...write.warnings, ...objections.filter((each) => typeof each === 'string')];
+  return { ...write, refusals, warnings, ...(refusals.length > 0 && { changes: [] }) };
 }

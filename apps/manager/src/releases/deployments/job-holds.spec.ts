@@ -33,6 +33,16 @@ describe('a service whose hook writes to its exclusive volume', () => {
       expect(turnsIn(60)).to.deep.equal(['shop_migrate', 'shop_web']);
     });
 
+  it('waits for a hook that was changed by hand, although no label names it', () => {
+    const web = 'volume,exclusive,after=app-pre-start';
+    stage.run(`deploy app-pre-start:done1,job,volume app:1,${web} prune=service:web prune=service:migrate`);
+    stage.run('run 60');
+    stage.run(`deploy app-pre-start:endless,job,volume app:2,${web}`);
+    stage.run('run 15');
+    stage.run('update app-pre-start:done-lives8s');
+    expect(turnsIn(60)).to.deep.equal(['shop_app-pre-start', 'shop_app']);
+  });
+
   it('stops for the hook of its successor', () => {
     stage.run(`deploy migrate:done2,job,volume app:1,${owner} prune=service:web`);
     expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_app']);

@@ -4,6 +4,7 @@ import {
   bridgeNetwork,
   EnxameError,
   hostNetwork,
+  isJob,
   stackLabel,
   type Change,
   type ClusterView,
@@ -12,6 +13,7 @@ import {
 } from '#libs/model';
 import {
   isOnTrial,
+  isScheduled,
   lastGoodEntry,
   latestRollout,
   specHistory,
@@ -22,7 +24,7 @@ import {
   type HistoryEntry,
 } from '#libs/orchestrator';
 import { rollbackTarget, type Restoration } from '../../objects/services/service-changes.js';
-import { historyOf } from '../deployments/deployment-table.js';
+import { historyOf, isOpen } from '../deployments/deployment-table.js';
 
 /**
  * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop
@@ -52,6 +54,15 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
   if (kind === 'rollback' || !(isUnproven || stage === 'replacing' || stage === 'paused')) {
     throw refusal(
       `service ${spec.Name} has no update to abort. To go back to an earlier revision, run "enxame rollout undo ${spec.Name}"`,
+    );
+  }
+  if (isJob(spec) && !isScheduled(view, service)) {
+    const stack = spec.Labels?.[stackLabel] ?? '';
+    const command = historyOf(view, stack).some(isOpen)
+      ? `enxame stack cancel ${stack} --stop-jobs`
+      : `docker service rm ${spec.Name}`;
+    throw refusal(
+      `service ${spec.Name} is a job, so going back would run its earlier command again. To stop it, run "${command}"`,
     );
   }
   const earlier = previousRevisionId === revisionId ? undefined : previousSpec;
