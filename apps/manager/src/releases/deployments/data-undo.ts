@@ -16,7 +16,14 @@ import type { WriteContext } from '../../objects/services/service-changes.js';
 import { changesIn, snapshotsWithout, takenBack, writtenBy } from './data-history.js';
 import { historyOf, type DataStep, type DataVolume, type Deployment, type Step } from './deployment-table.js';
 import { isRunningJob, isUp } from './judge-service.js';
-import { beforeFailures, refusal, requireVolumes, snapshotFor, usableNode } from './snapshot-rules.js';
+import {
+  beforeCompletedJob,
+  beforeFailures,
+  refusal,
+  requireVolumes,
+  snapshotFor,
+  usableNode,
+} from './snapshot-rules.js';
 import { differencesOf, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
 
 export interface DataUndo {
@@ -117,12 +124,23 @@ export function planDataUndo(
       `The data returns to ${time} UTC, just before deployment ${takenBy}. That sets aside ${span} of writes.`,
       ...(doubt ? [`${doubt}, so the data may not fit deployment ${target.number}.`] : []),
       ...lasting,
+      ...laterSnapshotNotes(view, snapshot),
       ...(left.size > 0
         ? [`The snapshot leaves out ${[...left].join(', ')}, where the data stays as it is.`]
         : []),
       ...notes,
     ],
   };
+}
+
+/** After several tries, an undo restores the snapshot from before the first. A later one may have more of the writes. */
+function laterSnapshotNotes(view: ClusterView, snapshot: Readonly<StackSnapshot>): string[] {
+  const { stack, sequence, dataOf } = snapshot;
+  const later = beforeCompletedJob(historyOf(view, stack), keptSnapshots(view, stack));
+  if (later === undefined || later.sequence <= sequence || later.dataOf !== dataOf) return [];
+  return [
+    `A later snapshot has the writes until deployment ${later.takenBy}, whose job then completed, and whatever the failed tries before it did. To use that instead, export and import ${later.copies.map(({ name }) => name).join(', ')} before you deploy again.`,
+  ];
 }
 
 /** Describes the first job of a failed or undone deployment whose work is in the snapshot. */

@@ -234,6 +234,23 @@ function beforeFirstChanges<T extends Snapshot>(
 }
 
 /**
+ * Returns the snapshot from before the first job that completed in a deployment that failed or was taken back. An earlier
+ * try may have failed long before, so its snapshot lacks the writes in between.
+ */
+export function beforeCompletedJob<T extends Snapshot>(
+  history: History,
+  snapshots: readonly T[],
+): T | undefined {
+  const hasCompleted = ({ steps }: Readonly<Deployment>): boolean =>
+    steps.some(({ isJob, hasWritten, state }) => isJob && hasWritten && state === 'done');
+  const numbers = takenBack(history, snapshots).map(({ number }) => number);
+  return snapshots.find(({ takenBy = 0 }) => {
+    const row = history.find(({ number }) => number === takenBy);
+    return numbers.includes(takenBy) && row !== undefined && hasCompleted(row);
+  });
+}
+
+/**
  * Discards the snapshots that a new one makes surplus. Those that an undo needs are kept, so that repeating a failed
  * deployment never pushes out the data from before its migration.
  */
@@ -244,7 +261,7 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   const unspoiled = [history, history.filter(({ number }) => number <= (target ?? 0))]
     .flatMap((rows) => beforeFailures(rows, older))
     .map(({ snapshot }) => snapshot)
-    .concat(lastUnspoiled(history, older) ?? []);
+    .concat(lastUnspoiled(history, older) ?? [], beforeCompletedJob(history, older) ?? []);
   const hasSucceeded = history.some(({ state }) => state === 'succeeded');
   const wanted = older.filter(
     (row) => row === needed || unspoiled.includes(row) || (row.precedesFailure && !hasSucceeded),
