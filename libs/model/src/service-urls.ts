@@ -12,7 +12,20 @@ export interface NamedUrl {
 /** Looks in the environment and the command, where a service is usually told the addresses of others. */
 export function urlsOf({ TaskTemplate }: ServiceSpec): NamedUrl[] {
   const { Env = [], Command = [], Args = [] } = TaskTemplate.ContainerSpec ?? {};
-  const text = [...Env, ...Command, ...Args].join(' ').toLowerCase();
+  return urlsIn([...Env, ...Command, ...Args].join(' ').toLowerCase());
+}
+
+/** Also finds `HOST:PORT` without a scheme, as proxies write their upstreams. Skips lines that are comments. */
+export function addressesInFile(content: string): NamedUrl[] {
+  const text = content.replace(/^[ \t]*(#|\/\/).*/gm, '').toLowerCase();
+  const bare = Array.from(
+    text.matchAll(/(?:^|[\s"'=,[])([\w.-]+):(80|\d{3,5})(?![\w.-])/g),
+    ([, name = '', port = '']) => ({ isHttp: false, host: serviceIn(name), port }),
+  );
+  return [...urlsIn(text), ...bare];
+}
+
+function urlsIn(text: string): NamedUrl[] {
   return Array.from(
     text.matchAll(/(\bhttp)?:\/\/(?:[^\s/@]*@)?([\w.-]+)(?::(\d+))?/g),
     ([, http, name = '', port = http ? '80' : '']) =>

@@ -209,7 +209,7 @@ export function planDeployment(
         ? failureBeforeWaiting()
         : unanswered;
   if (unreached !== undefined) {
-    watches.set(routesKey, earlier.get(routesKey) ?? input.nowMs);
+    watches.set(routesKey, (unreached.isBeforeWait ? undefined : earlier.get(routesKey)) ?? input.nowMs);
     const isOverdue = input.nowMs - watches.get(routesKey)! >= unreached.waitMs;
     outcome = isOverdue ? { state: 'failed', reason: unreached.reason, steps: steps.map(closed) } : {};
   }

@@ -3,6 +3,7 @@ import { hasSiteThatLacks } from '#libs/compose/changes';
 import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#libs/model';
 import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { isStillFailing } from './failing-sites.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
@@ -249,7 +250,13 @@ export function uncountedRequests(
     !steps.some(({ stage, state }) => stage === 'prune' && state === 'queued') &&
     servicesOf(view, [step]).some((each) => wantedReplicas(each) === 0);
   const mayHaveBroken =
-    !isUndo && steps.some((step) => (step.hasWritten && (step.isJob || isStopped(step))) || hasPruned(step));
+    !isUndo &&
+    (steps.some((step) => (step.hasWritten && (step.isJob || isStopped(step))) || hasPruned(step)) ||
+      hasDrainedSince(view, steps, sinceMs - lateMs));
+  const isVisited = (service: Readonly<Service>): boolean =>
+    isSite(service) && countAfter(service, nowMs - waitsMs.usual) > 0;
+  if (!isUndo && hasDrainingBackEnd(view, steps, nowMs) && servicesOf(view, steps).some(isVisited))
+    return { reason: 'old tasks still answer', waitMs: Infinity, isBeforeWait: true };
   const awaitsAnswer = (service: Readonly<Service>): boolean => {
     const { waiting, recent } = requests.of(view, service, nowMs);
     return (

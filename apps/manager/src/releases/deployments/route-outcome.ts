@@ -18,6 +18,8 @@ export interface RouteFailure {
   isDoubt?: boolean;
   /** Why an automatic undo would make it worse. */
   whyNoUndo?: string;
+  /** No request counts yet, so the time to wait for them has not begun. */
+  isBeforeWait?: boolean;
 }
 
 /**
