@@ -149,6 +149,7 @@ export class PortAdviser {
  */
 function withCalledPorts(ports: AwaitedPorts, called: number[], limitMs: number): AwaitedPorts {
   const known = [...ports.entryPorts, ...ports.otherPorts];
+  if (called.includes(anyPort)) return known.length === 0 ? { ...ports, entryPorts: called } : ports;
   if (called.length === 0 || called.some((port) => known.includes(port))) return ports;
   return {
     ...ports,

@@ -1,4 +1,4 @@
-import { isWanted } from '#libs/model';
+import { anyPort, isWanted } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { itemsOfTask } from '../../cluster/sessions/assignment-items.js';
@@ -48,6 +48,7 @@ describe("the check of a deployment's back end", () => {
     [usual, both],
     [`${api} web:0,arg=HTTP://me:pass@shop_api/`, ['ready:80:shop_api', 'works:80:shop_api']],
     [`${api} web:0,arg=redis://api:6379,arg=https://api,arg=http://api.example.com`, []],
+    [`${api} web:0,site,proxies=api`, both],
     [`${api},arg=http://api:8080`, []],
     [`${api},site web:0,arg=http://api:8080`, []],
     [`${usual} migrate:doneV,job,after=api`, ['ready:8080:api']],
@@ -94,6 +95,26 @@ describe("the check of a deployment's back end", () => {
     });
   });
 
+  it('has a back end that only a config names wait for any port, without failing', async () => {
+    release('apiV:1 web:0,site,proxies=apiV');
+    const { view } = stage.world;
+    const [task] = view.tasksOfService(view.serviceByName('shop_api2')!.id);
+    const adviser = new PortAdviser({
+      view: () => view,
+      listenersOf: async () => [],
+      oldVersionOf: () => undefined,
+      calledPortsOf: (each) => calledPortsOf(view, each),
+    });
+    expect(await adviser.answer(task!.nodeId!, { taskId: task!.id, exposedPort: 0 })).to.deep.include({
+      entryPorts: [anyPort],
+      failsAfterMs: 0,
+    });
+    const web = historyOf(view, 'shop')
+      .at(-1)!
+      .steps.find(({ name }) => name === 'shop_web')!;
+    expect(web.text).to.equal('waiting for shop_api2');
+  });
+
   it('asks a renamed back end what the pruned one answers', async () => {
     release('api:1 web:0,site,arg=http://api:8080');
     stage.run('run 30');
@@ -106,7 +127,9 @@ describe("the check of a deployment's back end", () => {
   it('asks a back end that is renamed together with its caller', async () => {
     release('api:1 web:0,site,arg=http://api:8080');
     stage.run('run 30');
-    stage.run('deploy next:2 www:0,site,arg=http://next:8080 prune=service:api prune=service:web');
+    stage.run('deploy next:slow www:0,site,arg=http://next:8080 prune=service:api prune=service:web');
+    // The back end's node asks again and again, also after the caller has proven itself.
+    stage.run('run 10');
     const { view } = stage.world;
     const [task] = view.tasksOfService(view.serviceByName('shop_next')!.id);
     expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);

@@ -5,16 +5,19 @@
  */
 import { addressesOf } from '#libs/compose/changes';
 import {
+  anyPort,
+  isJob,
   isWanted,
   stackLabel,
   type ClusterView,
+  type NamedUrl,
   type NodeHealth,
   type Service,
   type Task,
 } from '#libs/model';
 import { isRescue, rolloutRules, stableVersion } from '#libs/orchestrator';
 import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
-import { calls } from './moved-dependencies.js';
+import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
@@ -128,15 +131,15 @@ function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly
     ({ stage, kind, objectId = '' }) =>
       (stage === 'prune' && kind === 'service' && view.services.get(objectId)) || [],
   );
-  // A caller that is new may be one that was renamed too.
+  // A caller that already has the new address may be one that was renamed too.
   const callers = content!.services
-    .filter(({ spec: next }) => calls(next, spec))
+    .filter(({ spec: next }) => calls(view, next, spec))
     .flatMap(({ spec: next }) => {
       const live = view.serviceByName(next.Name);
-      return live && stableVersion(view, live) ? [live] : pruned;
+      return live && !calls(view, live.spec, spec) ? [live] : pruned;
     });
   return pruned
-    .filter((old) => callers.some((caller) => calls(caller.spec, old.spec)))
+    .filter((old) => callers.some((caller) => calls(view, caller.spec, old.spec)))
     .flatMap((old) => view.tasksOfService(old.id).filter(runs));
 }
 
@@ -150,7 +153,8 @@ function checkOf(
   if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
   if (test !== 'NONE' || isRouted(view, service) || isRolloutUrgent(view, service)) return undefined;
-  const ports = [...httpPortsOf(service, deployment)].slice(0, portsMax);
+  const { named, configured } = addressesIn(view, service, deployment);
+  const ports = [...httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured)].slice(0, portsMax);
   const running = [...view.tasksOfService(id).filter(runs), ...renamed];
   const sample = (isCurrent: boolean) =>
     running.filter((task) => (task.revisionId === revisionId) === isCurrent).slice(0, peersMax);
@@ -160,22 +164,34 @@ function checkOf(
     !isRescue(service) &&
     rolloutRules(service).failureAction !== 'continue' &&
     // The new version may need a migration that follows it.
-    !deployment.steps.some(({ isJob, action, state }) => isJob && action !== 'keep' && state !== 'done');
+    !deployment.steps.some((step) => step.isJob && step.action !== 'keep' && step.state !== 'done');
   return ports.length === 0 ? undefined : { ports, current, older, mayFail };
 }
 
-/** The ports on which a back end's task will be called once its deployment has ended. Empty for any other task. */
+/** The ports on which a back end's task will be called once its deployment has ended, or `anyPort` if only a config names it. Empty for any other task. */
 export function calledPortsOf(view: ClusterView, { serviceId, rolloutId }: Readonly<Task>): number[] {
   const service = view.services.get(serviceId);
   const deployment = service && deployments.find(view, 'open', service.spec.Labels?.[stackLabel] ?? '');
   if (rolloutId === undefined || !deployment?.steps.some((step) => step.rolloutId === rolloutId)) return [];
-  return isRouted(view, service!) ? [] : [...httpPortsOf(service!, deployment).keys()];
+  if (isRouted(view, service!)) return [];
+  const { named, configured } = addressesIn(view, service!, deployment);
+  const ports = [...httpPortsOf(named).keys()];
+  return ports.length === 0 && configured.length > 0 && !isJob(service!.spec) ? [anyPort] : ports;
 }
 
-/** The ports that the stack's other services name in `http://` URLs, with the host. Any other may not speak HTTP. */
-function httpPortsOf({ spec }: Readonly<Service>, { content }: Readonly<Deployment>): Map<number, string> {
-  const urls = content.services.flatMap(({ spec: caller }) =>
-    caller.Name === spec.Name ? [] : addressesOf(spec, caller),
-  );
-  return new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));
+/** The addresses of a service that the stack's other services have in their specs, and in their configs. */
+function addressesIn(
+  view: ClusterView,
+  { spec }: Readonly<Service>,
+  { content }: Readonly<Deployment>,
+): Record<'named' | 'configured', NamedUrl[]> {
+  const callers = content.services.flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec));
+  return {
+    named: callers.flatMap((caller) => addressesOf(spec, caller)),
+    configured: callers.flatMap((caller) => configuredAddresses(view, spec, caller)),
+  };
 }
+
+/** The ports of the `http://` URLs, with the host. Any other may not speak HTTP. */
+const httpPortsOf = (urls: readonly NamedUrl[]): Map<number, string> =>
+  new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));

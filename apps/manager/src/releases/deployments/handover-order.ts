@@ -11,7 +11,7 @@ import {
 } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { handsOverSite, specChangeOf } from './site-handover.js';
-import { calls } from './moved-dependencies.js';
+import { calls } from './service-calls.js';
 
 /** Adds only waits that form no cycle, so an earlier rule wins over a later one. */
 export function withHandoverOrder(
@@ -53,7 +53,7 @@ export function withHandoverOrder(
     if (changes.some((taker) => takesOver(taker, { before: stopped.before }))) continue;
     const needsIt = (spec: ServiceSpec | undefined): boolean | undefined =>
       spec &&
-      (calls(spec, stopped.before!) ||
+      (calls(view, spec, stopped.before!) ||
         dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.spec === stopped.before));
     // A dependent that is pruned or stopped too may serve until all services are up.
     const isNeededToTheEnd = [...view.services.all()].some(
@@ -84,7 +84,7 @@ export function withLateStops(
       );
       const called = steps.flatMap(({ kind, name }) => {
         const backEnd = kind === 'service' ? view.serviceByName(name) : undefined;
-        return backEnd && calls(spec, backEnd.spec) ? name : [];
+        return backEnd && calls(view, spec, backEnd.spec) ? name : [];
       });
       return [step.name, [...declared, ...called].map((name) => ({ name, isRequired: true }))];
     }),

@@ -12,7 +12,7 @@ import type { BackEndChecks } from './back-end-checks.js';
 import { historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
 import { keepsCrashing } from './live-site.js';
-import { calls } from './moved-dependencies.js';
+import { calls } from './service-calls.js';
 import { failingShare, mayStartSlowly, type RequestInput, type Requests } from './request-outcome.js';
 import {
   countMin,
@@ -187,8 +187,8 @@ function crashingBackEndOf(
     .flatMap((step) =>
       servicesOf(view, step.state === 'done' ? [step] : []).filter(
         (each) =>
-          calls(spec, each.spec) &&
-          !calls(previousSpec, each.spec) &&
+          calls(view, spec, each.spec) &&
+          !calls(view, previousSpec, each.spec) &&
           keepsCrashing(view, each, step.doneAtIndex ?? Infinity, nowMs),
       ),
     )

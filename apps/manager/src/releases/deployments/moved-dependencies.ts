@@ -1,8 +1,9 @@
 /** Finds the dependencies that a service's other version looks for somewhere else, so that neither can change alone. Pure. */
-import { addressesOf, hasOtherAddress, replicasMaxOf } from '#libs/compose/changes';
-import { hostNamesOf, isJob, stackLabel, urlsOf, type ClusterView, type ServiceSpec } from '#libs/model';
+import { hasOtherAddress, replicasMaxOf } from '#libs/compose/changes';
+import { hostNamesOf, isJob, urlsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import { isHalted } from '#libs/orchestrator';
 import type { DeployedService } from './deployment-table.js';
+import { calls, configuredHosts } from './service-calls.js';
 
 type Versions = Record<'before' | 'after', ServiceSpec | undefined>;
 
@@ -19,20 +20,13 @@ export function hasMoved(dependency: Versions, caller: Versions): boolean {
   return isOnOtherNetwork || hasOtherAddress(dependency, caller);
 }
 
-/** True if a URL of `caller` names the back end, which is in the same stack. */
-export const calls = (caller: ServiceSpec | undefined, backEnd: ServiceSpec): boolean =>
-  caller !== undefined &&
-  caller.Name !== backEnd.Name &&
-  caller.Labels?.[stackLabel] === backEnd.Labels?.[stackLabel] &&
-  addressesOf(backEnd, caller).length > 0;
-
 /** True if the caller runs, and its next version would call a back end that is new to it or does not run yet, as after a rename. */
 function isAdded(view: ClusterView, backEnd: ServiceSpec, caller: ServiceSpec): boolean {
   const runs = ({ Name }: ServiceSpec): boolean => {
     const live = view.serviceByName(Name);
     return live !== undefined && !isHalted(live) && replicasMaxOf(live.spec) !== 0;
   };
-  const isNew = !runs(backEnd) || !calls(view.serviceByName(caller.Name)?.spec, backEnd);
+  const isNew = !runs(backEnd) || !calls(view, view.serviceByName(caller.Name)?.spec, backEnd);
   return runs(caller) && isNew && replicasMaxOf(backEnd) !== 0 && !isJob(backEnd);
 }
 
@@ -51,7 +45,11 @@ export function withMovedBackEnds(view: ClusterView, sent: readonly DeployedServ
   for (const { spec } of sent)
     for (const host of hostNamesOf(spec)) byHost.set(host, [...(byHost.get(host) ?? []), spec]);
   const calledBy = (caller: ServiceSpec): Set<ServiceSpec> =>
-    new Set(urlsOf(caller).flatMap(({ host }) => byHost.get(host) ?? []));
+    new Set(
+      [...urlsOf(caller).map(({ host }) => host), ...configuredHosts(view, caller)].flatMap(
+        (host) => byHost.get(host) ?? [],
+      ),
+    );
   for (const { spec: caller } of sent)
     for (const backEnd of calledBy(caller)) {
       const service = services.get(caller.Name)!;

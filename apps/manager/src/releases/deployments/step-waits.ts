@@ -8,7 +8,7 @@ import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
 import { awaitsWriter, writerWait } from './job-holds.js';
 import { isBeforeLast } from './live-site.js';
-import { calls } from './moved-dependencies.js';
+import { calls } from './service-calls.js';
 import { awaitedPromotions, awaitsPromotedVersion } from './promotion-order.js';
 import { failureBeforePruning } from './route-outcome.js';
 import { handsOverSite } from './site-handover.js';
@@ -119,7 +119,9 @@ function risksOutage(
   if (kind !== 'deploy' || step.action !== 'update' || !live || !needed || !stableVersion(view, live))
     return false;
   const next = content.services.find(({ spec }) => spec.Name === step.name)?.spec;
-  return !stableVersion(view, needed) || (calls(next, needed.spec) && !calls(live.spec, needed.spec));
+  return (
+    !stableVersion(view, needed) || (calls(view, next, needed.spec) && !calls(view, live.spec, needed.spec))
+  );
 }
 
 /**
@@ -154,7 +156,7 @@ function isStoppingUser(view: ClusterView, task: Readonly<Task>, needed: string)
   ]);
   const backEnd = view.serviceByName(needed)?.spec;
   for (const spec of specs) {
-    if (backEnd && calls(spec, backEnd)) return true;
+    if (backEnd && calls(view, spec, backEnd)) return true;
     for (const { name } of dependenciesOf(spec)) {
       const next = findDependency(view, spec, name)?.spec;
       if (next?.Name === needed) return true;

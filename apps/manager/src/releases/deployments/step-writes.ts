@@ -46,7 +46,7 @@ import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { keptNetworksWarning, writeWithOldNetworks } from './kept-networks.js';
 import { isOnlyRelabelled } from './manual-changes.js';
-import { calls } from './moved-dependencies.js';
+import { calls } from './service-calls.js';
 import { completionOf, mayBeMigrating } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
 import { keepPause } from './paused-schedules.js';
@@ -381,7 +381,7 @@ export function stopIfGivenUp(
   const caller = servicesOf(
     view,
     steps.filter(({ hasWritten, isJob, action }) => hasWritten && !isJob && action === 'update'),
-  ).find(({ spec }) => calls(spec, service.spec));
+  ).find(({ spec }) => calls(view, spec, service.spec));
   if (caller && !isServing && stableVersion(view, service))
     return { ...step, text: `${step.text}; it keeps restarting, because ${caller.spec.Name} calls it now` };
   if (mayBeNeeded && isServing)

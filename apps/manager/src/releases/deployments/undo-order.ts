@@ -10,7 +10,8 @@ import { writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
 import { isProven, isUp } from './judge-service.js';
-import { calls, hasMoved } from './moved-dependencies.js';
+import { hasMoved } from './moved-dependencies.js';
+import { calls } from './service-calls.js';
 import { isParked } from './parked-services.js';
 import { failsEveryRequest, servesSomeRequests, type Requests } from './request-outcome.js';
 import { isRouted } from './route-outcome.js';
@@ -110,12 +111,14 @@ export function withUndoOrder(
   // A caller follows a back end that starts again, and leaves one before that stops.
   const isLeft = (caller: Step, backEnd: Step): boolean => {
     const { before, after: next } = changeOf(backEnd);
-    return !!before && !!next && !isIdle(before) && isIdle(next) && calls(changeOf(caller).before, before);
+    return (
+      !!before && !!next && !isIdle(before) && isIdle(next) && calls(view, changeOf(caller).before, before)
+    );
   };
   const isBack = (step: Step): boolean => !missing.has(step) && isStopped(step);
   order(
     (first, second) =>
-      (isBack(first) && calls(changeOf(second).after, changeOf(first).after!)) || isLeft(first, second),
+      (isBack(first) && calls(view, changeOf(second).after, changeOf(first).after!)) || isLeft(first, second),
     false,
   );
   // Recreate pruned services early. If one of them fails, the versions that work without it stay.

@@ -32,7 +32,7 @@ import { serviceStates } from '../../../../../../libs/status/src/findings/servic
 import { parseCommand } from '../../../../../../libs/scheduler/src/testing/story-file.js';
 import { accessOfToken } from '../../../access/tokens/policy/token-policy.js';
 import { rootAccess } from '../../../api/routing/index.js';
-import { imageVolume, type Behaviour } from '../../../cluster/leader/testing/agents.js';
+import type { Behaviour } from '../../../cluster/leader/testing/agents.js';
 import { World } from '../../../cluster/leader/testing/world.js';
 import { planPromotion } from '../../../data/standbys/promotion-rules.js';
 import { checkNoJobRuns } from '../../../data/volumes/move-rules.js';
@@ -55,7 +55,7 @@ import { neededImages } from '../consequences.js';
 import { planHolds } from '../holds.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
-import type { DeploymentRequestDto, ServiceRequestDto } from '../deployments.dto.js';
+import type { DeploymentRequestDto } from '../deployments.dto.js';
 import { presentSnapshot } from '../deployments.presenter.js';
 import { describeDeployment } from '../describe-deployment.js';
 import { judgeService } from '../judge-service.js';
@@ -64,81 +64,10 @@ import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
 import type { Requests } from '../request-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
+import { digest, proxyConfigsOf, serviceOf, stack } from './service-text.js';
 import type { Visitors } from './visitors.js';
 
-const stack = 'shop';
 const tickMs = 500;
-const digest = `@sha256:${'0'.repeat(64)}`;
-
-/** `web:crash,after=db,rollback`: a name, the tag of its image, and settings. */
-function serviceOf(text: string): ServiceRequestDto {
-  const [head = '', ...settings] = text.split(',');
-  const [key, tag] = head.split(':');
-  const values = (name: string): string[] =>
-    settings.flatMap((each) => (each.split('=')[0] === name ? (each.split('=')[1] ?? '') : []));
-  const has = (name: string): boolean => values(name).length > 0;
-  const spec: ServiceSpec = {
-    Name: `${stack}_${key}`,
-    Labels: {
-      ...(has('manual') && {
-        'enxame.rollout': 'blue-green',
-        'enxame.rollout.promote': 'manual',
-        'enxame.rollout.step-time': '1s',
-      }),
-      ...(has('canary') && { 'enxame.rollout': 'canary' }),
-      ...(has('volume') && { 'enxame.volumes': 'pinned', ...(has('copied') && { 'enxame.standby': '1m' }) }),
-      ...(has('sleeps') && { 'enxame.scale': '0..3' }),
-      ...(has('range') && { 'enxame.scale': values('range')[0]! }),
-      ...(has('login') && { 'enxame.http.auth': `${stack}_${values('login')[0]}` }),
-      ...(has('cron') && { 'enxame.cron': '* * * * *' }),
-      ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
-      ...(has('site') && {
-        'enxame.http': `${values('site')[0] || 'shop'}.example.com`,
-        'enxame.http.port': '80',
-      }),
-      ...(has('private') && { 'enxame.http.allow': '192.0.2.0/24' }),
-      ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
-    },
-    TaskTemplate: {
-      ContainerSpec: {
-        Image: `demo:${tag}${has('unpinned') ? '' : digest}`,
-        ...(has('scratch') && { Mounts: [{ Type: 'volume', Target: '/data' }] }),
-        ...(has('volume') && { Mounts: [{ Type: 'volume', Source: `${stack}_data`, Target: '/data' }] }),
-        ...(has('bind') && { Mounts: [{ Type: 'bind', Source: '/srv/uploads', Target: '/data' }] }),
-        Secrets: values('secret').map((name) => ({ SecretName: `${stack}_${name}`, File: { Name: name } })),
-      },
-      RestartPolicy:
-        has('no-restart') || (has('job') && !has('retries'))
-          ? { Condition: 'none' }
-          : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
-      Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
-      ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
-      ...(has('spread') && { Placement: { MaxReplicas: 1 } }),
-      ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
-    },
-    EndpointSpec: { Ports: values('port').map((port) => ({ TargetPort: 80, PublishedPort: Number(port) })) },
-    Mode: has('job')
-      ? { ReplicatedJob: {} }
-      : has('global')
-        ? { Global: {} }
-        : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
-    ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
-    ...(has('in-turn') && { UpdateConfig: { Order: 'stop-first', Parallelism: 1 } }),
-    ...(has('one-by-one') && { UpdateConfig: { Order: 'start-first', Parallelism: 1 } }),
-    ...(has('continue') && { UpdateConfig: { FailureAction: 'continue' } }),
-    ...(has('rollback') && {
-      UpdateConfig: { FailureAction: 'rollback', ...(has('start-first') && { Order: 'start-first' }) },
-    }),
-  };
-  if (has('arg')) spec.TaskTemplate.ContainerSpec!.Args = values('arg');
-  if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
-  if (has('exclusive')) {
-    spec.Labels!['enxame.volumes.exclusive'] = 'true';
-    if (!has('volume')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
-    spec.UpdateConfig = { Order: 'start-first' };
-  }
-  return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
-}
 
 function routesOf(view: ClusterView): string[] {
   return presentRoutes(view, [...view.services.all()])
@@ -232,6 +161,7 @@ export class Stage {
       case 'deploy': {
         const request = {
           services: words.map(serviceOf),
+          configs: proxyConfigsOf(words),
           networks: pairs('network').map(([key]) => ({ Name: `${stack}_${key}`, Driver: 'overlay' })),
           secrets: [
             ...pairs('secret'),
