@@ -43,6 +43,9 @@ export function whyNotUndone(
   )
     return 'Nothing was undone, because somebody else has changed the stack meanwhile.';
   if (deployment.kind === 'undo') return undefined;
+  const restore = since.findLast(({ data }) => data?.action === 'restore' && data.state === 'done');
+  if (restore !== undefined && restore.restores !== to)
+    return `Nothing was undone, because deployment ${restore.number} set the data back, so deployment ${to} may not fit it.`;
   if (since.some((row) => row.steps.some(isMigration)) && isAborted(view, steps))
     return 'Nothing else was undone, because the rollout was aborted by hand, and the data stays migrated.';
   const all = servicesOf(view, steps);

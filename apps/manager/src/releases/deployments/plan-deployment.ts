@@ -73,6 +73,7 @@ import {
 import { takeBack } from './take-back.js';
 import { hasLostPorts, returnPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
+import { tryUndoAgain } from './undo-retries.js';
 import { withRunningImages } from './unpinned-images.js';
 import { withoutNeedlessWaits, withUrgency } from './urgent-rollouts.js';
 
@@ -176,11 +177,13 @@ export function planDeployment(
               ? step
               : withUrgency(input, transaction.view, deployment, step),
           );
+  const mayRetry = input.isRescue && deployment.cancel === undefined;
   const steps =
     transaction.changes.length > 0
       ? advanced
       : advanced.map(
           (step) =>
+            (mayRetry ? tryUndoAgain(transaction, deployment, advanced, step) : undefined) ??
             returnToOldMode(transaction, deployment, advanced, step) ??
             endPausedUpdate(transaction, deployment, advanced, step) ??
             stopIfGivenUp(transaction, advanced, step, deployment.cancel) ??
