@@ -1,7 +1,8 @@
 import { findService } from '#libs/docker-api';
-import type { ClusterStore, Service } from '#libs/model';
+import { rolloutHeader, type ClusterStore, type Service } from '#libs/model';
 import { findRollout } from '#libs/orchestrator';
-import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
+import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query, Res } from '@nestjs/common';
+import type { FastifyReply } from 'fastify';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { storeToken } from '../../api/edge/providers.js';
 import {
@@ -95,11 +96,13 @@ export class RolloutsController {
     @Caller() access: Access,
     @Param('service') reference: string,
     @Query() { id }: NamedRolloutDto,
+    @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<RolloutDto> {
     const written = await this.writer.restore(access, reference, (view, service) => {
       requireLatest(view, service, id);
       return abortTarget(view, service);
     });
+    void reply.header(rolloutHeader, written.rolloutId);
     return this.#answer(access, reference, written);
   }
 
@@ -122,10 +125,12 @@ export class RolloutsController {
     @Caller() access: Access,
     @Param('service') reference: string,
     @Body() { to }: UndoRequestDto,
+    @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<RolloutDto> {
     const written = await this.writer.restore(access, reference, (view, service) =>
       undoTarget(view, service, to),
     );
+    void reply.header(rolloutHeader, written.rolloutId);
     return this.#answer(access, reference, written);
   }
 

@@ -86,7 +86,8 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     await deploy(specOf('web:3'), 'paused');
     await deploy(specOf('web:4', 7));
     const operator = await api.token('operator', { name: 'oncall' });
-    expect((await api.call(operator, `POST ${path('rollout/undo')}`)).status).to.equal(200);
+    const { headers } = (await api.open(operator, `POST ${path('rollout/undo')}`, {})).resume();
+    expect(headers['enxame-rollout']).to.equal(stored().rollouts!.at(-1)!.id);
     expect([image(), stored().spec.Mode]).to.deep.equal(['web:2', { Replicated: { Replicas: 7 } }]);
     expect((await history()).slice(-2)).to.containSubset([
       { number: 4, author: 'root', outcome: 'rolled-back', reason: 'undone by token oncall' },
