@@ -50,11 +50,15 @@ export function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
 /**
  * Sorts slots so that those to keep come first: running, then starting, then ended. Among running slots, every node's
  * first slot comes before any node's second. So scaling down first removes tasks that are not running, then tasks on
- * the nodes with the most replicas, highest slot first. While a deployment doubts the new version, old tasks stay.
+ * the nodes with the most replicas, highest slot first. Old tasks stay if the new version has failed, or a deployment doubts it.
  */
 function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const copiesOnNode = new Map<NodeId, number>();
-  const isHeld = board.input.holdOnRollout?.(board.input.view, board.service) !== undefined;
+  const { rollouts = [], revisionId, stableRevisionId } = board.service;
+  const hasFailed =
+    revisionId !== stableRevisionId &&
+    rollouts.some(({ state, to }) => state === 'failed' && to.revisionId === revisionId);
+  const isHeld = hasFailed || board.input.holdOnRollout?.(board.input.view, board.service) !== undefined;
   const ranked = slots.map((slot) => {
     const running = slot.tasks.findLast((task) => isWanted(task) && board.isRunning(task));
     const nodeId = running?.nodeId;

@@ -8,7 +8,8 @@ import type { ServiceBoard } from '../service-board.js';
 import { takesRequests } from '../takes-requests.js';
 import { endedByItself } from '../task-predicates.js';
 import { ownTime } from '../term.js';
-import { latestOf, undoesProven } from './record.js';
+import { isOfRollout } from './proof.js';
+import { isProven, latestOf, undoesProven } from './record.js';
 import { hasRunFor, proofMsOf } from './uptime.js';
 
 /** For this long after a crash, a proven version counts as failing. */
@@ -25,28 +26,45 @@ export function roomAmongServing(
   rules: UpdateRules,
   successors: readonly Readonly<Task>[],
 ): number {
-  const waits = waitsOf(board, rules);
-  if (waits === undefined || hasJustCrashed(board)) return Infinity;
-  const wanted = successors.filter(isWanted);
-  const waitMs = wanted.some((task) => hasRunFor(board, task, waits.firstMs)) ? waits.laterMs : waits.firstMs;
+  if (hasJustCrashed(board)) return Infinity;
+  if (undoesProven(board.service)) return roomInUndo(board, rules, successors.filter(isWanted));
+  if (!risksVisitors(board, rules)) return Infinity;
+  const trialMs = Math.min(rules.monitorMs, trialMsMax);
+  const turns = new Set(successors.map(({ id }) => id));
+  // A retry inherits the tasks of the try that failed, and their restarts.
+  const isOnTrial = (task: Readonly<Task>): boolean =>
+    isWanted(task) &&
+    board.isCurrent(task) &&
+    (turns.has(task.id) || ['update', 'restart'].includes(task.cause));
+  const tried = board.sortedSlots().flatMap(({ tasks }) => {
+    const ended = tasks.filter((task) => isOfRollout(board, task) && endedByItself(task));
+    // An early crash is for the failure ratio to judge, and must not hold up the rollout for ever.
+    return ended.length > 0
+      ? ended.filter((task) => hasRunFor(board, task, trialMs))
+      : tasks.filter(isOnTrial);
+  });
+  return tried.some((task) => hasRunFor(board, task, trialMs)) ? Infinity : rules.parallelism - tried.length;
+}
+
+function roomInUndo(board: ServiceBoard, rules: UpdateRules, wanted: readonly Readonly<Task>[]): number {
+  const { RollbackConfig, UpdateConfig } = board.service.spec;
+  const { delayMs } = updateRules(RollbackConfig ?? UpdateConfig);
+  const proofMs = proofMsOf({ ...rules, delayMs });
+  const waitMs = wanted.some((task) => hasRunFor(board, task, proofMs)) ? delayMs : proofMs;
   return rules.parallelism - wanted.filter((task) => !hasRunFor(board, task, waitMs)).length;
 }
 
-/** Undefined if nothing is known to be lost by replacing the tasks at full speed. */
-function waitsOf(board: ServiceBoard, rules: UpdateRules): Record<'firstMs' | 'laterMs', number> | undefined {
+function risksVisitors(board: ServiceBoard, { failureAction }: UpdateRules): boolean {
   const { service, input } = board;
-  if (undoesProven(service)) {
-    const { delayMs } = updateRules(service.spec.RollbackConfig ?? service.spec.UpdateConfig);
-    return { firstMs: proofMsOf({ ...rules, delayMs }), laterMs: delayMs };
-  }
-  const isAtRisk =
-    latestOf(service).kind === 'update' &&
-    rules.failureAction !== 'continue' &&
+  return (
+    latestOf(service).kind !== 'rollback' &&
+    failureAction !== 'continue' &&
     // A canary or blue-green rollout has had its trial.
     service.rollout === undefined &&
+    !isProven(service) &&
     takesRequests(input.view, service) &&
-    board.tasks().some((task) => task.revisionId === service.stableRevisionId && isWanted(task));
-  return isAtRisk ? { firstMs: Math.min(rules.monitorMs, trialMsMax), laterMs: 0 } : undefined;
+    board.tasks().some((task) => task.revisionId === service.stableRevisionId && isWanted(task))
+  );
 }
 
 function hasJustCrashed(board: ServiceBoard): boolean {

@@ -4,6 +4,7 @@
 import {
   isJob,
   isWanted,
+  shownServiceSpec,
   type Change,
   type ClusterView,
   type RevisionId,
@@ -11,7 +12,9 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
+import { withReplicas } from '../scaling/replica-count.js';
 import { endedByItself } from '../task-predicates.js';
+import { canonical } from '../template.js';
 import { keepsHistory, recordSpecChange } from './history.js';
 import { archiveOldest } from './lookup.js';
 import { movesPorts } from './moved-ports.js';
@@ -164,6 +167,8 @@ function recordFields(
         arePortsChecked: undefined,
       });
     }
+    // Another try would cost some of the few old tasks that are left.
+    if (latest.stage === 'paused' && isScaledDown(service.spec, spec)) return amended(service, {});
     const check = { ...start, ...(change.followsCrash && { cause: crashCause }) };
     if (isProven(service)) return appended(service, { ...check, kind: 'check' });
     const held = specBeforeMove(view, service, revisionId);
@@ -258,4 +263,13 @@ function isPreviousBetter(
   const ranWell =
     earlier.some(({ status }) => status.state === 'running' || status.upMs) && !earlier.some(endedByItself);
   return earlier.some(isWanted) || (state === 'running' && ranWell);
+}
+
+function isScaledDown(stored: ServiceSpec, sent: ServiceSpec): boolean {
+  const [before = 0, after = 0] = [stored, sent].map(({ Mode }) => Mode?.Replicated?.Replicas);
+  return (
+    after > 0 &&
+    after < before &&
+    canonical(shownServiceSpec(withReplicas(stored, after))) === canonical(shownServiceSpec(sent))
+  );
 }

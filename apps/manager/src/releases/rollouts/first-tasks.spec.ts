@@ -1,19 +1,69 @@
-import { isWanted } from '#libs/model';
+import { isWanted, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
+import { rootAccess } from '../../api/routing/index.js';
+import { planUpdate } from '../../objects/services/service-changes.js';
 import { Stage } from '../deployments/testing/stage.js';
 
 describe('an update by hand to a version that crashes after 3 s', () => {
+  let stage: Stage;
+  const web = () => stage.world.view.serviceByName('shop_web')!;
+  const oldTasks = () =>
+    stage.world.view
+      .tasksOfService(web().id)
+      .filter((task) => task.revisionId === web().stableRevisionId && isWanted(task));
+
+  function update(settings: string): void {
+    stage = new Stage();
+    for (const line of [
+      `deploy web:1,replicas=3,${settings}`,
+      'run 30',
+      'spoil 2 flaky',
+      'update web:2',
+      'run 30',
+    ])
+      stage.run(line);
+  }
+
+  function send(change: Partial<ServiceSpec>, seconds: number): void {
+    const { view, nowMs, newId } = stage.world;
+    const context = { view, nowMs, newId, access: rootAccess() };
+    const { spec, version } = web();
+    stage.world.commit(planUpdate(context, web(), { ...spec, ...change }, { version }).changes);
+    stage.run(`run ${seconds}`);
+  }
+
   for (const [settings, left] of [
     ['port=8080,one-by-one', 2],
     ['site,in-turn', 2],
     ['one-by-one', 0],
   ] as const)
     it(`leaves ${left} of 3 old tasks with ${settings}`, () => {
-      const stage = new Stage();
-      for (const line of [`deploy web:1,replicas=3,${settings}`, 'run 30']) stage.run(line);
-      const { id, revisionId } = stage.world.view.serviceByName('shop_web')!;
-      for (const line of ['update web:lives3s', 'run 30']) stage.run(line);
-      const old = stage.world.view.tasksOfService(id).filter((task) => task.revisionId === revisionId);
-      expect(old.filter(isWanted)).to.have.length(left);
+      update(settings);
+      expect(oldTasks()).to.have.length(left);
     });
+
+  it('leaves them when it is sent again, or a label is added, at any moment of the crash loop', () => {
+    update('site,in-turn');
+    for (let turn = 0; turn < 10; turn++) {
+      send({}, 10);
+      send({ Labels: { ...web().spec.Labels, turn: String(turn) } }, 10.5);
+    }
+    expect([oldTasks().length, web().updateStatus?.state]).to.deep.equal([2, 'paused']);
+  });
+
+  it('goes on when it is sent again after the cause is gone', () => {
+    update('site,in-turn');
+    for (const line of ['spoil 2 fine', 'run 5']) stage.run(line);
+    send({}, 40);
+    expect(web().updateStatus?.state).to.equal('completed');
+  });
+
+  it('keeps an old task when the service is scaled down', () => {
+    for (let seconds = 0; seconds < 5; seconds++) {
+      update('site,in-turn');
+      stage.run(`run ${seconds}`);
+      send({ Mode: { Replicated: { Replicas: 1 } } }, 5);
+      expect(oldTasks()).to.have.length(1);
+    }
+  });
 });
