@@ -129,7 +129,7 @@ export class DeploymentQueryDto {
   @Field('integer', {
     optional,
     min: 0,
-    max: 50,
+    max: 600,
     description: 'Wait up to this many seconds while the state is running',
   })
   wait?: number;

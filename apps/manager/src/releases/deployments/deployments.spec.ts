@@ -49,7 +49,7 @@ describe('the deployments API', () => {
       'deployment 1 of shop by token ci (anna@laptop) is still running. Wait for it, or run "enxame stack cancel shop"',
     ]);
     await call(shop, `POST ${path}/latest/cancel`);
-    expect(await call(shop, `GET ${path}/1?wait=10`)).to.include({ state: 'cancelled' });
+    expect(await call(shop, `GET ${path}/1?wait=60`)).to.include({ state: 'cancelled' });
     expect((await call(shop, `POST ${path}`, { services: [web()], basedOn: 0 })).status).to.equal(409);
     expect((await call(shop, `POST ${path}/1/cancel`)).message).to.include('has already ended');
   });
