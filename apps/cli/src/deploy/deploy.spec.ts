@@ -113,7 +113,7 @@ secrets: {pw: {environment: PW}}`,
         (line) => line.includes('health check'),
       );
     expect(lines()).to.deep.equal([
-      'Without a health check, Enxame checks only that the published ports of db, off are open, not that they answer.',
+      'Without a health check, Enxame checks that the published ports of db, off are open, but may miss wrong answers.',
     ]);
     for (const each of plan.services) each.action = 'unchanged';
     expect(lines()).to.deep.equal([]);

@@ -19,7 +19,7 @@ export function uncheckedPortLines(all: readonly ServicePlan[]): string[] {
   );
   return [
     published.length > 0 &&
-      `Without a health check, Enxame checks only that the published ports of ${namesOf(published)} are open, not that they answer.`,
+      `Without a health check, Enxame checks that the published ports of ${namesOf(published)} are open, but may miss wrong answers.`,
     backEnds.length > 0 &&
       `Without a health check, a version of ${namesOf(backEnds)} that answers with errors may replace all its tasks, and the site then fails until an undo. To catch that at the first task, add a healthcheck that tests an answer.`,
   ].filter((line) => line !== false);

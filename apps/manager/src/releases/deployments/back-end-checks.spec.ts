@@ -50,6 +50,8 @@ describe("the check of a deployment's back end", () => {
     [`${api} web:0,arg=redis://api:6379,arg=https://api,arg=http://api.example.com`, []],
     [`${api} web:0,site,proxies=api`, both],
     [`${api},arg=http://api:8080`, []],
+    [`${api},port=8081`, ['ready:80:localhost', 'works:80:localhost']],
+    [`${api},port=8081 web:0,arg=http://api:8080`, both],
     [`${api},site web:0,arg=http://api:8080`, []],
     [`${usual} migrate:doneV,job,after=api`, ['ready:8080:api']],
   ] as const)

@@ -1,7 +1,7 @@
 /**
  * No gateway sees a back end's answers, and callers with keep-alive connections may not reach a new task until the last
  * old one has gone. So during a deployment, a new task takes no connections until it answers `GET /` as the running ones do,
- * and is asked again for as long as old tasks are left.
+ * and is asked again for as long as old tasks are left. The same goes for a web server on a published port.
  */
 import { addressesOf } from '#libs/compose/changes';
 import {
@@ -21,6 +21,8 @@ import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
+/** Nothing declares the protocol of a published port, and other programs, such as Redis, report HTTP as an attack. */
+const usualHttpPorts = new Set([80, 3000, 5000, 8000, 8080]);
 
 type Ask = (task: Readonly<Task>, greetings: readonly string[]) => Promise<Pick<NodeHealth, 'speaks'>>;
 
@@ -154,7 +156,8 @@ function checkOf(
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
   if (test !== 'NONE' || isRouted(view, service) || isRolloutUrgent(view, service)) return undefined;
   const { named, configured } = addressesIn(view, service, deployment);
-  const ports = [...httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured)].slice(0, portsMax);
+  const called = httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
+  const ports = [...(called.size > 0 ? called : publishedHttpPortsOf(service))].slice(0, portsMax);
   const running = [...view.tasksOfService(id).filter(runs), ...renamed];
   const sample = (isCurrent: boolean) =>
     running.filter((task) => (task.revisionId === revisionId) === isCurrent).slice(0, peersMax);
@@ -195,3 +198,10 @@ function addressesIn(
 /** The ports of the `http://` URLs, with the host. Any other may not speak HTTP. */
 const httpPortsOf = (urls: readonly NamedUrl[]): Map<number, string> =>
   new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));
+
+const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>
+  new Map(
+    (spec.EndpointSpec?.Ports ?? [])
+      .filter(({ Protocol = 'tcp', TargetPort = 0 }) => Protocol === 'tcp' && usualHttpPorts.has(TargetPort))
+      .map(({ TargetPort = 0 }) => [TargetPort, 'localhost']),
+  );
