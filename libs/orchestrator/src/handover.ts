@@ -7,6 +7,7 @@
 import { heartbeatFailure, type Node, type Task } from '#libs/model';
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
+import { isOnFirstTrial } from './rollouts/first-tasks.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isPastRestartDelay } from './start-gates.js';
 import { isWriter } from './task-data.js';
@@ -57,16 +58,16 @@ export function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolea
   );
 }
 
-/** While a deployment doubts the new version, the old task serves beside it, unless both would write the same data. */
+/** While the new version is on trial or in doubt, the old task serves beside it, unless both would write the same data. */
 function staysForTrial(board: ServiceBoard, incoming: Readonly<Task>, outgoing: Readonly<Task>): boolean {
   const { view, holdOnRollout } = board.input;
   return (
-    holdOnRollout?.(view, board.service) !== undefined &&
     [incoming, outgoing].every((task) => board.isRunning(task)) &&
     !board.isCurrent(outgoing) &&
     !board.mustLeave(outgoing) &&
     !isWriter(view, outgoing) &&
-    !outgoing.status.container?.hasAnonymousVolumes
+    !outgoing.status.container?.hasAnonymousVolumes &&
+    (holdOnRollout?.(view, board.service) !== undefined || isOnFirstTrial(board))
   );
 }
 

@@ -133,7 +133,7 @@ describe('the ports that the task of an automatic rollback waits for', () => {
   const specOf = (tag: string, targets: number[]): ServiceSpec => ({
     Name: 'web',
     Mode: { Replicated: { Replicas: 2 } },
-    UpdateConfig: { Order: 'start-first', Parallelism: 2 },
+    UpdateConfig: { Order: 'start-first', Parallelism: 2, Monitor: 1e9, Delay: 60e9 },
     EndpointSpec: { Ports: targets.map((TargetPort, at) => ({ TargetPort, PublishedPort: 8100 + at })) },
     TaskTemplate: { ContainerSpec: { Image: `demo:${tag}` } },
   });

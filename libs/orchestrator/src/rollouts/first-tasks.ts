@@ -6,10 +6,11 @@ import { isWanted, type Task } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
 import type { ServiceBoard } from '../service-board.js';
 import { takesRequests } from '../takes-requests.js';
-import { endedByItself } from '../task-predicates.js';
+import { isWriter } from '../task-data.js';
+import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { isOfRollout } from './proof.js';
-import { isProven, latestOf, undoesProven } from './record.js';
+import { isProven, latestOf, rolloutRules, undoesProven } from './record.js';
 import { hasRunFor, proofMsOf } from './uptime.js';
 
 /** For this long after a crash, a proven version counts as failing. */
@@ -28,22 +29,42 @@ export function roomAmongServing(
 ): number {
   if (hasJustCrashed(board)) return Infinity;
   if (undoesProven(board.service)) return roomInUndo(board, rules, successors.filter(isWanted));
-  if (!risksVisitors(board, rules)) return Infinity;
+  const tried = tasksOnTrial(board, rules);
+  return tried === undefined ? Infinity : rules.parallelism - tried.length;
+}
+
+/** True while no new task has outlived the monitor time. With start-first, their predecessors serve beside them until then. */
+export function isOnFirstTrial(board: ServiceBoard): boolean {
+  return tasksOnTrial(board, rolloutRules(board.service)) !== undefined && !hasJustCrashed(board);
+}
+
+/** Undefined if there is no trial, or a task has passed it. A retry inherits the tasks of the try that failed. */
+function tasksOnTrial(board: ServiceBoard, rules: UpdateRules): Readonly<Task>[] | undefined {
+  if (!risksVisitors(board, rules)) return undefined;
   const trialMs = Math.min(rules.monitorMs, trialMsMax);
-  const turns = new Set(successors.map(({ id }) => id));
-  // A retry inherits the tasks of the try that failed, and their restarts.
   const isOnTrial = (task: Readonly<Task>): boolean =>
     isWanted(task) &&
     board.isCurrent(task) &&
-    (turns.has(task.id) || ['update', 'restart'].includes(task.cause));
+    (task.cause !== 'scale' || board.isRunning(task) || isStartingReplica(board, task));
   const tried = board.sortedSlots().flatMap(({ tasks }) => {
     const ended = tasks.filter((task) => isOfRollout(board, task) && endedByItself(task));
+    const live = tasks.filter(isOnTrial);
     // An early crash is for the failure ratio to judge, and must not hold up the rollout for ever.
-    return ended.length > 0
-      ? ended.filter((task) => hasRunFor(board, task, trialMs))
-      : tasks.filter(isOnTrial);
+    return ended.length > 0 ? [...ended, ...live].filter((task) => hasRunFor(board, task, trialMs)) : live;
   });
-  return tried.some((task) => hasRunFor(board, task, trialMs)) ? Infinity : rules.parallelism - tried.length;
+  return tried.some((task) => hasRunFor(board, task, trialMs)) ? undefined : tried;
+}
+
+/**
+ * Whether the task is an added replica that is starting. Once it runs, the only running task can be replaced without an
+ * outage.
+ */
+export function isStartingReplica(board: ServiceBoard, task: Readonly<Task>): boolean {
+  if (task.cause !== 'scale') return false;
+  // A writer may be waiting for the old task to stop. Other tasks wait only for their dependencies.
+  if (task.desiredState !== 'running' && (board.isSingleWriter(task) || isWriter(board.input.view, task)))
+    return false;
+  return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
 function roomInUndo(board: ServiceBoard, rules: UpdateRules, wanted: readonly Readonly<Task>[]): number {

@@ -8,10 +8,9 @@ import type { RolloutHold } from '../planning.js';
 import type { UpdateRules } from '../policy.js';
 import { taskInReserve } from '../replicated.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
-import { isWriter } from '../task-data.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
 import { holdsExclusiveVolumes } from '../volumes/pins.js';
-import { roomAmongServing } from './first-tasks.js';
+import { isStartingReplica, roomAmongServing } from './first-tasks.js';
 import { isOfRollout } from './proof.js';
 import { latestOf } from './record.js';
 import { mayHaveSlept } from './sleeping.js';
@@ -117,18 +116,6 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
   const sparesIdle = taskInReserve(board) !== undefined;
   for (const [index, slot] of ordered.slice(0, room).entries())
     if (index < servingRoom || !(sparesIdle || serves(slot))) beginSlot(board, slot, rules);
-}
-
-/**
- * Whether the task is an added replica that is starting. Once it runs, the only running task can be replaced without an
- * outage.
- */
-function isStartingReplica(board: ServiceBoard, task: Readonly<Task>): boolean {
-  if (task.cause !== 'scale') return false;
-  // A writer may be waiting for the old task to stop. Other tasks wait only for their dependencies.
-  if (task.desiredState !== 'running' && (board.isSingleWriter(task) || isWriter(board.input.view, task)))
-    return false;
-  return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
 function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): void {

@@ -12,10 +12,10 @@ describe('an update by hand to a version that crashes after 3 s', () => {
       .tasksOfService(web().id)
       .filter((task) => task.revisionId === web().stableRevisionId && isWanted(task));
 
-  function update(settings: string): void {
+  function update(settings: string, replicas = 3): void {
     stage = new Stage();
     for (const line of [
-      `deploy web:1,replicas=3,${settings}`,
+      `deploy web:1,replicas=${replicas},${settings}`,
       'run 30',
       'spoil 2 flaky',
       'update web:2',
@@ -33,7 +33,7 @@ describe('an update by hand to a version that crashes after 3 s', () => {
   }
 
   for (const [settings, left] of [
-    ['port=8080,one-by-one', 2],
+    ['port=8080,one-by-one', 3],
     ['site,in-turn', 2],
     ['one-by-one', 0],
   ] as const)
@@ -58,11 +58,18 @@ describe('an update by hand to a version that crashes after 3 s', () => {
     expect(web().updateStatus?.state).to.equal('completed');
   });
 
-  it('keeps an old task when the service is scaled down', () => {
+  it('leaves a sole old task that is replaced start-first, also when the update is sent again', () => {
+    update('site,one-by-one', 1);
+    for (let turn = 0; turn < 5; turn++) send({}, 10.5);
+    expect([oldTasks().length, web().updateStatus?.state]).to.deep.equal([1, 'paused']);
+  });
+
+  it('keeps an old task when the service is scaled down, and up again', () => {
     for (let seconds = 0; seconds < 5; seconds++) {
       update('site,in-turn');
       stage.run(`run ${seconds}`);
       send({ Mode: { Replicated: { Replicas: 1 } } }, 5);
+      send({ Mode: { Replicated: { Replicas: 2 } } }, 30);
       expect(oldTasks()).to.have.length(1);
     }
   });
