@@ -1,5 +1,6 @@
 /** A replicated service has as many slots as its spec or its autoscaler says. Source: SwarmKit `orchestrator/replicated`. */
 import { canScaleToZero, isWanted, wantedReplicas, type NodeId, type Task } from '#libs/model';
+import { slotsOnTrial } from './rollouts/first-tasks.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isLive } from './task-predicates.js';
 
@@ -16,9 +17,7 @@ export function planReplicas(board: ServiceBoard): void {
   const isFinished = (slot: Slot) => board.isFinished(slot) && slot.tasks.at(-1)!.createdAtMs >= wokenAtMs;
   const isOccupied = (slot: Slot) => slot.tasks.some(isWanted) || isFinished(slot);
   const occupied = board.sortedSlots().filter(isOccupied);
-  const kept = new Set(
-    occupied.length <= replicas ? occupied : inOrderOfWorth(board, occupied).slice(0, replicas),
-  );
+  const kept = new Set(occupied.length <= replicas ? occupied : slotsToKeep(board, occupied, replicas));
   for (const slot of board.sortedSlots()) {
     // A removed slot's history is removed too: with 3 replicas, the old tasks of replica 9 are of no interest.
     if (!kept.has(slot) && (isOccupied(slot) || slot.order > replicas)) {
@@ -45,6 +44,14 @@ export function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
   return serving.some((task) => board.isCurrent(task))
     ? serving.find((task) => !board.isCurrent(task))
     : undefined;
+}
+
+/** Slots with an update's first tasks stay beside the others until their trial is over. */
+function slotsToKeep(board: ServiceBoard, occupied: readonly Slot[], replicas: number): Slot[] {
+  const tried = new Set(replicas === 0 ? [] : slotsOnTrial(board).map(({ key }) => key));
+  const others = occupied.filter(({ key }) => !tried.has(key));
+  const onTrial = others.length === 0 ? [] : occupied.filter(({ key }) => tried.has(key));
+  return [...onTrial, ...inOrderOfWorth(board, others.length === 0 ? occupied : others).slice(0, replicas)];
 }
 
 /**

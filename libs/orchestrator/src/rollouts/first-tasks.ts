@@ -4,7 +4,7 @@
  */
 import { isWanted, type Task } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
-import type { ServiceBoard } from '../service-board.js';
+import type { ServiceBoard, Slot } from '../service-board.js';
 import { takesRequests } from '../takes-requests.js';
 import { isWriter } from '../task-data.js';
 import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
@@ -36,6 +36,18 @@ export function roomAmongServing(
 /** True while no new task has outlived the monitor time. With start-first, their predecessors serve beside them until then. */
 export function isOnFirstTrial(board: ServiceBoard): boolean {
   return tasksOnTrial(board, rolloutRules(board.service)) !== undefined && !hasJustCrashed(board);
+}
+
+/** The slots whose tasks a running update is trying. Removing them would put an old task on trial in their place. */
+export function slotsOnTrial(board: ServiceBoard): Slot[] {
+  if (latestOf(board.service).state !== 'running' || hasJustCrashed(board)) return [];
+  const rules = rolloutRules(board.service);
+  const tried = new Set(
+    tasksOnTrial(board, rules)
+      ?.slice(0, rules.parallelism)
+      .map(({ id }) => id),
+  );
+  return board.sortedSlots().filter(({ tasks }) => tasks.some(({ id }) => tried.has(id)));
 }
 
 /** Undefined if there is no trial, or a task has passed it. A retry inherits the tasks of the try that failed. */

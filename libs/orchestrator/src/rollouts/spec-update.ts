@@ -167,8 +167,7 @@ function recordFields(
         arePortsChecked: undefined,
       });
     }
-    // Another try would cost some of the few old tasks that are left.
-    if (latest.stage === 'paused' && isScaledDown(service.spec, spec)) return amended(service, {});
+    if (latest.stage === 'paused' && staysPaused(view, service, spec)) return amended(service, {});
     const check = { ...start, ...(change.followsCrash && { cause: crashCause }) };
     if (isProven(service)) return appended(service, { ...check, kind: 'check' });
     const held = specBeforeMove(view, service, revisionId);
@@ -265,11 +264,24 @@ function isPreviousBetter(
   return earlier.some(isWanted) || (state === 'running' && ranWell);
 }
 
-function isScaledDown(stored: ServiceSpec, sent: ServiceSpec): boolean {
-  const [before = 0, after = 0] = [stored, sent].map(({ Mode }) => Mode?.Replicated?.Replicas);
-  return (
-    after > 0 &&
-    after < before &&
-    canonical(shownServiceSpec(withReplicas(stored, after))) === canonical(shownServiceSpec(sent))
-  );
+/**
+ * Any write resumes a paused update, as in Swarm, except those that are clearly meant for something else and would cost
+ * the few old tasks that are left: scaling down, and a user's own label on a sole replica.
+ */
+function staysPaused(view: ClusterView, service: Readonly<Service>, sent: ServiceSpec): boolean {
+  const { id, spec, stableRevisionId } = service;
+  const [before = 0, after = 0] = [spec, sent].map(({ Mode }) => Mode?.Replicated?.Replicas);
+  const textOf = (each: ServiceSpec): string => canonical(shownServiceSpec(each));
+  const withoutOwnLabels = (each: ServiceSpec): ServiceSpec => ({
+    ...each,
+    Labels: Object.fromEntries(
+      Object.entries(each.Labels ?? {}).filter(([name]) => /^(enxame|traefik)\./i.test(name)),
+    ),
+  });
+  if (after === 0 || after > before || textOf(spec) === textOf(sent)) return false;
+  if (textOf(withoutOwnLabels(withReplicas(spec, after))) !== textOf(withoutOwnLabels(sent))) return false;
+  const hasOld = view
+    .tasksOfService(id)
+    .some((task) => task.revisionId === stableRevisionId && isWanted(task));
+  return after < before || (after === 1 && hasOld);
 }

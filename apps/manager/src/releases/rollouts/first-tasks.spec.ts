@@ -12,14 +12,14 @@ describe('an update by hand to a version that crashes after 3 s', () => {
       .tasksOfService(web().id)
       .filter((task) => task.revisionId === web().stableRevisionId && isWanted(task));
 
-  function update(settings: string, replicas = 3): void {
+  function update(settings: string, replicas = 3, seconds = 30): void {
     stage = new Stage();
     for (const line of [
       `deploy web:1,replicas=${replicas},${settings}`,
       'run 30',
       'spoil 2 flaky',
       'update web:2',
-      'run 30',
+      `run ${seconds}`,
     ])
       stage.run(line);
   }
@@ -64,11 +64,22 @@ describe('an update by hand to a version that crashes after 3 s', () => {
     expect([oldTasks().length, web().updateStatus?.state]).to.deep.equal([1, 'paused']);
   });
 
+  for (const settings of ['site,in-turn', 'site,one-by-one'])
+    it(`keeps an old task when the service is scaled down during the trial, with ${settings}`, () => {
+      for (const seconds of [0.5, 1, 2, 3]) {
+        update(settings, 3, seconds);
+        send({ Mode: { Replicated: { Replicas: 1 } } }, 30);
+        const wanted = stage.world.view.tasksOfService(web().id).filter(isWanted);
+        expect([oldTasks().length, wanted.length]).to.deep.equal([1, 1]);
+      }
+    });
+
   it('keeps an old task when the service is scaled down, and up again', () => {
     for (let seconds = 0; seconds < 5; seconds++) {
       update('site,in-turn');
       stage.run(`run ${seconds}`);
       send({ Mode: { Replicated: { Replicas: 1 } } }, 5);
+      send({ Labels: { ...web().spec.Labels, team: 'a' } }, 20);
       send({ Mode: { Replicated: { Replicas: 2 } } }, 30);
       expect(oldTasks()).to.have.length(1);
     }
