@@ -22,10 +22,15 @@ function apiWith(states: object[], gateway: object = {}): ApiClient {
   });
 }
 
-async function printed(api: ApiClient, stack = 'shop', since?: string[]): Promise<string[]> {
+async function printed(
+  api: ApiClient,
+  stack = 'shop',
+  since?: string[],
+  steps: object[] = [],
+): Promise<string[]> {
   const lines: string[] = [];
   const add = (...more: string[]): void => void lines.push(...more);
-  const deployment = { stack, number: 4, kind: 'deploy', state: 'succeeded', steps: [], notes: [], since };
+  const deployment = { stack, number: 4, kind: 'deploy', state: 'succeeded', steps, notes: [], since };
   await printSuccess(api, deployment as never, String, { print: add, warn: add } as never).catch(
     ({ message }: Error) => add(`error: ${message.split('\n').at(-1)!.trim()}`),
   );
@@ -54,6 +59,13 @@ describe('the result of a deployment that succeeded', () => {
       ...since,
       'shop was up when deployment 4 ended: https://a.test',
     ]);
+  });
+
+  it('does not call a stack up whose services all have 0 replicas', async () => {
+    const stopped = { kind: 'service', action: 'update', text: 'untried: the service has 0 replicas' };
+    const resultOf = (...steps: object[]) => printed(apiWith([{}]), 'shop', undefined, steps);
+    expect(await resultOf(stopped)).to.deep.equal(['shop is deployed, but runs no task: https://a.test']);
+    expect(await resultOf(stopped, { ...stopped, text: '1/1 running' })).to.deep.equal([up]);
   });
 
   it('names no address whose gateway has gone since', async () => {

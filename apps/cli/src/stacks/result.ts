@@ -61,6 +61,9 @@ export async function printSuccess(
 function upResult(steps: readonly Step[], notes: readonly string[]): string {
   if (notes.some((note) => note.startsWith('Not in this deployment')))
     return 'is deployed, but not all its services are up';
+  const services = steps.filter(({ kind, action }) => kind === 'service' && action !== 'remove');
+  if (services.length > 0 && services.every(({ text }) => text.startsWith('untried')))
+    return 'is deployed, but runs no task';
   const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
   if (/got a [45]xx status/.test(warnings)) return 'is running, but recent requests have failed';
   if (warnings.includes('no node has room for the rest')) return 'is running, but not with all its replicas';
