@@ -15,7 +15,14 @@ import { end, failUpdate, failureOf, withdrawUnproven } from './failure.js';
 import { refutationOf } from './lookup.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { judgePorts, watchPorts } from './ports.js';
-import { adoptTasks, gatherEvidence, hasFailedEarly, isOfRollout, type Evidence } from './proof.js';
+import {
+  adoptTasks,
+  crashesAgain,
+  gatherEvidence,
+  hasFailedEarly,
+  isOfRollout,
+  type Evidence,
+} from './proof.js';
 import {
   amended,
   appended,
@@ -94,12 +101,16 @@ function planReplacing(board: ServiceBoard): void {
   const rules = rolloutRules(board.service);
   const evidence = gatherEvidence(board);
   // Only failures of the rollout's own tasks stop it early. A replica that died before it makes it fail at the end.
-  const crashed = evidence.failed.filter((task) => hasFailedEarly(board, task, proofMsOf(rules)));
+  const crashed = evidence.failed.filter(
+    (task) => hasFailedEarly(board, task, proofMsOf(rules)) || crashesAgain(board, task),
+  );
   const hold = board.input.holdOnRollout?.(board.input.view, board.service);
   if (hold !== undefined && crashed.length === 0) crashed.push(...crashesBesideOldTasks(board));
   const total = evidence.proven + evidence.waiting + evidence.failed.length;
   const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
-  const hasRun = isComplete(evidence) && !evidence.hasFailed && dirtySlots(board).length === 0;
+  // The ports do not wait for a restart, because the task that crashed may never have listened.
+  const isTried = isComplete(evidence) || (evidence.restarted > 0 && evidence.waiting === evidence.restarted);
+  const hasRun = isTried && !evidence.hasFailed && dirtySlots(board).length === 0;
   const ports = stops ? undefined : judgePorts(board, hasRun ? 'end' : 'during');
   const closed = ports?.is === 'failed' ? ports : undefined;
   if (closed?.action === 'record')

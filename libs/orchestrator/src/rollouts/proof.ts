@@ -10,13 +10,15 @@ import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
 
 /**
  * The verdict of a failed slot is the task that failed. An `empty` slot needs no task now, for example because its node
- * is drained.
+ * is drained. A `restarted` one had its proof, but has crashed since.
  */
-type SlotVerdict = 'proven' | 'waiting' | 'empty' | Readonly<Task>;
+type SlotVerdict = 'proven' | 'waiting' | 'restarted' | 'empty' | Readonly<Task>;
 
 export interface Evidence {
   proven: number;
   waiting: number;
+  /** How many of the waiting slots are `restarted`. */
+  restarted: number;
   /** One task of each slot that has failed. */
   failed: Readonly<Task>[];
   /** Whether the failures exceed the service's `MaxFailureRatio`, or every slot that is not empty has failed. */
@@ -35,7 +37,7 @@ export function gatherEvidence(board: ServiceBoard): Evidence {
   const rules = rolloutRules(board.service);
   const isReplacing = latestOf(board.service).stage === 'replacing';
   const judge = board.isJob ? judgeJobSlot : isReplacing ? judgeReplacedSlot : judgeWatchedSlot;
-  const evidence: Evidence = { proven: 0, waiting: 0, failed: [], hasFailed: false };
+  const evidence: Evidence = { proven: 0, waiting: 0, restarted: 0, failed: [], hasFailed: false };
   const followsCrash = latestOf(board.service).cause === crashCause;
   const earlierLifeMs = followsCrash ? loopLifeMsOf(board.input.view, board.service) : 0;
   for (const slot of board.sortedSlots()) {
@@ -43,6 +45,7 @@ export function gatherEvidence(board: ServiceBoard): Evidence {
     if (typeof verdict === 'object') evidence.failed.push(verdict);
     else if (verdict !== 'empty') evidence[verdict]++;
   }
+  evidence.waiting += evidence.restarted;
   const { proven, waiting, failed } = evidence;
   const isHopeless = failed.length > 0 && proven + waiting === 0;
   evidence.hasFailed =
@@ -86,12 +89,18 @@ function hasCompleted({ service }: ServiceBoard, task: Readonly<Task> | undefine
   );
 }
 
-/** As in Swarm, the first new task decides, and its restarts do not count. */
+/** As in Swarm, a task that ends before its proof fails the slot. */
 function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): SlotVerdict {
   const failed = slot.tasks.findLast((task) => hasFailedEarly(board, task, proofMs));
   if (failed !== undefined) return failed;
-  if (slot.tasks.some((task) => isOfRollout(board, task) && endedByItself(task))) return 'proven';
   const wanted = wantedTasks(board, slot);
+  const [last, before] = lateCrashesIn(board, slot).reverse();
+  if (before && !hasRunFor(board, last!, proofAfter(lifetimeMsOf(before), proofMs))) return last!;
+  if (last) {
+    if (hasProvenTask(board, wanted, proofAfter(lifetimeMsOf(last), proofMs))) return 'proven';
+    return wanted.length > 0 ? 'restarted' : judgeUnproven(board, slot);
+  }
+  if (slot.tasks.some((task) => isOfRollout(board, task) && endedByItself(task))) return 'proven';
   if (hasProvenTask(board, wanted, proofMs)) return 'proven';
   // Ignore a task that cannot be placed if scaling added it, or if a rollback did not create it. Lack of room then says
   // nothing about the version.
@@ -99,6 +108,29 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
   const isSurplus = (task: Readonly<Task>): boolean =>
     isUnplaceable(task) && (task.cause === 'scale' || (isRollback && !isOfRollout(board, task)));
   return wanted.length > 0 && wanted.every(isSurplus) ? 'empty' : judgeUnproven(board, slot);
+}
+
+/**
+ * The crashes of the rollout's task after its proof, and of its restarts. One crash may be chance, so the next task
+ * decides. A deployment judges such crashes itself, and a rollback must arrive.
+ */
+function lateCrashesIn(board: ServiceBoard, { tasks }: Slot): Readonly<Task>[] {
+  const { input, service } = board;
+  const hasCrashed = (task: Readonly<Task>): boolean =>
+    endedByItself(task) && (task.status.state === 'failed' || takesRequests(input.view, service));
+  const first = tasks.findIndex((task) => isOfRollout(board, task) && hasCrashed(task));
+  if (first < 0 || latestOf(service).kind === 'rollback' || input.isBeingDeployed?.(input.view, service))
+    return [];
+  return tasks.slice(first).filter((task) => board.isCurrent(task) && hasCrashed(task));
+}
+
+export function crashesAgain(board: ServiceBoard, task: Readonly<Task>): boolean {
+  return lateCrashesIn(board, board.slotFor(task)).length > 1;
+}
+
+/** In a crash loop, a task must run twice as long as the previous one did. */
+function proofAfter(lifeMs: number | undefined, proofMs: number): number {
+  return lifeMs === undefined || lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
 }
 
 function judgeWatchedSlot(
@@ -112,12 +144,10 @@ function judgeWatchedSlot(
   if (exitsOnPurpose(board.template) && hasCompleted(board, last)) return 'proven';
   const hasWorked = last?.status.state === 'complete' && hasRunFor(board, last, proofMs);
   if (hasWorked && isWorker(board.input.view, board.service)) return 'proven';
-  // In a crash loop, the current task must run twice as long as the previous one did.
   const isLooping = ended.length >= (latestOf(board.service).cause === crashCause ? 1 : 2);
   const lifeMs = (isLooping && lifetimeMsOf(last!)) || earlierLifeMs;
-  const neededMs = lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
   const wanted = wantedTasks(board, slot);
-  if (hasProvenTask(board, wanted, neededMs)) return 'proven';
+  if (hasProvenTask(board, wanted, proofAfter(lifeMs, proofMs))) return 'proven';
   // A check is of a version that is proven already, and a node's absence says nothing against it.
   if (latestOf(board.service).kind === 'check' && wanted.length > 0 && wanted.every(isDisplaced))
     return 'empty';

@@ -69,7 +69,11 @@ export function serviceOf(text: string): ServiceRequestDto {
     ...(has('one-by-one') && { UpdateConfig: { Order: 'start-first', Parallelism: 1 } }),
     ...(has('continue') && { UpdateConfig: { FailureAction: 'continue' } }),
     ...(has('rollback') && {
-      UpdateConfig: { FailureAction: 'rollback', ...(has('start-first') && { Order: 'start-first' }) },
+      UpdateConfig: {
+        FailureAction: 'rollback',
+        ...(has('start-first') && { Order: 'start-first' }),
+        ...(has('one-by-one') && { Order: 'start-first', Parallelism: 1 }),
+      },
     }),
   };
   if (has('arg')) spec.TaskTemplate.ContainerSpec!.Args = values('arg');
