@@ -2,15 +2,15 @@
  * A service that moves to another network before its dependents do would be out of their reach meanwhile. So it is on
  * both networks until all services are up, and is then updated once more. Pure.
  */
-import { addressesOf } from '#libs/compose/changes';
-import { settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
-import { exitsOnPurpose } from '#libs/orchestrator';
+import { settingsOf, stackLabel, type ClusterView, type ServiceSpec } from '#libs/model';
+import { dependenciesOf, exitsOnPurpose, findDependency } from '#libs/orchestrator';
 import type { ServiceWrite } from '../../objects/services/service-changes.js';
 import { attempt } from './attempt.js';
 import type { DeployedService, Deployment, Step } from './deployment-table.js';
 import { networksOf, sharesNetwork } from './moved-dependencies.js';
+import { calls } from './service-calls.js';
 import { plainly, writeService } from './service-steps.js';
-import { runsOnce } from './stack-content.js';
+import { runsOnce, servicesOf } from './stack-content.js';
 import type { Transaction } from './transaction.js';
 
 export const keptNetworksWarning =
@@ -42,11 +42,20 @@ export function withOldNetworks(
   const lasting = withNetworks(spec, networksOf(spec).filter(isIn(networksOf(live))));
   const stranded = content.services.flatMap(({ spec: next, after }) => {
     const caller = view.serviceByName(next.Name)?.spec;
-    const calls = after.some(({ name }) => name === spec.Name) || addressesOf(spec, next).length > 0;
-    const follows = calls && next.Name !== spec.Name && !runsOnce(view, next) && sharesNetwork(next, spec);
+    const needs = after.some(({ name }) => name === spec.Name) || calls(view, next, spec);
+    const follows = needs && next.Name !== spec.Name && !runsOnce(view, next) && sharesNetwork(next, spec);
     return caller && follows && !sharesNetwork(caller, lasting) ? networksOf(caller) : [];
   });
-  const kept = networksOf(live).filter(isIn(stranded));
+  // A caller that is renamed or pruned serves until the end, and never follows.
+  const leaving = servicesOf(view, spec.Labels?.[stackLabel] ?? '').flatMap(({ spec: caller }) => {
+    const stays = content.services.some((each) => each.spec.Name === caller.Name);
+    if (stays || runsOnce(view, caller) || sharesNetwork(caller, lasting)) return [];
+    const depends = dependenciesOf(caller).some(
+      ({ name }) => findDependency(view, caller, name)?.spec.Name === spec.Name,
+    );
+    return depends || calls(view, caller, live) ? networksOf(caller) : [];
+  });
+  const kept = networksOf(live).filter(isIn([...stranded, ...leaving]));
   const both = [...networksOf(spec), ...kept];
   // The plan of an undo may name a network that it has yet to create.
   const isLocal = ({ Target = '' }): boolean =>

@@ -51,6 +51,28 @@ describe("a release that changes a back end's address", () => {
       expect(stage.run('spec web')).to.equal('spec: demo:1');
     });
 
+  for (const [need, tag, networks] of [
+    ['arg=http://api', '2', ['shop_b']],
+    ['needs=api', '2', ['shop_b']],
+    ['arg=http://api', 'bad', ['shop_b', 'shop_a']],
+  ] as const)
+    it(`keeps it on the network of a renamed caller with ${need}, whose next version is ${tag}`, () => {
+      const stage = new Stage();
+      const networksOfApi = () =>
+        stage.world.view
+          .serviceByName('shop_api')!
+          .spec.TaskTemplate.Networks!.map(
+            ({ Target = '' }) => stage.world.view.networks.get(Target)!.spec.Name,
+          );
+      stage.run(`deploy network=a api:1,network=a web:1,network=a,${need}`);
+      stage.run('run 30');
+      stage.run(`deploy network=b api:1,network=b site:${tag},network=b,${need} prune=service:web`);
+      stage.run('run 1');
+      expect(networksOfApi()).to.deep.equal(['shop_b', 'shop_a']);
+      stage.run('run 90');
+      expect(networksOfApi()).to.deep.equal(networks);
+    });
+
   it('warns of another port, also beside a move that is bridged', () => {
     const stage = new Stage();
     stage.run('deploy network=a api:1,network=a web:1,network=a,arg=http://api');
