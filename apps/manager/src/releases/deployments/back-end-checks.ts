@@ -24,7 +24,7 @@ const [peersMax, portsMax] = [3, 4];
 /** Nothing declares the protocol of a published port, and other programs, such as Redis, report HTTP as an attack. */
 const usualHttpPorts = new Set([80, 3000, 5000, 8000, 8080]);
 
-type Ask = (task: Readonly<Task>, greetings: readonly string[]) => Promise<Pick<NodeHealth, 'speaks'>>;
+export type Ask = (task: Readonly<Task>, greetings: readonly string[]) => Promise<Pick<NodeHealth, 'speaks'>>;
 
 /** A task that runs is asked this often, and so many rounds are kept. */
 const watch = { everyMs: 1_000, rounds: 4 };
@@ -119,10 +119,10 @@ interface Check {
   mayFail: boolean;
 }
 
-const greetings = (kind: 'ready' | 'works', ports: Check['ports']): string[] =>
+export const greetings = (kind: 'ready' | 'works', ports: Check['ports']): string[] =>
   ports.map(([port, host]) => `${kind}:${port}:${host}`);
 
-const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
+export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
 /** For a service that has never worked: the tasks that its callers use now, and that the deployment will prune. */
 function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly<Task>[] {
@@ -199,7 +199,7 @@ function addressesIn(
 const httpPortsOf = (urls: readonly NamedUrl[]): Map<number, string> =>
   new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));
 
-const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>
+export const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>
   new Map(
     (spec.EndpointSpec?.Ports ?? [])
       .filter(({ Protocol = 'tcp', TargetPort = 0 }) => Protocol === 'tcp' && usualHttpPorts.has(TargetPort))

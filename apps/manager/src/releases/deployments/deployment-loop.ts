@@ -19,6 +19,7 @@ import { deployments, historyOf, isOpen, latestDeployments } from './deployment-
 import { failingSites, planFailingSites } from './failing-sites.js';
 import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
+import { PublishedAnswers } from './published-answers.js';
 import { RecentRequests } from './recent-requests.js';
 import type { Requests } from './request-outcome.js';
 
@@ -42,6 +43,7 @@ export class DeploymentLoop extends LeaderLoop {
   #sweptAtMs = 0;
   #clockSteps = 0;
   readonly #backEnds = new BackEndChecks((task, greetings) => askPorts(this.client, task, greetings));
+  readonly #answers = new PublishedAnswers((task, greetings) => askPorts(this.client, task, greetings));
 
   get requests(): Requests {
     return this.#requests;
@@ -124,6 +126,7 @@ export class DeploymentLoop extends LeaderLoop {
       newId: this.newId,
       requests: this.#requests,
       backEnds: this.#backEnds,
+      answers: this.#answers,
     };
     const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
     try {

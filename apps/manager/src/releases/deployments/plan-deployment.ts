@@ -42,6 +42,7 @@ import { withCompletions } from './one-off-services.js';
 import { removeParked } from './parked-services.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
+import { answerFailure, withAnswer, type PublishedAnswers } from './published-answers.js';
 import {
   requestFailure,
   uncountedRequests,
@@ -86,6 +87,7 @@ export interface DeploymentInput {
   newId: IdSource;
   requests?: Requests;
   backEnds?: Pick<BackEndChecks, 'judge'>;
+  answers?: Pick<PublishedAnswers, 'of'> | undefined;
 }
 
 const blockedMsUsual = 60_000;
@@ -144,13 +146,17 @@ export function planDeployment(
       ...(isOverdue && (hasReturned(step) ? stuckReturn(step) : { state: 'failing' })),
     });
   });
-  const judged = watched.map((step) =>
-    withFailingWarning(input, withLostWork(input.view, failedIfStopped(input.view, deployment, step))),
-  );
+  const judged = watched
+    .map((step) =>
+      withFailingWarning(input, withLostWork(input.view, failedIfStopped(input.view, deployment, step))),
+    )
+    .map((step) => (deployment.state === 'running' ? withAnswer(input, step) : step));
   // A missing gateway is not the fault of any service.
   const trafficFault: TrafficFault = (step) => {
     const fault =
-      routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ?? requestFailure(input, [step]);
+      routeFailure(input.view, [step], ({ noGateway }) => !noGateway) ??
+      requestFailure(input, [step]) ??
+      answerFailure(input, [step]);
     return fault?.isDoubt ? undefined : fault?.reason;
   };
   const requestDoubt = (current: readonly Step[]): RouteFailure | undefined =>
@@ -159,7 +165,8 @@ export function planDeployment(
       input,
       isUndo ? current : [...current, ...skippedServices(input, deployment)],
       earlier.get(routesKey),
-    );
+    ) ??
+    answerFailure(input, current);
   const unanswered =
     isAboutToPrune(deployment, judged) || isAboutToDropLast(deployment, judged)
       ? requestDoubt(judged)

@@ -62,6 +62,7 @@ import { judgeService } from '../judge-service.js';
 import { planDeployment, type Watches } from '../plan-deployment.js';
 import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
+import type { PublishedAnswers } from '../published-answers.js';
 import type { Requests } from '../request-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
 import { digest, proxyConfigsOf, serviceOf, stack } from './service-text.js';
@@ -108,6 +109,7 @@ export class Stage {
 
   /** Replaces the described requests with counted ones. */
   visitors: Visitors | undefined;
+  answers: PublishedAnswers | undefined;
 
   get #requests(): Requests {
     return this.visitors?.requests ?? this.#described;
@@ -449,7 +451,14 @@ export class Stage {
       if (open === undefined) return;
       const { view, leaderMs: nowMs, newId } = world;
       ({ changes: next, watches: this.#watches } = planDeployment(
-        { view, nowMs, newId, requests: this.#requests, backEnds: this.visitors?.backEnds },
+        {
+          view,
+          nowMs,
+          newId,
+          requests: this.#requests,
+          backEnds: this.visitors?.backEnds,
+          answers: this.answers,
+        },
         open,
         this.#watches,
       ));

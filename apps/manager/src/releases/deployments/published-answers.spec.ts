@@ -1,0 +1,77 @@
+import { expect } from 'chai';
+import { setImmediate } from 'node:timers/promises';
+import { historyOf } from './deployment-table.js';
+import { PublishedAnswers } from './published-answers.js';
+import { Stage } from './testing/stage.js';
+
+describe('a deployment of a sole web server on a published port', () => {
+  let stage: Stage;
+  let answers: Record<string, boolean | null | 'unreachable'>;
+  const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
+
+  beforeEach(() => {
+    answers = { 1: true, 2: true, 500: false, hung: null, away: 'unreachable' };
+    stage = new Stage();
+    stage.answers = new PublishedAnswers(async ({ revisionId }) => {
+      const { Image } = stage.world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!;
+      const answer = answers[Image.split(/[:@]/)[1]!]!;
+      if (answer === 'unreachable') throw new Error('the node does not answer');
+      return { speaks: { 'works:80': answer } };
+    });
+  });
+
+  async function stateAfter(seconds: number, line?: string): Promise<string> {
+    if (line) stage.run(line);
+    for (let second = 0; second < seconds; second++) {
+      stage.run('run 1');
+      await setImmediate();
+    }
+    return latest().state;
+  }
+
+  const deploy = (tag: string, more = ''): string => `deploy web:${tag},port=8080,in-turn${more}`;
+
+  for (const [tag, what] of [
+    ['500', 'a 5xx status'],
+    ['hung', 'no answer'],
+  ] as const)
+    it(`fails for ${what}, also when it is repeated, and an undo succeeds`, async () => {
+      expect(await stateAfter(15, deploy('1'))).to.equal('succeeded');
+      for (const _try of [1, 2]) {
+        expect(await stateAfter(80, deploy(tag))).to.equal('failed');
+        expect(latest().reason).to.include(
+          `GET / gets ${what} from service shop_web, and worked in deployment 1`,
+        );
+        expect(stage.run('stable web')).to.include('stable: demo:1;');
+      }
+      expect(await stateAfter(15, 'undo')).to.equal('succeeded');
+      expect(stage.run('spec web')).to.equal('spec: demo:1');
+    });
+
+  it('is undone with --on-failure rollback', async () => {
+    await stateAfter(15, deploy('1'));
+    await stateAfter(100, deploy('500', ' on-failure=rollback'));
+    expect([latest().kind, latest().state]).to.deep.equal(['undo', 'succeeded']);
+    expect(stage.run('spec web')).to.equal('spec: demo:1');
+  });
+
+  it('waits for a program that migrates its data, and says why', async () => {
+    await stateAfter(15, deploy('1', ',volume'));
+    expect(await stateAfter(200, deploy('500', ',volume'))).to.equal('running');
+    expect(stage.run('warnings')).to.include('gets a 5xx status');
+    answers[500] = true;
+    expect(await stateAfter(4)).to.equal('succeeded');
+    expect(stage.run('warnings')).to.not.include('5xx');
+  });
+
+  it('only warns if no earlier release has answered', async () => {
+    expect(await stateAfter(15, deploy('500'))).to.equal('succeeded');
+    expect(stage.run('warnings')).to.include('GET / on its published port gets a 5xx status');
+  });
+
+  for (const tag of ['2', 'away'])
+    it(`succeeds with version ${tag}`, async () => {
+      await stateAfter(15, deploy('1'));
+      expect(await stateAfter(15, deploy(tag))).to.equal('succeeded');
+    });
+});
