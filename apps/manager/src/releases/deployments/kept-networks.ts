@@ -11,6 +11,7 @@ import { networksOf, sharesNetwork } from './moved-dependencies.js';
 import { calls } from './service-calls.js';
 import { plainly, writeService } from './service-steps.js';
 import { runsOnce, servicesOf } from './stack-content.js';
+import { hasStoppingUser } from './step-waits.js';
 import type { Transaction } from './transaction.js';
 
 export const keptNetworksWarning =
@@ -20,6 +21,11 @@ const withNetworks = (spec: ServiceSpec, Networks: ReturnType<typeof networksOf>
   ...spec,
   TaskTemplate: { ...spec.TaskTemplate, Networks },
 });
+
+const uses = (view: ClusterView, caller: ServiceSpec, spec: ServiceSpec): boolean =>
+  !runsOnce(view, caller) &&
+  (calls(view, caller, spec) ||
+    dependenciesOf(caller).some(({ name }) => findDependency(view, caller, name)?.spec.Name === spec.Name));
 
 /** Undefined if the service need not or cannot stay on a network. */
 export function withOldNetworks(
@@ -49,11 +55,7 @@ export function withOldNetworks(
   // A caller that is renamed or pruned serves until the end, and never follows.
   const leaving = servicesOf(view, spec.Labels?.[stackLabel] ?? '').flatMap(({ spec: caller }) => {
     const stays = content.services.some((each) => each.spec.Name === caller.Name);
-    if (stays || runsOnce(view, caller) || sharesNetwork(caller, lasting)) return [];
-    const depends = dependenciesOf(caller).some(
-      ({ name }) => findDependency(view, caller, name)?.spec.Name === spec.Name,
-    );
-    return depends || calls(view, caller, live) ? networksOf(caller) : [];
+    return stays || sharesNetwork(caller, lasting) || !uses(view, caller, live) ? [] : networksOf(caller);
   });
   const kept = networksOf(live).filter(isIn([...stranded, ...leaving]));
   const both = [...networksOf(spec), ...kept];
@@ -71,6 +73,19 @@ export function writeWithOldNetworks(
   const spec = withOldNetworks(transaction.view, deployment, service.spec);
   const write = (draft: Transaction) => spec && writeService(draft, deployment.kind, { ...service, spec });
   return attempt<ServiceWrite | undefined>(transaction, write, () => undefined);
+}
+
+/** The index of the step that may leave its old networks now, or -1. Callers that are pruned must have exited first. */
+export function nextToLeave(view: ClusterView, steps: readonly Step[]): number {
+  const index = steps.findLastIndex(({ keepsNetworks }) => keepsNetworks);
+  const live = view.services.get(steps[index]?.objectId ?? '');
+  if (live === undefined) return index;
+  const hasPrunedCaller = steps.some(({ stage, state, objectId = '' }) => {
+    const caller = stage === 'prune' && state === 'queued' ? view.services.get(objectId) : undefined;
+    return caller !== undefined && uses(view, caller.spec, live.spec);
+  });
+  const pruned = steps.filter(({ stage }) => stage === 'prune');
+  return hasPrunedCaller || hasStoppingUser(view, steps[index]!, pruned) ? -1 : index;
 }
 
 export function leaveOldNetworks(

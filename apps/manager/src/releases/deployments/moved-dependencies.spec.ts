@@ -66,11 +66,21 @@ describe("a release that changes a back end's address", () => {
           );
       stage.run(`deploy network=a api:1,network=a web:1,network=a,${need}`);
       stage.run('run 30');
-      stage.run(`deploy network=b api:1,network=b site:${tag},network=b,${need} prune=service:web`);
+      stage.run(
+        `deploy network=b api:1,network=b site:${tag},network=b,${need} prune=service:web${tag === '2' ? ' prune=network:a' : ''}`,
+      );
       stage.run('run 1');
       expect(networksOfApi()).to.deep.equal(['shop_b', 'shop_a']);
+      stage.world.checkers.push((_before, view) => {
+        const hasOldCaller = [...view.tasks.all()].some(
+          ({ revisionId, status }) =>
+            status.state === 'running' && view.revisions.get(revisionId)?.serviceName === 'shop_web',
+        );
+        if (hasOldCaller) expect(networksOfApi()).to.include('shop_a');
+      });
       stage.run('run 90');
       expect(networksOfApi()).to.deep.equal(networks);
+      expect(stage.world.view.serviceByName('shop_web') === undefined).to.equal(tag !== 'bad');
     });
 
   it('warns of another port, also beside a move that is bridged', () => {

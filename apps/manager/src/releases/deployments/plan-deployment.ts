@@ -26,7 +26,7 @@ import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { planHolds } from './holds.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
-import { leaveOldNetworks } from './kept-networks.js';
+import { leaveOldNetworks, nextToLeave } from './kept-networks.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, skippedOutage, skippedServices } from './left-out-services.js';
 import {
@@ -352,7 +352,7 @@ function advance(
         : step,
     );
   }
-  const leaving = areAllUp ? steps.findLastIndex(({ keepsNetworks }) => keepsNetworks) : -1;
+  const leaving = areAllUp ? nextToLeave(transaction.view, steps) : -1;
   if (leaving >= 0) return steps.with(leaving, leaveOldNetworks(transaction, deployment, steps[leaving]!));
   const isHalted = deployment.onFailure === 'rollback' && steps.some(hasFailed);
   for (const [index, step] of steps.entries()) {

@@ -63,6 +63,8 @@ export function awaitedBy(
   // What an undo removes may be the cause of the trouble, so that does not wait.
   if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
     return ['the gateway'];
+  if (step.kind === 'network' && step.stage === 'prune' && steps.some(({ keepsNetworks }) => keepsNetworks))
+    return [drainWait];
   if (awaitsEarlierRun(view, step)) return [jobWait];
   if (awaitsStandby(view, deployment, step)) return [standbyWait];
   if (step.goesLast && steps.some(isBeforeLast)) return ['the other services'];
@@ -166,7 +168,7 @@ function isStoppingUser(view: ClusterView, task: Readonly<Task>, needed: string)
   return false;
 }
 
-const hasStoppingUser = (view: ClusterView, { kind, name }: Step, steps: readonly Step[]): boolean =>
+export const hasStoppingUser = (view: ClusterView, { kind, name }: Step, steps: readonly Step[]): boolean =>
   kind === 'service' &&
   steps.some(({ objectId = '' }) =>
     view.tasksOfService(objectId as ServiceId).some((task) => isStoppingUser(view, task, name)),
@@ -200,6 +202,8 @@ export function isUnderWay(
   view: ClusterView,
 ): boolean {
   if (steps.some(isBusy)) return true;
+  if (steps.some(({ keepsNetworks }) => keepsNetworks) && steps.every(({ state }) => state === 'done'))
+    return true;
   if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
   return steps.some((step) => {
     const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
