@@ -116,12 +116,18 @@ function couldNotStart(
   });
 }
 
-function unhealthy({ view, trouble: { healthCheck }, service }: Case, message: string): CauseDto {
+function unhealthy({ view, task, trouble: { healthCheck }, service }: Case, message: string): CauseDto {
   const { Healthcheck } = view.serviceByName(service)?.spec.TaskTemplate.ContainerSpec ?? {};
   const seconds = Math.max(60, 2 * Math.ceil((Healthcheck?.StartPeriod ?? 0) / 1e9));
   const output = healthCheck?.output ? `: ${healthCheck.output}` : '.';
+  const details = healthCheck ? [`The health check exited with code ${healthCheck.exitCode}${output}`] : [];
+  if (task.runningAtMs !== undefined || task.status.upMs)
+    return cause('unhealthy', message, {
+      details: [...details, 'The task had passed this check before.'],
+      suggestions: [readLogs(service)],
+    });
   return cause('unhealthy', message, {
-    details: healthCheck ? [`The health check exited with code ${healthCheck.exitCode}${output}`] : [],
+    details,
     suggestions: [
       suggest("Check that the health check's command exists in the image and uses the right port"),
       suggest(

@@ -107,6 +107,16 @@ describe('why a service is not as declared', () => {
       ],
     ],
     [
+      'a health check that fails after it had passed',
+      [{ ...exit(0, ': dockerexec: unhealthy container'), runningAtMs: 1 }],
+      { healthLog },
+      [
+        'unhealthy: Task shop_web.1 was stopped on node-1 2 seconds ago because it was unhealthy.',
+        'The health check exited with code 7: connection refused',
+        'The task had passed this check before.',
+      ],
+    ],
+    [
       'a health check that has yet to pass',
       [task('starting')],
       { healthLog },
