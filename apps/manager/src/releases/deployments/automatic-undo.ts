@@ -38,7 +38,9 @@ export function whyNotUndone(
   const live = servicesOf(view, settled);
   const notes = live.flatMap(({ spec }) => plainLabelsOf(spec)).map(([name]) => `label ${name}`);
   if (
-    steps.some((step) => step.isOverridden || isStoppedByHand(view, deployment, step)) ||
+    steps.some(
+      (step) => step.isOverridden || isRemoved(view, step) || isStoppedByHand(view, deployment, step),
+    ) ||
     changedByOthers(view, history, live, [...keptFields, ...notes]).length > 0
   )
     return 'Nothing was undone, because somebody else has changed the stack meanwhile.';
@@ -66,6 +68,9 @@ export function whyNotUndone(
     ? `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted or has gone live.`
     : undefined;
 }
+
+const isRemoved = (view: ClusterView, { stage, state, action, isJob, name }: Step): boolean =>
+  stage === 'services' && state === 'done' && action !== 'remove' && !isJob && !view.serviceByName(name);
 
 const isMigration = ({ isJob, hasWritten }: Step): boolean => isJob === true && hasWritten === true;
 

@@ -3,7 +3,7 @@ import { replicasMaxOf } from '#libs/compose/changes';
 import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { withImage, withNewFields, withNewGuards } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
-import { pinnedSpecOf, type Deployment } from './deployment-table.js';
+import { historyOf, pinnedSpecOf, type Deployment } from './deployment-table.js';
 import { differencesOf, fingerprintOf } from './stack-content.js';
 
 /** The service's labels that mean nothing to the cluster. */
@@ -54,6 +54,31 @@ export function withManualChanges(
   );
 }
 
+/** The service's spec in a deployment, with each way to name its image. */
+function specsIn({ content }: Readonly<Deployment>, name: string): ServiceSpec[] {
+  const service = content.services.find(({ spec }) => spec.Name === name);
+  if (service === undefined) return [];
+  return [
+    service.spec,
+    pinnedSpecOf(service),
+    ...(service.image ? [withImage(service.spec, service.image)] : []),
+  ];
+}
+
+/** True if something that the deployment has changed in the service's tasks has its value from the last release again. */
+export function isTakenBack(view: ClusterView, deployment: Readonly<Deployment>, live: ServiceSpec): boolean {
+  const release = historyOf(view, deployment.stack).findLast(({ state }) => state === 'succeeded');
+  const [earlier, own] = [release, deployment].map((row) =>
+    (row ? specsIn(row, live.Name) : []).map(({ TaskTemplate }) =>
+      differencesOf(view, live, { ...live, TaskTemplate }).map(({ field }) => field),
+    ),
+  );
+  return (own![0] ?? []).some(
+    (field) =>
+      own!.every((fields) => fields.includes(field)) && earlier!.some((fields) => !fields.includes(field)),
+  );
+}
+
 /** Names the services whose spec no deployment has written since the last success. */
 export function changedByOthers(
   view: ClusterView,
@@ -69,15 +94,7 @@ export function changedByOthers(
         state === 'succeeded' && (kind !== 'deploy' || steps.some((step) => step.name === name)),
     );
   const deployedAs = ({ Name }: ServiceSpec): ServiceSpec[] =>
-    history.slice(Math.max(0, lastSuccessWith(Name))).flatMap(({ content }) => {
-      const service = content.services.find(({ spec }) => spec.Name === Name);
-      if (service === undefined) return [];
-      return [
-        service.spec,
-        pinnedSpecOf(service),
-        ...(service.image ? [withImage(service.spec, service.image)] : []),
-      ];
-    });
+    history.slice(Math.max(0, lastSuccessWith(Name))).flatMap((row) => specsIn(row, Name));
   // Compare field by field, because a failed deployment may itself leave a mix, such as old routes on a new version.
   return services.flatMap(({ spec: live }) => {
     const [first, ...rest] = deployedAs(live).map((spec) =>

@@ -339,7 +339,7 @@ function advance(
     step.state === 'queued' && awaitedBy(deployment, step, steps, transaction.view).length > 0;
   if ((deployment.state === 'running' || areAllUp) && steps.every((step) => hasArrived(step) || isHeld(step)))
     for (const [index, step] of steps.entries()) {
-      const open = reopened(transaction, step);
+      const open = reopened(transaction, deployment, step);
       if (open !== undefined) return steps.with(index, { ...open, arrivedBefore: arrived });
     }
   if (areAllUp && steps.some(({ keepsSites }) => keepsSites)) {

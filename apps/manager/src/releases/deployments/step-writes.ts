@@ -45,7 +45,7 @@ import { doubtAbout, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { keptNetworksWarning, writeWithOldNetworks } from './kept-networks.js';
-import { isOnlyRelabelled } from './manual-changes.js';
+import { isOnlyRelabelled, isTakenBack } from './manual-changes.js';
 import { calls } from './service-calls.js';
 import { completionOf, mayBeMigrating } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
@@ -295,7 +295,11 @@ export function checkAgain(transaction: Transaction, step: Step): Step {
  * Reopens a step that is done if its service has since been removed or changed, or must prove itself again. Otherwise
  * returns undefined.
  */
-export function reopened(transaction: Transaction, step: Step): Step | undefined {
+export function reopened(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  step: Step,
+): Step | undefined {
   const { view } = transaction;
   if (step.state !== 'done' || step.isJob || step.action === 'remove') return undefined;
   const service = view.services.get(step.objectId ?? '');
@@ -305,7 +309,9 @@ export function reopened(transaction: Transaction, step: Step): Step | undefined
     const { id: rolloutId } = latestRollout(view, service);
     // `dropOldSites` refuses a changed service.
     if (step.keepsSites || rolloutId === step.rolloutId) return undefined;
-    return { ...step, state: 'running', text: 'checking', rolloutId, isOverridden: true };
+    return step.hasWritten && isTakenBack(view, deployment, service.spec)
+      ? { ...step, state: 'failed', text: 'taken back by somebody else', isOverridden: true }
+      : { ...step, state: 'running', text: 'checking', rolloutId, isOverridden: true };
   }
   const hasLooped =
     rollout.state === 'succeeded' &&
