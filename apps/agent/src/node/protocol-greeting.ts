@@ -68,7 +68,7 @@ export async function greet(
   const answers: NonNullable<NodeHealth['speaks']> = {};
   const ask = async (greeting: string): Promise<void> => {
     const [, protocol, port, site] =
-      /^(http|h2c|https|ready|works):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
+      /^(http|h2c|https|ready|works|root):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
     // These stand in for a health check, and the image may have one that the leader does not know of.
     if ((protocol === 'ready' || protocol === 'works') && health.status !== 'none') return;
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
@@ -99,7 +99,7 @@ export async function greet(
   return answers;
 }
 
-type Protocol = 'http' | 'h2c' | 'https' | 'ready' | 'works';
+type Protocol = 'http' | 'h2c' | 'https' | 'ready' | 'works' | 'root';
 /** `waitMs` limits each connection, `requestMs` the one with a `GET` request, and `signal` all of them. */
 type Address = TcpNetConnectOpts & {
   waitMs: number;
@@ -111,7 +111,7 @@ type Address = TcpNetConnectOpts & {
 
 export async function speaks(protocol: Protocol, to: Address, site = 'localhost'): Promise<Answer> {
   if (protocol === 'http') return speaksHttp(to, site);
-  if (protocol === 'ready' || protocol === 'works') {
+  if (protocol === 'ready' || protocol === 'works' || protocol === 'root') {
     const status = await rootStatus(to, site);
     return typeof status === 'number' ? status < 500 : status;
   }

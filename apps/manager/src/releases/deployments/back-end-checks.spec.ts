@@ -196,4 +196,25 @@ describe("the check of a deployment's back end", () => {
       }
       expect([historyOf(stage.world.view, 'shop').at(-1)!.state, most]).to.deep.equal(outcome);
     });
+
+  for (const [site, broken, outcome] of [
+    ['error', '2', ['failed', 1]],
+    ['ok', '2', ['succeeded', 4]],
+    // The new version has migrated the database at its start.
+    ['error', '1', ['succeeded', 4]],
+  ] as const)
+    it(`has ${outcome[0]} beside a health check if version ${broken} fails GET /, and the site shows: ${site}`, async () => {
+      release('api:V,replicas=4,one-by-one,checked web:0,site,arg=http://api:8080');
+      const { requests } = stage.visitors!;
+      const visitors = new Visitors(4, (_, tag) => (tag === broken ? site : 'ok'));
+      stage.visitors = Object.assign(visitors, { requests, backEnds: checks });
+      works = (tag) => tag !== broken;
+      let most = 0;
+      for (let second = 0; second < 40; second += 0.5) {
+        stage.run('run 0.5');
+        await setImmediate();
+        most = Math.max(most, stage.run('show').split('demo:2 running').length - 1);
+      }
+      expect([historyOf(stage.world.view, 'shop').at(-1)!.state, most]).to.deep.equal(outcome);
+    });
 });

@@ -66,24 +66,30 @@ export class BackEndChecks {
     return [...greetings('ready', served), ...(mayFail ? greetings('works', served) : [])];
   }
 
-  /** Judges the new tasks that run, and asks again when that is due. It is `unclear` while old tasks fail too. */
+  /**
+   * Judges the new tasks that run, and asks again when that is due. It is `unclear` while old tasks fail too. A health
+   * check spares the service, unless it `isSuspect` because its stack's requests fail.
+   */
   judge(
     view: ClusterView,
     service: Readonly<Service>,
     nowMs: number,
+    isSuspect = false,
   ): 'passes' | 'fails' | 'unclear' | undefined {
-    const [check, revision] = [checkOf(view, service), view.revisions.get(service.revisionId)];
+    const [check, revision] = [checkOf(view, service, [], isSuspect), view.revisions.get(service.revisionId)];
     if (!check?.mayFail || check.current.length === 0 || revision === undefined) return undefined;
     const state = this.#watched.get(revision) ?? { askedAtMs: -Infinity, isAsking: false, rounds: [] };
     this.#watched.set(revision, state);
     if (!state.isAsking && Math.abs(nowMs - state.askedAtMs) >= watch.everyMs) {
       Object.assign(state, { askedAtMs: nowMs, isAsking: true });
+      const questions = [
+        ...greetings('works', check.ports),
+        ...(isSuspect ? greetings('root', check.ports) : []),
+      ];
       const answersOf = async (tasks: Check['older']) =>
-        (
-          await Promise.all(
-            tasks.map((task) => this.#ask(task, greetings('works', check.ports)).catch(() => undefined)),
-          )
-        ).flatMap((answer) => Object.values(answer?.speaks ?? {}));
+        (await Promise.all(tasks.map((task) => this.#ask(task, questions).catch(() => undefined)))).flatMap(
+          (answer) => Object.values(answer?.speaks ?? {}),
+        );
       void Promise.all([answersOf(check.current), answersOf(check.older)]).then(([current, older]) => {
         state.isAsking = false;
         // A node that cannot be asked must not end a hold.
@@ -119,7 +125,7 @@ interface Check {
   mayFail: boolean;
 }
 
-export const greetings = (kind: 'ready' | 'works', ports: Check['ports']): string[] =>
+export const greetings = (kind: 'ready' | 'works' | 'root', ports: Check['ports']): string[] =>
   ports.map(([port, host]) => `${kind}:${port}:${host}`);
 
 export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
@@ -148,13 +154,15 @@ function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly
 function checkOf(
   view: ClusterView,
   service: Readonly<Service>,
-  renamed: Readonly<Task>[] = [],
+  renamed: Readonly<Task>[],
+  isSuspect = false,
 ): Check | undefined {
   const { id, spec, revisionId } = service;
   const deployment = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '');
   if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
-  if (test !== 'NONE' || isRouted(view, service) || isRolloutUrgent(view, service)) return undefined;
+  if ((test !== 'NONE' && !isSuspect) || isRouted(view, service) || isRolloutUrgent(view, service))
+    return undefined;
   const { named, configured } = addressesIn(view, service, deployment);
   const called = httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
   const ports = [...(called.size > 0 ? called : publishedHttpPortsOf(service))].slice(0, portsMax);

@@ -119,7 +119,7 @@ export function holdOf(
     const text = `its new version calls ${crashing.spec.Name}, which keeps crashing`;
     return { step: released, sinceMs, verdict: { state: 'running', text, isBlocked: true, blockedMsMax: 0 } };
   }
-  const check = given.backEnds?.judge(view, service, nowMs);
+  const check = given.backEnds?.judge(view, service, nowMs, wasHeld || sitesFail(input, service));
   if (check === 'fails') {
     const text = 'GET / fails on its new tasks, and not on the old ones';
     return {
@@ -199,10 +199,8 @@ function crashingBackEndOf(
  * True if the service's stack has visitors, and they get answers. Otherwise keeping its old tasks helps nobody. Nothing
  * counts the visitors of a published port, so it is assumed to have some.
  */
-function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service>): boolean {
-  const services = (historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.content.services ?? []).flatMap(
-    (each) => view.serviceByName(each.spec.Name) ?? [],
-  );
+function sitesServe({ view, nowMs, requests }: Input, service: Readonly<Service>): boolean {
+  const services = stackOf(view, service);
   if (services.some((each) => servesPort(view, each))) return true;
   const visits = services
     .filter((each) => isRouted(view, each))
@@ -213,6 +211,19 @@ function sitesServe({ view, nowMs, requests }: Input, { spec }: Readonly<Service
     .filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
   return successesIn(visits) >= visitsMin && total(visits, 'errors') < countMin;
 }
+
+/** True if more than one request to the service's stack has just failed or is left waiting. */
+function sitesFail({ view, nowMs, requests }: Input, service: Readonly<Service>): boolean {
+  const visits = stackOf(view, service)
+    .flatMap((each) => requests.of(view, each, nowMs).recent)
+    .filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
+  return total(visits, 'errors') + total(visits, 'stuck') > 1;
+}
+
+const stackOf = (view: ClusterView, { spec }: Readonly<Service>): Readonly<Service>[] =>
+  (historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.content.services ?? []).flatMap(
+    (each) => view.serviceByName(each.spec.Name) ?? [],
+  );
 
 function servesPort(view: ClusterView, service: Readonly<Service>): boolean {
   if (!service.spec.EndpointSpec?.Ports?.length) return false;
