@@ -119,6 +119,36 @@ secrets: {pw: {environment: PW}}`,
     expect(lines()).to.deep.equal([]);
   });
 
+  for (const [change, directive, isWarned] of [
+    ['web: {image: a, networks: [two]}', '', true],
+    ['app: {image: a, networks: {one: {aliases: [web]}}}', '', true],
+    ['web: {image: a, networks: [one], deploy: {endpoint_mode: dnsrr}}', '', true],
+    ['web: {image: b, networks: [one, two]}', '', false],
+    ['web: {image: a, networks: [two]}', 'resolver 127.0.0.11;', false],
+  ] as const)
+    it(`has a plan that ${isWarned ? 'warns' : 'does not warn'} of a proxy's stale address: ${change} ${directive}`, () => {
+      const [old, stack] = ['web: {image: a, networks: [one]}', change].map((backEnd) =>
+        stackOf({
+          'compose.yaml': `services:
+  nginx: {image: a, networks: [one, two], configs: [site]}
+  ${backEnd}
+networks: {one: {}, two: {}}
+configs: {site: {content: "${directive} proxy_pass http://web:8000;"}}`,
+        }),
+      ) as [Stack, Stack];
+      const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
+      // A live service names its networks by their IDs.
+      const live = old.services.map(({ spec }) => ({ ID: spec.Name, Spec: spec }));
+      const services = JSON.parse(JSON.stringify(live).replaceAll('"Target":"', '"Target":"id-')) as never;
+      const networks = old.networks.map(({ spec }) => ({ ...spec, Id: `id-${spec.Name}` })) as never;
+      const plan = planStack(stack, { services, tasks: [], networks, payloads: [] }, images);
+      const lines = planLines(
+        { stack, plan, buildCount: 0, prunes: true, warnings: [], fit: undefined },
+        false,
+      );
+      expect(lines.some((line) => line.includes('! the name web gets another address'))).to.equal(isWarned);
+    });
+
   it('has a plan that warns of unchecked back ends, and of a global service without a node', () => {
     const stack = stackOf({
       'compose.yaml': `services:

@@ -12,6 +12,7 @@ import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
 import { dataLines } from './data-report.js';
 import { snapshotAdvice } from './snapshot-advice.js';
+import { staleAddressLines } from './stale-addresses.js';
 import { uncheckedPortLines } from './unchecked-ports.js';
 
 export interface Report {
@@ -112,7 +113,7 @@ function dependentsOf(first: ServicePlan, all: readonly ServicePlan[]): string[]
   return [...reached].map(({ spec }) => spec.Name);
 }
 
-function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service'], string[]> {
+function consequencesIn({ stack, plan, prunes, fit }: Report): Map<ServicePlan['service'], string[]> {
   const changes = plan.services.map(({ live, spec }) => ({ before: live?.Spec, after: spec }));
   const all = [...changes, ...(prunes ? plan.departed.map((before) => ({ before })) : [])];
   return new Map(
@@ -123,7 +124,7 @@ function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service
         own.push('is down while its only task is replaced, because no node has room for a second one');
       if (each.action !== 'unchanged' || each.needsBuild)
         own.push(...jobWriterLines(each.spec, all, dependentsOf(each, plan.services)));
-      own.push(...cutOffLines(changes[index]!, all));
+      own.push(...cutOffLines(changes[index]!, all), ...staleAddressLines(stack, each, plan.services, all));
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
     }),
   );

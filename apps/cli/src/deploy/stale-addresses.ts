@@ -1,0 +1,48 @@
+/** A proxy may look its back end's name up only at its start, and then keeps sending to an address that is gone. */
+import type { ServicePlan, Stack } from '#libs/compose';
+import { addressesInFile, hostNamesOf, type ServiceSpec } from '#libs/model';
+
+type Change = { before?: ServiceSpec | undefined; after?: ServiceSpec };
+
+/** The plan's consequences for `backEnd`. `all` includes the services that are pruned. */
+export function staleAddressLines(
+  stack: Stack,
+  backEnd: ServicePlan,
+  services: readonly ServicePlan[],
+  all: readonly Change[],
+): string[] {
+  if (backEnd.action === 'unchanged') return [];
+  const { spec, live, differences } = backEnd;
+  const has = (each: ServiceSpec | undefined, name: string): boolean =>
+    each !== undefined && hostNamesOf(each).includes(name);
+  const taken = hostNamesOf(spec).filter((name) =>
+    all.some(({ before, after }) => has(before, name) && !has(after, name)),
+  );
+  // Without a virtual address, the name stands for the tasks themselves.
+  const losesAddresses =
+    differences.some(({ field }) => field === 'endpoint_mode') ||
+    (live?.Spec.EndpointSpec?.Mode === 'dnsrr' && spec.TaskTemplate !== live.Spec.TaskTemplate);
+  return services.flatMap(({ service: { spec: caller }, live: running }) => {
+    const leavesItsNetwork = (caller.TaskTemplate.Networks ?? []).some(({ Target }) =>
+      differences.some(({ field, change }) => change === 'removed' && field === `network ${Target}`),
+    );
+    const names = losesAddresses || leavesItsNetwork ? hostNamesOf(spec) : taken;
+    if (names.length === 0 || running === undefined || caller.Name === spec.Name) return [];
+    const name = fixedHostsOf(stack, caller).find((host) => names.includes(host));
+    return name === undefined
+      ? []
+      : `the name ${name} gets another address. If ${caller.Name} looks it up only once, as nginx does without a resolver, it fails until "docker service update --force ${caller.Name}"`;
+  });
+}
+
+/** The hosts in those of the service's configs that set no resolver. */
+function fixedHostsOf({ payloads }: Stack, { TaskTemplate }: ServiceSpec): string[] {
+  return payloads
+    .filter(
+      ({ kind, spec }) =>
+        kind === 'config' &&
+        TaskTemplate.ContainerSpec?.Configs?.some(({ ConfigName }) => ConfigName === spec.Name),
+    )
+    .map(({ spec }) => Buffer.from(spec.Data, 'base64').toString('latin1'))
+    .flatMap((text) => (/\bresolvers?\s/.test(text) ? [] : addressesInFile(text).map(({ host }) => host)));
+}
