@@ -295,6 +295,8 @@ export interface ContainerState {
   exit?: ContainerExit;
   /** When the previous run ended. */
   lastFinishedAtMs?: number;
+  /** The latest run was told to stop, so its exit code 0 does not show that it had finished. */
+  wasStopped?: boolean;
   health: HealthState;
   paused?: boolean;
   /** The container has ended, and its restart policy will start it again in a moment. */

@@ -2,11 +2,13 @@
 import {
   failureKindOf,
   isBadCommand,
+  leaseEnded,
   withFailureKind,
   type FailureKind,
   type TaskFailure,
+  type TaskItem,
 } from '#libs/model';
-import type { ContainerExit } from '#libs/runtime';
+import type { ContainerExit, ContainerState } from '#libs/runtime';
 
 /** Awaits one step of a task's start. If the step fails, `failureOfStart` reports this kind. */
 export async function failingAs(kind: FailureKind, step: Promise<unknown>): Promise<void> {
@@ -21,6 +23,22 @@ export function failureOfStart(error: unknown, exit?: ContainerExit): TaskFailur
   const kind = failureKindOf(error);
   if (kind !== undefined) return { kind };
   return isBadCommand(exit?.exitCode) ? { kind: 'command' } : undefined;
+}
+
+/** Undefined if the program has completed. `leasedVolume` is the one whose lease ended, if that killed the container. */
+export function errorOfExit(
+  { exit, wasStopped }: Pick<ContainerState, 'exit' | 'wasStopped'>,
+  { isOneOff }: Pick<TaskItem, 'isOneOff'>,
+  leasedVolume?: string,
+): string | undefined {
+  const cut = isOneOff && wasStopped ? 'stopped before it had finished' : undefined;
+  if (exit?.exitCode === 0 && !exit.error && !cut) return undefined;
+  const code = `task: non-zero exit (${exit?.exitCode ?? -1})`;
+  const killed = exit?.oomKilled
+    ? 'killed by the kernel: out of memory'
+    : leasedVolume && `${leaseEnded} ${leasedVolume}`;
+  const why = exit?.error ?? killed ?? cut;
+  return why ? `${code}: ${why}` : code;
 }
 
 export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | undefined {

@@ -12,7 +12,6 @@ import {
   failedAtStart,
   isCommandRun,
   isTerminal,
-  leaseEnded,
   mayFollow,
   seenByClients,
   stackLabel,
@@ -35,7 +34,7 @@ import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
-import { failingAs, failureOfExit, failureOfStart } from './failures.js';
+import { errorOfExit, failingAs, failureOfExit, failureOfStart } from './failures.js';
 import { describeFault } from './volume-guard.js';
 import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
@@ -444,17 +443,11 @@ export class TaskController {
   #ended(container: ContainerState): StepOutcome {
     // The endpoint leaves this node's balancer at once; the leader tells the other nodes.
     this.#withdraw();
-    const { exit } = container;
-    if (exit?.exitCode === 0 && !exit.error) return this.#report('complete', 'finished');
-    const code = `task: non-zero exit (${exit?.exitCode ?? -1})`;
-    const volume = exit?.exitCode === 137 ? this.#deps.endedLeaseOf?.(container) : undefined;
-    const why =
-      exit?.error ??
-      (exit?.oomKilled ? 'killed by the kernel: out of memory' : volume && `${leaseEnded} ${volume}`);
-    return this.#report('failed', 'started', {
-      error: why ? `${code}: ${why}` : code,
-      failure: failureOfExit(exit),
-    });
+    const volume = container.exit?.exitCode === 137 ? this.#deps.endedLeaseOf?.(container) : undefined;
+    const error = errorOfExit(container, this.#task, volume);
+    return error === undefined
+      ? this.#report('complete', 'finished')
+      : this.#report('failed', 'started', { error, failure: failureOfExit(container.exit) });
   }
 
   async #endUnhealthy(): Promise<StepOutcome> {

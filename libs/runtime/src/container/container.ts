@@ -59,6 +59,8 @@ export class Container {
   pid = 0;
   /** Unlike the record's `launching`, this never outlasts a launch that threw. */
   isLaunching = false;
+  /** The latest run was told to stop. Kept only in memory. */
+  wasStopped = false;
   /** Serialises changes to this container. */
   readonly #turns: Turns;
   readonly #files: ContainerFiles;
@@ -119,6 +121,7 @@ export class Container {
       ...(startedAtMs === undefined ? {} : { startedAtMs }),
       ...(exit === undefined ? {} : { exit }),
       ...(lastFinishedAtMs === undefined ? {} : { lastFinishedAtMs }),
+      ...(this.wasStopped && { wasStopped: true }),
       health,
       paused: this.isPaused,
       restarting: this.restarts.isWaiting,
@@ -212,6 +215,7 @@ export class Container {
   #start(change: Partial<ContainerRecord>, options: RunOptions = {}): Promise<void> {
     return this.world.gate.pass(this.config, () => {
       this.isLaunching = true;
+      this.wasStopped = false;
       return this.#launch(change, options).finally(() => (this.isLaunching = false));
     });
   }

@@ -29,6 +29,7 @@ export async function stopContainer(container: Container, request: StopOptions):
     return exit;
   }
   if (phase === 'created') return { exitCode: 0, oomKilled: false, finishedAtMs: world.clock.nowMs() };
+  container.wasStopped = true;
   const ended = await endProcess(container, request);
   container.emit({ type: 'stop' });
   return ended;
@@ -48,6 +49,7 @@ export async function killContainer(container: Container, signal: string): Promi
   }
   const ends = number === sigkill || number === signalNumber(container.config.stopSignal);
   if (ends) await container.change(() => container.restarts.stoppedByUser());
+  container.wasStopped ||= ends;
   const ended = container.wait();
   const { pid, world } = container;
   const mayComeTooEarly = number !== sigkill && isYoung(container) && !(await catches(pid, signal));
