@@ -231,7 +231,7 @@ export class Manager {
     const backEnds = new BackEndChecks((task, greetings) => this.#portsOf(task, greetings));
     const ports = new PortAdviser({
       calledPortsOf: (task) => calledPortsOf(store.view(), task),
-      greetingsFor: (task) => backEnds.greetingsFor(store.view(), task),
+      greetingsFor: (task, exposedPort) => backEnds.greetingsFor(store.view(), task, exposedPort),
       view: () => store.view(),
       listenersOf: async (task) => (await this.#portsOf(task)).listeners,
       oldVersionOf: (service) => portWatch.oldVersionOf(service),

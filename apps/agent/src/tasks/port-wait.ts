@@ -2,6 +2,7 @@
 import {
   anyPort,
   formatDuration,
+  portsGivenUp,
   reachablePorts,
   strayPorts,
   waitingForPorts,
@@ -110,7 +111,7 @@ export class PortWait {
     if (kind === 'ready') return { is: 'ready' };
     return {
       is: 'failed',
-      error: `GET / on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. If the program needs longer or does that on purpose, give it a health check`,
+      error: `GET / on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. If the program needs longer or does that on purpose, ${portsGivenUp}`,
     };
   }
 
@@ -140,7 +141,7 @@ export class PortWait {
     const [entries, others] = [closed(entryPorts), closed(otherPorts)];
     const required = failsAfterMs > 0 ? this.#missing(open) : [];
     if (required.length > 0 && waitedMs >= failsAfterMs) {
-      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, where its callers expect it. If it needs longer or is not meant to listen, give it a health check`;
+      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, where its callers expect it. If it needs longer or is not meant to listen, ${portsGivenUp}`;
       return { is: 'failed', error };
     }
     if (entries.length === 0 && open.length > 0) this.#listensSinceMs ??= waitedMs;

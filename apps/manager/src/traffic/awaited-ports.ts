@@ -38,7 +38,7 @@ export interface PortAdviserOptions {
   /** The ports on which a deployment's other services will call the task. */
   calledPortsOf?(task: Readonly<Task>): number[];
   /** The greetings that a deployment adds. */
-  greetingsFor?(task: Readonly<Task>): Promise<string[]>;
+  greetingsFor?(task: Readonly<Task>, exposedPort: number): Promise<string[]>;
 }
 
 export class PortAdviser {
@@ -55,12 +55,16 @@ export class PortAdviser {
     const task = view.tasks.get(query.taskId);
     const service = task?.nodeId === nodeId ? view.services.get(task.serviceId) : undefined;
     if (task === undefined || service === undefined) return none;
-    const called = this.#options.calledPortsOf?.(task) ?? [];
-    const limitMs = called.length === 0 ? 0 : this.#listenLimitMs(view, service, task);
     const [ports, more = []] = await Promise.all([
       task.cause === 'create' ? none : this.#portsOf(view, service, task, query),
-      this.#options.greetingsFor?.(task),
+      this.#options.greetingsFor?.(task, query.exposedPort),
     ]);
+    const named = this.#options.calledPortsOf?.(task) ?? [];
+    // A renamed site has no caller, but must open the ports on which it is greeted.
+    const isHeir =
+      named.length === 0 && task.cause !== 'update' && stableVersion(view, service) === undefined;
+    const called = isHeir ? [...new Set(more.map((greeting) => Number(greeting.split(':')[1])))] : named;
+    const limitMs = called.length === 0 ? 0 : this.#listenLimitMs(view, service, task);
     return { ...withCalledPorts(ports, called, limitMs), greetings: [...ports.greetings, ...more] };
   }
 

@@ -1,5 +1,5 @@
 /** Decides from each slot's tasks whether the service's current version works. A slot without a task proves nothing. */
-import { isWanted, type Task } from '#libs/model';
+import { isWanted, portsGivenUp, type Task } from '#libs/model';
 import { exitsOnPurpose } from '../policy.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { isWorker, takesRequests } from '../takes-requests.js';
@@ -153,7 +153,9 @@ function judgeWatchedSlot(
     return 'empty';
   const tries = ended.filter((task) => isOfRollout(board, task));
   const isUrgent = tries.length > 0 && board.input.isRolloutUrgent?.(board.input.view, board.service);
-  return isUrgent || tries.length >= triesMax ? last! : judgeUnproven(board, slot);
+  // Such a try has had minutes already.
+  const isGivenUp = tries.some(({ status }) => status.error?.endsWith(portsGivenUp));
+  return isUrgent || isGivenUp || tries.length >= triesMax ? last! : judgeUnproven(board, slot);
 }
 
 function judgeUnproven(board: ServiceBoard, slot: Slot): SlotVerdict {

@@ -126,6 +126,27 @@ describe("the check of a deployment's back end", () => {
     expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
   });
 
+  it('has a renamed site answer as the pruned one does, because that goes at its first request', async () => {
+    release('web:1,site');
+    stage.run('run 30');
+    stage.run('deploy front:2,site prune=service:web');
+    const { view } = stage.world;
+    const [task] = view.tasksOfService(view.serviceByName('shop_front')!.id);
+    const adviser = new PortAdviser({
+      view: () => view,
+      listenersOf: async () => [],
+      oldVersionOf: () => undefined,
+      greetingsFor: (each) => checks.greetingsFor(view, each),
+    });
+    const awaited = () => adviser.answer(task!.nodeId!, { taskId: task!.id, exposedPort: 0 });
+    expect(await awaited()).to.deep.include({
+      otherPorts: [80],
+      greetings: ['ready:80:shop.example.com', 'works:80:shop.example.com'],
+    });
+    works = () => false;
+    expect(await awaited()).to.deep.include({ entryPorts: [], otherPorts: [], greetings: [] });
+  });
+
   it('asks a back end that is renamed together with its caller', async () => {
     release('api:1 web:0,site,arg=http://api:8080');
     stage.run('run 30');

@@ -1,13 +1,15 @@
 /**
  * No gateway sees a back end's answers, and callers with keep-alive connections may not reach a new task until the last
  * old one has gone. So during a deployment, a new task takes no connections until it answers `GET /` as the running ones do,
- * and is asked again for as long as old tasks are left. The same goes for a web server on a published port.
+ * and is asked again for as long as old tasks are left. The same goes for a web server on a published port, and for a
+ * renamed site, which gets its first request only when its predecessor is pruned.
  */
-import { addressesOf } from '#libs/compose/changes';
+import { addressesOf, takesSite } from '#libs/compose/changes';
 import {
   anyPort,
   isJob,
   isWanted,
+  settingsOf,
   stackLabel,
   type ClusterView,
   type NamedUrl,
@@ -16,6 +18,7 @@ import {
   type Task,
 } from '#libs/model';
 import { isRescue, rolloutRules, stableVersion } from '#libs/orchestrator';
+import { routedTargets } from '../../traffic/entry-ports.js';
 import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
 import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
@@ -48,9 +51,9 @@ export class BackEndChecks {
   }
 
   /** Returns what to add to a starting task's `AwaitedPorts.greetings`. */
-  async greetingsFor(view: ClusterView, task: Readonly<Task>): Promise<string[]> {
+  async greetingsFor(view: ClusterView, task: Readonly<Task>, exposedPort = 0): Promise<string[]> {
     const service = view.services.get(task.serviceId);
-    const check = service && checkOf(view, service, renamedTasksOf(view, service));
+    const check = service && checkOf(view, service, { renamed: renamedTasksOf(view, service), exposedPort });
     if (check === undefined) return [];
     const { ports, current, older } = check;
     if (task.cause === 'create' && older.length === 0) return [];
@@ -76,7 +79,7 @@ export class BackEndChecks {
     nowMs: number,
     isSuspect = false,
   ): 'passes' | 'fails' | 'unclear' | undefined {
-    const [check, revision] = [checkOf(view, service, [], isSuspect), view.revisions.get(service.revisionId)];
+    const [check, revision] = [checkOf(view, service, { isSuspect }), view.revisions.get(service.revisionId)];
     if (!check?.mayFail || check.current.length === 0 || revision === undefined) return undefined;
     const state = this.#watched.get(revision) ?? { askedAtMs: -Infinity, isAsking: false, rounds: [] };
     this.#watched.set(revision, state);
@@ -130,7 +133,7 @@ export const greetings = (kind: 'ready' | 'works' | 'root', ports: Check['ports'
 
 export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
-/** For a service that has never worked: the tasks that its callers use now, and that the deployment will prune. */
+/** For a service that has never worked: the tasks that its callers or visitors use now, and that the deployment will prune. */
 function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly<Task>[] {
   const { spec } = service;
   const { steps = [], content } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
@@ -147,24 +150,34 @@ function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly
       return live && !calls(view, live.spec, spec) ? [live] : pruned;
     });
   return pruned
-    .filter((old) => callers.some((caller) => calls(view, caller.spec, old.spec)))
+    .filter(
+      (old) =>
+        takesSite({ after: spec }, { before: old.spec }) ||
+        callers.some((caller) => calls(view, caller.spec, old.spec)),
+    )
     .flatMap((old) => view.tasksOfService(old.id).filter(runs));
 }
 
 function checkOf(
   view: ClusterView,
   service: Readonly<Service>,
-  renamed: Readonly<Task>[],
-  isSuspect = false,
+  {
+    renamed = [],
+    exposedPort = 0,
+    isSuspect = false,
+  }: { renamed?: Readonly<Task>[]; exposedPort?: number; isSuspect?: boolean },
 ): Check | undefined {
   const { id, spec, revisionId } = service;
   const deployment = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '');
   if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
-  if ((test !== 'NONE' && !isSuspect) || isRouted(view, service) || isRolloutUrgent(view, service))
-    return undefined;
+  if ((test !== 'NONE' && !isSuspect) || isRolloutUrgent(view, service)) return undefined;
+  const isSite = isRouted(view, service);
+  if (isSite && renamed.length === 0) return undefined;
   const { named, configured } = addressesIn(view, service, deployment);
-  const called = httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
+  const called = isSite
+    ? routedPortsOf(view, service, exposedPort)
+    : httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
   const ports = [...(called.size > 0 ? called : publishedHttpPortsOf(service))].slice(0, portsMax);
   const running = [...view.tasksOfService(id).filter(runs), ...renamed];
   const sample = (isCurrent: boolean) =>
@@ -206,6 +219,17 @@ function addressesIn(
 /** The ports of the `http://` URLs, with the host. Any other may not speak HTTP. */
 const httpPortsOf = (urls: readonly NamedUrl[]): Map<number, string> =>
   new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));
+
+function routedPortsOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  exposedPort: number,
+): Map<number, string> {
+  const host =
+    settingsOf(service.spec).http.sites?.find((site) => !site.host.includes('*'))?.host ?? 'localhost';
+  const targets = routedTargets(view, service).filter(({ protocol }) => protocol === 'http');
+  return new Map(targets.flatMap(({ port = exposedPort }) => (port > 0 ? [[port, host]] : [])));
+}
 
 export const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>
   new Map(
