@@ -119,6 +119,36 @@ secrets: {pw: {environment: PW}}`,
     expect(lines()).to.deep.equal([]);
   });
 
+  /** The plan's text for a change from one Compose file to another. */
+  function planText(before: string, after: string, prunes: boolean): string {
+    const [old, stack] = [before, after].map((text) =>
+      stackOf({ 'compose.yaml': `${text}\nnetworks: {one: {}, two: {}}` }),
+    ) as [Stack, Stack];
+    const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
+    // A live service names its networks by their IDs.
+    const live = old.services.map(({ spec }) => ({ ID: spec.Name, Spec: spec }));
+    const services = JSON.parse(JSON.stringify(live).replaceAll('"Target":"', '"Target":"id-')) as never;
+    const networks = old.networks.map(({ spec }) => ({ ...spec, Id: `id-${spec.Name}` })) as never;
+    const plan = planStack(stack, { services, tasks: [], networks, payloads: [] }, images);
+    return planLines({ stack, plan, buildCount: 0, prunes, warnings: [], fit: undefined }, false).join('\n');
+  }
+
+  it('has a plan that warns of a caller which stays behind on a network', () => {
+    const file = (caller: string, from: string, to: string): string => `services:
+  ${caller}: {image: a, networks: [${from}], environment: {API: "http://api:8000"}}
+  api: {image: a, networks: [${to}]}`;
+    const isWarned = (next: string, prunes: boolean): boolean =>
+      /! leaves the network on which \S+_web calls it/.test(
+        planText(file('web', 'one', 'one'), next, prunes),
+      );
+    expect([
+      isWarned(file('web', 'one', 'two'), true),
+      isWarned(file('site', 'two', 'two'), false),
+      isWarned(file('site', 'two', 'two'), true),
+      isWarned(file('web', 'two', 'two'), false),
+    ]).to.deep.equal([true, true, false, false]);
+  });
+
   for (const [change, directive, isWarned] of [
     ['web: {image: a, networks: [two]}', '', true],
     ['app: {image: a, networks: {one: {aliases: [web]}}}', '', true],
@@ -127,26 +157,12 @@ secrets: {pw: {environment: PW}}`,
     ['web: {image: a, networks: [two]}', 'resolver 127.0.0.11;', false],
   ] as const)
     it(`has a plan that ${isWarned ? 'warns' : 'does not warn'} of a proxy's stale address: ${change} ${directive}`, () => {
-      const [old, stack] = ['web: {image: a, networks: [one]}', change].map((backEnd) =>
-        stackOf({
-          'compose.yaml': `services:
+      const file = (backEnd: string): string => `services:
   nginx: {image: a, networks: [one, two], configs: [site]}
   ${backEnd}
-networks: {one: {}, two: {}}
-configs: {site: {content: "${directive} proxy_pass http://web:8000;"}}`,
-        }),
-      ) as [Stack, Stack];
-      const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
-      // A live service names its networks by their IDs.
-      const live = old.services.map(({ spec }) => ({ ID: spec.Name, Spec: spec }));
-      const services = JSON.parse(JSON.stringify(live).replaceAll('"Target":"', '"Target":"id-')) as never;
-      const networks = old.networks.map(({ spec }) => ({ ...spec, Id: `id-${spec.Name}` })) as never;
-      const plan = planStack(stack, { services, tasks: [], networks, payloads: [] }, images);
-      const lines = planLines(
-        { stack, plan, buildCount: 0, prunes: true, warnings: [], fit: undefined },
-        false,
-      );
-      expect(lines.some((line) => line.includes('! the name web gets another address'))).to.equal(isWarned);
+configs: {site: {content: "${directive} proxy_pass http://web:8000;"}}`;
+      const text = planText(file('web: {image: a, networks: [one]}'), file(change), true);
+      expect(text.includes('! the name web gets another address')).to.equal(isWarned);
     });
 
   it('has a plan that warns of unchecked back ends, and of a global service without a node', () => {

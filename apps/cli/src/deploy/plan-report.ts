@@ -12,7 +12,7 @@ import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
 import { dataLines } from './data-report.js';
 import { snapshotAdvice } from './snapshot-advice.js';
-import { staleAddressLines } from './stale-addresses.js';
+import { staleAddressLines, strandedCallerLines } from './stale-addresses.js';
 import { uncheckedPortLines } from './unchecked-ports.js';
 
 export interface Report {
@@ -124,7 +124,11 @@ function consequencesIn({ stack, plan, prunes, fit }: Report): Map<ServicePlan['
         own.push('is down while its only task is replaced, because no node has room for a second one');
       if (each.action !== 'unchanged' || each.needsBuild)
         own.push(...jobWriterLines(each.spec, all, dependentsOf(each, plan.services)));
-      own.push(...cutOffLines(changes[index]!, all), ...staleAddressLines(stack, each, plan.services, all));
+      own.push(
+        ...cutOffLines(changes[index]!, all),
+        ...strandedCallerLines(plan, prunes, each),
+        ...staleAddressLines(stack, each, plan.services, all),
+      );
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
     }),
   );

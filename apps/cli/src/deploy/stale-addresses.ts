@@ -1,10 +1,26 @@
-/** A proxy may look its back end's name up only at its start, and then keeps sending to an address that is gone. */
-import type { ServicePlan, Stack } from '#libs/compose';
+/** The plan's warnings for a back end whose callers will go on using an address that is gone. */
+import type { Plan, ServicePlan, Stack } from '#libs/compose';
+import { addressesOf } from '#libs/compose/changes';
 import { addressesInFile, hostNamesOf, type ServiceSpec } from '#libs/model';
 
 type Change = { before?: ServiceSpec | undefined; after?: ServiceSpec };
 
-/** The plan's consequences for `backEnd`. `all` includes the services that are pruned. */
+/** For callers that stay behind on a network which the back end leaves. */
+export function strandedCallerLines(plan: Plan, prunes: boolean, { spec, live }: ServicePlan): string[] {
+  const namesOf = ({ TaskTemplate }: ServiceSpec): string[] =>
+    (TaskTemplate.Networks ?? []).map(({ Target = '' }) => plan.networkNames.get(Target) ?? Target);
+  const meets = (one: ServiceSpec, other: ServiceSpec): boolean =>
+    namesOf(one).some((name) => namesOf(other).includes(name));
+  if (live === undefined || spec.TaskTemplate === live.Spec.TaskTemplate) return [];
+  const left = prunes ? [] : plan.departed;
+  return [...plan.services.map((each) => each.spec), ...left]
+    .filter(
+      (caller) => meets(caller, live.Spec) && !meets(caller, spec) && addressesOf(spec, caller).length > 0,
+    )
+    .map(({ Name }) => `leaves the network on which ${Name} calls it, so the requests of ${Name} will fail`);
+}
+
+/** For a proxy that looks the name up only at its start. `all` includes the services that are pruned. */
 export function staleAddressLines(
   stack: Stack,
   backEnd: ServicePlan,

@@ -32,6 +32,8 @@ export interface Plan {
   leftovers: Leftover[];
   /** The specs of the services among `leftovers`. */
   departed: ServiceSpec[];
+  /** The cluster's networks by their IDs, which is how live specs name them. */
+  networkNames: Names['networks'];
   data: DataPlan[];
   warnings: Warning[];
 }
@@ -103,6 +105,7 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack)),
     leftovers,
     departed: departed.map(({ Spec }) => Spec),
+    networkNames: names.networks,
     data: planData(planned, departed, cluster),
     warnings: stack.networks.flatMap(({ at, spec }) => {
       const live = networks.get(spec.Name);
