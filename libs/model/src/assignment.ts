@@ -71,8 +71,8 @@ export interface AwaitedPorts {
 
 /** How the status message of a task begins while it waits for its `AwaitedPorts`. */
 export const waitingForPorts = 'waiting for its program to listen on';
-/** How the error ends when a node gives up on a task that has not opened its port, or not answered `GET /`. */
-export const portsGivenUp = 'give it a health check';
+/** How the advice in the error begins when a node gives up on a task that has not opened its port, or not answered `GET /`. */
+export const portsGivenUp = 'If the program needs longer';
 
 /** The short DNS names that a stack declares, also those of services that it has not created yet. The ID is the stack's name. */
 export interface StackNamesItem extends FeatureItem {

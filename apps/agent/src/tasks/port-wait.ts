@@ -20,9 +20,9 @@ export const portWaitMsMax = {
   others: 15_000,
 };
 
-/** How long a back end may fail `GET /`. With `ready` it then runs anyway, and with `works` it fails. */
+/** How long a back end may fail `GET /`. With `ready` it then runs anyway, and with `works` or `root` it fails. */
 const checkMsMax = { ready: 60_000, works: 60_000, silent: 300_000 };
-const isCheck = (greeting: string): boolean => /^(ready|works):/.test(greeting);
+const isCheck = (greeting: string): boolean => /^(ready|works|root):/.test(greeting);
 
 /** A program may log each greeting in the wrong protocol. */
 const greetingPauseMs = 1_000;
@@ -109,9 +109,10 @@ export class PortWait {
         pauseMs: greetingPauseMs,
       };
     if (kind === 'ready') return { is: 'ready' };
+    const advice = kind === 'root' ? 'rename the service in a release of its own' : 'give it a health check';
     return {
       is: 'failed',
-      error: `GET / on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. If the program needs longer or does that on purpose, ${portsGivenUp}`,
+      error: `GET / on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp} or does that on purpose, ${advice}`,
     };
   }
 
@@ -141,7 +142,7 @@ export class PortWait {
     const [entries, others] = [closed(entryPorts), closed(otherPorts)];
     const required = failsAfterMs > 0 ? this.#missing(open) : [];
     if (required.length > 0 && waitedMs >= failsAfterMs) {
-      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, where its callers expect it. If it needs longer or is not meant to listen, ${portsGivenUp}`;
+      const error = `the program did not listen on ${named(required)} within ${formatDuration(failsAfterMs)}, where its callers expect it. ${portsGivenUp} or is not meant to listen, give it a health check`;
       return { is: 'failed', error };
     }
     if (entries.length === 0 && open.length > 0) this.#listensSinceMs ??= waitedMs;

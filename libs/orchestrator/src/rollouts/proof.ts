@@ -154,7 +154,7 @@ function judgeWatchedSlot(
   const tries = ended.filter((task) => isOfRollout(board, task));
   const isUrgent = tries.length > 0 && board.input.isRolloutUrgent?.(board.input.view, board.service);
   // Such a try has had minutes already.
-  const isGivenUp = tries.some(({ status }) => status.error?.endsWith(portsGivenUp));
+  const isGivenUp = tries.some(({ status }) => status.error?.includes(portsGivenUp));
   return isUrgent || isGivenUp || tries.length >= triesMax ? last! : judgeUnproven(board, slot);
 }
 

@@ -129,7 +129,7 @@ describe("the check of a deployment's back end", () => {
   it('has a renamed site answer as the pruned one does, because that goes at its first request', async () => {
     release('web:1,site');
     stage.run('run 30');
-    stage.run('deploy front:2,site prune=service:web');
+    stage.run('deploy front:2,site,checked prune=service:web');
     const { view } = stage.world;
     const [task] = view.tasksOfService(view.serviceByName('shop_front')!.id);
     const adviser = new PortAdviser({
@@ -141,7 +141,7 @@ describe("the check of a deployment's back end", () => {
     const awaited = () => adviser.answer(task!.nodeId!, { taskId: task!.id, exposedPort: 0 });
     expect(await awaited()).to.deep.include({
       otherPorts: [80],
-      greetings: ['ready:80:shop.example.com', 'works:80:shop.example.com'],
+      greetings: ['root:80:shop.example.com'],
     });
     works = () => false;
     expect(await awaited()).to.deep.include({ entryPorts: [], otherPorts: [], greetings: [] });

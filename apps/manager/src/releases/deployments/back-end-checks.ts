@@ -57,16 +57,18 @@ export class BackEndChecks {
     if (check === undefined) return [];
     const { ports, current, older } = check;
     if (task.cause === 'create' && older.length === 0) return [];
+    const mayFail = check.mayFail && task.revisionId === service!.revisionId;
+    // Nothing else judges a renamed site in time, so a health check does not spare it.
+    const kind = mayFail && isRouted(view, service!) ? 'root' : 'ready';
     const peers = older.length > 0 ? older : current;
     const answers = await Promise.all(
-      peers.map((peer) => this.#answersOf(view, peer, greetings('ready', ports))),
+      peers.map((peer) => this.#answersOf(view, peer, greetings(kind, ports))),
     );
     const served = ports.filter(([port]) => {
-      const known = answers.map((each) => each?.[`ready:${port}`]).filter((each) => each !== undefined);
+      const known = answers.map((each) => each?.[`${kind}:${port}`]).filter((each) => each !== undefined);
       return known.length > 0 && known.every(Boolean);
     });
-    const mayFail = check.mayFail && task.revisionId === service!.revisionId;
-    return [...greetings('ready', served), ...(mayFail ? greetings('works', served) : [])];
+    return [...greetings(kind, served), ...(mayFail && kind === 'ready' ? greetings('works', served) : [])];
   }
 
   /**
@@ -128,7 +130,7 @@ interface Check {
   mayFail: boolean;
 }
 
-export const greetings = (kind: 'ready' | 'works' | 'root', ports: Check['ports']): string[] =>
+export const greetings = (kind: 'ready' | 'works' | 'root' | 'http', ports: Check['ports']): string[] =>
   ports.map(([port, host]) => `${kind}:${port}:${host}`);
 
 export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
@@ -171,9 +173,9 @@ function checkOf(
   const deployment = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '');
   if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
-  if ((test !== 'NONE' && !isSuspect) || isRolloutUrgent(view, service)) return undefined;
   const isSite = isRouted(view, service);
-  if (isSite && renamed.length === 0) return undefined;
+  const isSpared = isSite ? renamed.length === 0 : test !== 'NONE' && !isSuspect;
+  if (isSpared || isRolloutUrgent(view, service)) return undefined;
   const { named, configured } = addressesIn(view, service, deployment);
   const called = isSite
     ? routedPortsOf(view, service, exposedPort)

@@ -6,17 +6,18 @@ import { Stage } from './testing/stage.js';
 
 describe('a deployment of a sole web server on a published port', () => {
   let stage: Stage;
-  let answers: Record<string, boolean | null | 'unreachable'>;
+  let answers: Record<string, boolean | null | 'unreachable' | 'tls'>;
   const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
 
   beforeEach(() => {
-    answers = { 1: true, 2: true, 500: false, hung: null, away: 'unreachable' };
+    answers = { 1: true, 2: true, 500: false, hung: null, away: 'unreachable', tls: 'tls' };
     stage = new Stage();
-    stage.answers = new PublishedAnswers(async ({ revisionId }) => {
+    stage.answers = new PublishedAnswers(async ({ revisionId }, [greeting]) => {
       const { Image } = stage.world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!;
       const answer = answers[Image.split(/[:@]/)[1]!]!;
       if (answer === 'unreachable') throw new Error('the node does not answer');
-      return { speaks: { 'works:80': answer } };
+      const [kind] = greeting!.split(':');
+      return { speaks: { [`${kind}:80`]: answer !== 'tls' && (kind === 'http' || answer) } };
     });
   });
 
@@ -69,9 +70,31 @@ describe('a deployment of a sole web server on a published port', () => {
     expect(stage.run('warnings')).to.include('GET / on its published port gets a 5xx status');
   });
 
-  for (const tag of ['2', 'away'])
-    it(`succeeds with version ${tag}`, async () => {
+  it('only warns with the failure action continue', async () => {
+    await stateAfter(15, deploy('1'));
+    expect(await stateAfter(15, deploy('500', ',continue'))).to.equal('succeeded');
+  });
+
+  it('does not warn of a port with another protocol', async () => {
+    expect(await stateAfter(15, deploy('tls'))).to.equal('succeeded');
+    expect(stage.run('warnings')).to.equal('web: no warning');
+  });
+
+  it('fails beside a health check too, and after a change by hand', async () => {
+    await stateAfter(15, deploy('1', ',checked'));
+    await stateAfter(15, 'update web:2');
+    expect(await stateAfter(80, deploy('500', ',checked'))).to.equal('failed');
+  });
+
+  for (const [answer, state] of [
+    [true, 'succeeded'],
+    [false, 'failed'],
+    ['unreachable', 'failed'],
+  ] as const)
+    it(`waits while its node cannot be asked, and has ${state} if the answer is then ${answer}`, async () => {
       await stateAfter(15, deploy('1'));
-      expect(await stateAfter(15, deploy(tag))).to.equal('succeeded');
+      expect(await stateAfter(30, deploy('away'))).to.equal('running');
+      answers['away'] = answer;
+      expect(await stateAfter(50)).to.equal(state);
     });
 });

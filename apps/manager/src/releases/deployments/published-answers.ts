@@ -2,15 +2,17 @@
  * No gateway counts the requests to a published port, and a sole replica that stops first has no old task to be compared
  * with. So a deployment asks each such web server for `GET /` before it ends, and compares with the last release.
  */
-import { stackLabel, type ClusterView, type Service } from '#libs/model';
+import { stackLabel, type ClusterView, type Service, type Task } from '#libs/model';
+import { rolloutRules } from '#libs/orchestrator';
 import { greetings, publishedHttpPortsOf, runs, type Ask } from './back-end-checks.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { keepsData } from './request-outcome.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
-/** It is `unknown` if no task could be asked, or the image has a health check. */
-type Answer = 'works' | 'error' | 'silent' | 'unknown';
+/** It is `unasked` if no task's node answers, and `unknown` if there is nothing to ask, or the port is closed. */
+type Answer = 'works' | 'error' | 'silent' | 'unasked' | 'unknown';
 
+const worstFirst: readonly Answer[] = ['error', 'silent', 'works', 'unasked', 'unknown'];
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
@@ -36,8 +38,7 @@ export class PublishedAnswers {
   /** Undefined until there is a recent answer. Asks again when that is due. */
   of(view: ClusterView, service: Readonly<Service>, nowMs: number): Answer | undefined {
     const ports = [...publishedHttpPortsOf(service)];
-    const [test = 'NONE'] = service.spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
-    if (ports.length === 0 || test !== 'NONE' || isRouted(view, service)) return 'unknown';
+    if (ports.length === 0 || isRouted(view, service)) return 'unknown';
     const revision = view.revisions.get(service.revisionId);
     const tasks = view
       .tasksOfService(service.id)
@@ -55,19 +56,24 @@ export class PublishedAnswers {
       question.isOpen = true;
       const asked = tasks
         .slice(0, tasksMax)
-        .map((task) => this.#ask(task, greetings('works', ports)).catch(() => undefined));
+        .map((task) => this.#answerOf(task, ports).catch(() => 'unasked' as const));
       void Promise.all(asked).then((all) => {
-        const answer = answerOf(all.flatMap((each) => Object.values(each?.speaks ?? {})));
+        const answer = worstFirst.find((each) => all.includes(each));
         Object.assign(question, { isOpen: false, answer, seenAtMs: undefined });
       });
     }
     return ageMs < freshMs ? question.answer : undefined;
   }
-}
 
-function answerOf(all: readonly (boolean | null)[]): Answer {
-  if (all.includes(false)) return 'error';
-  return all.includes(null) ? 'silent' : all.length > 0 ? 'works' : 'unknown';
+  async #answerOf(task: Readonly<Task>, ports: [port: number, host: string][]): Promise<Answer> {
+    const { speaks = {} } = await this.#ask(task, greetings('root', ports));
+    const failed = ports.filter(([port]) => speaks[`root:${port}`] === false);
+    // Another protocol, such as TLS or gRPC, also counts as a status of 502.
+    const { speaks: http = {} } = failed.length > 0 ? await this.#ask(task, greetings('http', failed)) : {};
+    if (failed.some(([port]) => http[`http:${port}`] !== false)) return 'error';
+    const all = Object.values(speaks);
+    return all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
+  }
 }
 
 const releasesOf = (view: ClusterView, { spec }: Readonly<Service>): readonly Readonly<Deployment>[] =>
@@ -106,12 +112,22 @@ function failureOf(
   const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
   if (answer === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
   if (answer === 'works' || answer === 'unknown') return undefined;
+  if (rolloutRules(service).failureAction === 'continue') return undefined;
   const { Name: name } = service.spec;
-  const release = releasesOf(view, service).findLast(({ state }) => state === 'succeeded');
-  if (!release?.steps.some((step) => step.name === name && step.answersHttp)) return undefined;
+  const stepIn = ({ steps }: Readonly<Deployment>) =>
+    steps.find((step) => step.name === name && (step.answersHttp || step.warnings?.includes(warning)));
+  const release = releasesOf(view, service).findLast((row) => row.state === 'succeeded' && stepIn(row));
+  if (release === undefined || !stepIn(release)!.answersHttp) return undefined;
+  // A new leader cannot ask until the nodes have connected to it.
+  if (answer === 'unasked')
+    return {
+      reason: `no node of service ${name} says whether it answers. See "enxame status"`,
+      waitMs: waitsMs.usual,
+      isDoubt: true,
+    };
   const what = answer === 'error' ? 'a 5xx status' : 'no answer';
   return {
-    reason: `GET / gets ${what} from service ${name}, and worked in deployment ${release.number}. See "enxame logs ${name}". If that is intended, give it a health check`,
+    reason: `GET / gets ${what} from service ${name}, and worked in deployment ${release.number}. See "enxame logs ${name}". If that is intended, set update_config.failure_action: continue`,
     waitMs: waitsMs[keepsData(view, service) ? 'data' : 'usual'],
   };
 }
