@@ -2,6 +2,21 @@ import { expect } from 'chai';
 import type { Deployment, Step } from './deployments.js';
 import { cancelResult, dataAdvice, historyLines, undoPlanLines, undoResult } from './stack-lines.js';
 
+describe("a stack's history", () => {
+  it('marks the changes that were not made', () => {
+    const steps = [
+      ['front', 'create', 'failed'],
+      ['site', 'remove', 'skipped'],
+    ].map(([name, action, state]) => ({ kind: 'service', name, action, state, changes: [] }));
+    const row = { stack: 'e', number: 3, state: 'failed', author: 'root', startedAt: '2026-01-01T00:00:00Z' };
+    const lines = historyLines([{ ...row, steps, notes: [] } as unknown as Deployment]);
+    expect(lines.slice(1, 3).map((line) => line.split(/ {2,}/).at(-1))).to.deep.equal([
+      'front: create',
+      'site: remove, skipped',
+    ]);
+  });
+});
+
 describe("an undo's output", () => {
   it('says that the stack is back only if its images are known', () => {
     expect(undoResult({ restores: 6, notes: ['Network n is created again.'] })).to.equal(

@@ -139,11 +139,17 @@ export function historyLines(history: readonly Deployment[]): string[] {
   ];
 }
 
+const unapplied: Partial<Record<Step['state'], string>> = {
+  skipped: ', skipped',
+  refused: ', refused',
+  'rolled-back': ', rolled back',
+};
+
 function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment): string[] {
   if (kind === 'existing') return ['the stack as it was found before the next deployment'];
   const changes = steps
     .filter((step) => step.action !== 'keep' || step.changes.length > 0)
-    .map((step) => `${titleOf(stack, step)}: ${actionText(step, notes)}`);
+    .map((step) => `${titleOf(stack, step)}: ${actionText(step, notes)}${unapplied[step.state] ?? ''}`);
   const more = changes.splice(changesShownMax).length;
   return [
     ...(message ? [`"${message}"`] : []),
