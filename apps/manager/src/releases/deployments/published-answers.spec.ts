@@ -6,16 +6,17 @@ import { Stage } from './testing/stage.js';
 
 describe('a deployment of a sole web server on a published port', () => {
   let stage: Stage;
-  let answers: Record<string, boolean | null | 'unreachable' | 'tls'>;
+  let answers: Record<string, boolean | null | 'unreachable' | 'tls' | 'closed'>;
   const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
 
   beforeEach(() => {
-    answers = { 1: true, 2: true, 500: false, hung: null, away: 'unreachable', tls: 'tls' };
+    answers = { 1: true, 2: true, 500: false, hung: null, away: 'unreachable', tls: 'tls', closed: 'closed' };
     stage = new Stage();
     stage.answers = new PublishedAnswers(async ({ revisionId }, [greeting]) => {
       const { Image } = stage.world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!;
       const answer = answers[Image.split(/[:@]/)[1]!]!;
       if (answer === 'unreachable') throw new Error('the node does not answer');
+      if (answer === 'closed') return { speaks: {} };
       const [kind] = greeting!.split(':');
       return { speaks: { [`${kind}:80`]: answer !== 'tls' && (kind === 'http' || answer) } };
     });
@@ -35,6 +36,7 @@ describe('a deployment of a sole web server on a published port', () => {
   for (const [tag, what] of [
     ['500', 'a 5xx status'],
     ['hung', 'no answer'],
+    ['closed', 'no answer'],
   ] as const)
     it(`fails for ${what}, also when it is repeated, and an undo succeeds`, async () => {
       expect(await stateAfter(15, deploy('1'))).to.equal('succeeded');

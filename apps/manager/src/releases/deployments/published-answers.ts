@@ -9,7 +9,7 @@ import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { keepsData } from './request-outcome.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
-/** It is `unasked` if no task's node answers, and `unknown` if there is nothing to ask, or the port is closed. */
+/** It is `unasked` if no task's node answers, and `unknown` if there is no web server to ask. */
 type Answer = 'works' | 'error' | 'silent' | 'unasked' | 'unknown';
 
 const worstFirst: readonly Answer[] = ['error', 'silent', 'works', 'unasked', 'unknown'];
@@ -72,7 +72,8 @@ export class PublishedAnswers {
     const { speaks: http = {} } = failed.length > 0 ? await this.#ask(task, greetings('http', failed)) : {};
     if (failed.some(([port]) => http[`http:${port}`] !== false)) return 'error';
     const all = Object.values(speaks);
-    return all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
+    // A closed port is not greeted. Its task may have just replaced one that failed the check.
+    return all.length === 0 || all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
   }
 }
 
