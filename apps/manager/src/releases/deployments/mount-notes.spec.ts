@@ -59,7 +59,7 @@ describe("an undo's notes about mounts", () => {
 
   it('name the data that a service comes back to', () => {
     expect(notes('create', undefined, specOf(''))).to.deep.equal([
-      'Service db starts with empty anonymous volumes.',
+      'Service db gets anonymous volumes again. They start empty, unless its nodes still have the earlier ones.',
     ]);
     expect(notes('update', specOf('new'), specOf('old'))).to.deep.equal([
       'Service db no longer mounts new. Its data stays where it is.',

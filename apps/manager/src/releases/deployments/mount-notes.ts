@@ -25,7 +25,9 @@ export function mountNotes(
     return [
       ...(hasAnonymous ? anonymousNotes(name, action, dropped.some(isAnonymous)) : []),
       ...(added.some(isAnonymous) && !hasAnonymous && formerService(view, wanted!) === undefined
-        ? [`Service ${name} starts with empty anonymous volumes.`]
+        ? [
+            `Service ${name} gets anonymous volumes again. They start empty, unless its nodes still have the earlier ones.`,
+          ]
         : []),
       ...named(dropped).map(
         (data) => `Service ${name} no longer mounts ${data.name}. Its data stays where it is.`,
