@@ -27,6 +27,8 @@ interface Entry {
   sizeBytes: number;
   mtimeSeconds: number;
   link?: string;
+  /** Of the content when it was first read. A build must send what was hashed and planned. */
+  digest?: string;
 }
 
 export class BuildContext {
@@ -85,17 +87,22 @@ export class BuildContext {
     yield tarEnd;
   }
 
-  async *#content({ name, sizeBytes }: Entry): AsyncGenerator<Buffer> {
+  async *#content(entry: Entry): AsyncGenerator<Buffer> {
+    const { name, sizeBytes } = entry;
     if (sizeBytes === 0) return;
     const path = join(this.#build.context, name);
+    const hash = createHash('sha256');
     let rest = sizeBytes;
     try {
       for await (const chunk of sizeBytes < smallFileBytes ? [readFileSync(path)] : createReadStream(path)) {
         rest -= (chunk as Buffer).length;
         if (rest < 0) break;
+        hash.update(chunk as Buffer);
         yield chunk as Buffer;
       }
-      if (rest !== 0) throw new Error(`${name} changed while it was being read`);
+      const digest = hash.digest('base64');
+      if (rest !== 0 || digest !== (entry.digest ??= digest))
+        throw new Error(`${name} has changed since the command started. Run it again`);
     } catch (error) {
       throw new ComposeError(this.#build.at, `cannot build ${this.#build.title}: ${describeError(error)}`);
     }

@@ -70,9 +70,13 @@ describe("a project on the user's disk", () => {
     const hash = await read().hash();
     utimesSync(join(directory, 'app/src/main'), 1, 1);
     write({ 'app/src/a.log': 'b' });
-    expect(await read().hash()).to.equal(hash);
+    const planned = read();
+    expect(await planned.hash()).to.equal(hash);
     write({ 'app/src/main': 'b' });
     expect(await read().hash()).to.not.equal(hash);
+    expect(await Readable.from(planned.archive()).toArray().catch(String)).to.include(
+      'src/main has changed since the command started',
+    );
   });
 
   it('has a plan without the value of a secret, also where a variable or command repeats it', () => {

@@ -2,7 +2,7 @@
  * `enxame deploy`: loads the project, plans, asks for confirmation and builds. Then it submits the deployment to the
  * cluster and only watches it.
  */
-import { ApiError } from '#libs/api-client';
+import { ApiError, type ApiClient } from '#libs/api-client';
 import { changeBetween, ComposeError, convertProject, planStack, unexpectedWarnings } from '#libs/compose';
 import type { ClusterState, Plan, Stack } from '#libs/compose';
 import { apiClient } from '../api.js';
@@ -30,6 +30,15 @@ import { Terminal } from './terminal.js';
 /** A step of a build may print nothing for a long time. */
 const buildSilenceMsMax = 3_600_000;
 
+/** Read once, because the files may be edited while the command waits for its turn. */
+interface Sources {
+  api: ApiClient;
+  stack: Stack;
+  logins: RegistryLogins;
+  images: StackImages;
+  commit: string | undefined;
+}
+
 interface Attempt {
   stack: Stack;
   options: DeployOptions;
@@ -48,9 +57,11 @@ export async function deploy(options: DeployOptions): Promise<void> {
   if (options.copyData && !options.bindsAsVolumes)
     throw new UserError('--copy-data needs --binds-as-volumes');
   const terminal = new Terminal(options.json ? process.stderr : process.stdout);
+  let sources: Sources | undefined;
   for (;;) {
     try {
-      return await planAndDeploy(options, terminal);
+      sources ??= await readSources(options);
+      return await planAndDeploy(options, sources, terminal);
     } catch (error) {
       if (error instanceof Overtaken)
         terminal.print('Another deployment started first, so a new plan is needed.');
@@ -62,8 +73,9 @@ export async function deploy(options: DeployOptions): Promise<void> {
   }
 }
 
-async function planAndDeploy(options: DeployOptions, terminal: Terminal): Promise<void> {
+async function readSources(options: DeployOptions): Promise<Sources> {
   const project = readProject(options);
+  const commit = commitOf(project.directory);
   const api = apiClient();
   const stack = convertProject(project, {
     bindsAsVolumes: options.bindsAsVolumes,
@@ -73,6 +85,12 @@ async function planAndDeploy(options: DeployOptions, terminal: Terminal): Promis
   const logins = new RegistryLogins(options.withRegistryAuth);
   const images = new StackImages(stack, logins, options);
   await images.readSources();
+  return { api, stack, logins, images, commit };
+}
+
+async function planAndDeploy(options: DeployOptions, sources: Sources, terminal: Terminal): Promise<void> {
+  const { api, stack, logins, commit } = sources;
+  const images = sources.images.withSameSources();
   // The first request also logs in, if the context uses ssh.
   await requireDeployments(api);
   const isPlanOnly = options.dryRun || (options.json && !options.yes);
@@ -117,7 +135,7 @@ async function planAndDeploy(options: DeployOptions, terminal: Terminal): Promis
   await copyFirstData(api, { stack, data, chosen }, terminal);
   // The same plan again, now with the digests of the builds.
   const final = planStack(stack, cluster, images);
-  const deployment = await submit(attempt, final, commitOf(project.directory));
+  const deployment = await submit(attempt, final, commit);
   if (options.detach) return reportDetached(deployment, terminal);
   await watchToEnd(api, deployment, terminal, {
     timeout: options.timeout,

@@ -76,6 +76,14 @@ export class StackImages implements Images {
     }
   }
 
+  /** For a new plan, which must not rely on what an earlier one found in the cluster. */
+  withSameSources(): StackImages {
+    const next = new StackImages(this.#stack, this.#logins, { build: this.rebuilds });
+    for (const [build, fingerprint] of this.fingerprints) next.fingerprints.set(build, fingerprint);
+    for (const [build, context] of this.#contexts) next.#contexts.set(build, context);
+    return next;
+  }
+
   /** Looks up the images that are not built here, by the rules of `docker stack deploy`. */
   async lookUp(api: ApiClient, cluster: ClusterState, when: DeployOptions['resolveImage']): Promise<void> {
     const live = new Map(cluster.services.map((service) => [service.Spec.Name, service]));
