@@ -9,8 +9,9 @@ import { takesRequests } from '../takes-requests.js';
 import { isWriter } from '../task-data.js';
 import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
 import { ownTime } from '../term.js';
+import { rolloutsAround } from './lookup.js';
 import { isOfRollout } from './proof.js';
-import { isProven, latestOf, rolloutRules, undoesProven } from './record.js';
+import { isProven, latestOf, leavesProven, rolloutRules, undoesProven } from './record.js';
 import { hasRunFor, proofMsOf } from './uptime.js';
 
 /** For this long after a crash, a proven version counts as failing. */
@@ -90,7 +91,7 @@ function roomInUndo(board: ServiceBoard, rules: UpdateRules, wanted: readonly Re
 function risksVisitors(board: ServiceBoard, { failureAction }: UpdateRules): boolean {
   const { service, input } = board;
   return (
-    latestOf(service).kind !== 'rollback' &&
+    (latestOf(service).kind !== 'rollback' || returnsToFailure(board)) &&
     failureAction !== 'continue' &&
     // A canary or blue-green rollout has had its trial.
     service.rollout === undefined &&
@@ -98,6 +99,16 @@ function risksVisitors(board: ServiceBoard, { failureAction }: UpdateRules): boo
     takesRequests(input.view, service) &&
     board.tasks().some((task) => task.revisionId === service.stableRevisionId && isWanted(task))
   );
+}
+
+/** As in Swarm, a second `docker service rollback` returns to the version that the first one left. */
+function returnsToFailure({ input, service }: ServiceBoard): boolean {
+  if (!leavesProven(service)) return false;
+  const earlier = rolloutsAround(input.view, latestOf(service).id)?.rollouts ?? [];
+  const last = earlier.findLast(
+    ({ to, state }) => to.revisionId === service.revisionId && state !== 'running',
+  );
+  return last?.state === 'failed' || last?.state === 'rolled-back';
 }
 
 function hasJustCrashed(board: ServiceBoard): boolean {

@@ -34,3 +34,18 @@ describe('an update by hand whose first task crashes after its monitor time', ()
     expect(outcome()).to.equal('succeeded');
   });
 });
+
+describe('a second "docker service rollback", which returns to a version that crashes', () => {
+  it('keeps working tasks until its first one has failed', () => {
+    const stage = new Stage();
+    for (const line of [
+      'deploy web:1,replicas=3,site,in-turn',
+      'update web:lives3s',
+      'rollback web',
+      'rollback web',
+    ])
+      for (const each of [line, 'run 30']) stage.run(each);
+    expect(stage.run('spec web')).to.equal('spec: demo:lives3s');
+    expect(stage.run('show').split('demo:1 running').length - 1).to.equal(2);
+  });
+});
