@@ -1,11 +1,13 @@
 import { convertProject, planStack, type Stack } from '#libs/compose';
 import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { extract } from 'tar-stream';
 import { BuildContext } from './build-context.js';
+import { commitOf, isEarlierCommit } from './deployment-request.js';
 import type { DeployOptions } from './options.js';
 import { planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -77,6 +79,37 @@ describe("a project on the user's disk", () => {
     expect(await Readable.from(planned.archive()).toArray().catch(String)).to.include(
       'src/main has changed since the command started',
     );
+  });
+
+  it('has commits whose order tells a stale deployment', () => {
+    const git = (...words: string[]) =>
+      execFileSync('git', ['-c', 'user.name=a', '-c', 'user.email=a@example.com', ...words], {
+        cwd: directory,
+        stdio: 'pipe',
+      });
+    git('init');
+    const [first, second] = ['1', '2'].map((message) => {
+      git('commit', '--allow-empty', '-m', message);
+      return commitOf(directory);
+    });
+    const pairs = [
+      [first, second],
+      [`${first}-dirty`, second],
+      [second, first],
+      [first, `${first}-dirty`],
+      [first, 'f'.repeat(40)],
+      [first, '--help'],
+      [undefined, second],
+    ];
+    expect(pairs.map(([own, other]) => isEarlierCommit(directory, own, other))).to.deep.equal([
+      true,
+      true,
+      false,
+      false,
+      false,
+      false,
+      false,
+    ]);
   });
 
   it('has a plan without the value of a secret, also where a variable or command repeats it', () => {

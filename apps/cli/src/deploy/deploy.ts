@@ -16,7 +16,7 @@ import { UserError } from '../user-error.js';
 import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
 import { checkData } from './check-data.js';
-import { commitOf, requestOf } from './deployment-request.js';
+import { commitOf, isEarlierCommit, requestOf } from './deployment-request.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import { chooseFirstData, copyFirstData, withFirstData } from './initial-data.js';
 import type { DeployOptions } from './options.js';
@@ -36,7 +36,10 @@ interface Sources {
   stack: Stack;
   logins: RegistryLogins;
   images: StackImages;
+  directory: string;
   commit: string | undefined;
+  /** The number of the stack's latest deployment when the command first looked. */
+  firstSeen?: number;
 }
 
 interface Attempt {
@@ -85,7 +88,7 @@ async function readSources(options: DeployOptions): Promise<Sources> {
   const logins = new RegistryLogins(options.withRegistryAuth);
   const images = new StackImages(stack, logins, options);
   await images.readSources();
-  return { api, stack, logins, images, commit };
+  return { api, stack, logins, images, directory: project.directory, commit };
 }
 
 async function planAndDeploy(options: DeployOptions, sources: Sources, terminal: Terminal): Promise<void> {
@@ -94,7 +97,7 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   // The first request also logs in, if the context uses ssh.
   await requireDeployments(api);
   const isPlanOnly = options.dryRun || (options.json && !options.yes);
-  const basedOn = isPlanOnly ? 0 : await awaitTurn(api, stack.name, terminal, { timeout: options.timeout });
+  const basedOn = isPlanOnly ? 0 : await takeTurn(sources, options, terminal);
   const client = new StackClient(api, stack);
   const cluster = { ...(await client.read()), ...(await readDataPlaces(api)) };
   await images.lookUp(api, cluster, options.resolveImage);
@@ -143,6 +146,23 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
     shownWarnings: (name, all) => unexpectedWarnings(final, name, all),
     beforeSuccess: () => awaitCopies(api, final, terminal),
   });
+}
+
+/** Commands that wait are not served in order, so an earlier one must not replace the release of a later one. */
+async function takeTurn(sources: Sources, { timeout }: DeployOptions, terminal: Terminal): Promise<number> {
+  const { api, stack, directory, commit } = sources;
+  const see = (number: number): number => (sources.firstSeen ??= number);
+  const basedOn = await awaitTurn(api, stack.name, terminal, { timeout, onWait: see });
+  if (see(basedOn) === basedOn) return basedOn;
+  const { items } = await api.call('listDeployments', { params: { stack: stack.name } });
+  const later = items.findLast(
+    ({ state, number }) => number > see(basedOn) && (state === 'succeeded' || state === 'waiting'),
+  );
+  if (later && isEarlierCommit(directory, commit, later.commit))
+    throw new UserError(
+      `deployment ${later.number} has deployed a later commit meanwhile, so nothing was changed. To deploy this one anyway, run the command again`,
+    );
+  return basedOn;
 }
 
 function refuseSecondWriters({ leftovers }: Plan): void {

@@ -2,7 +2,7 @@
 import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
 import { ComposeError, imageNameOf, type Plan } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import type { RegistryLogins } from './registry-logins.js';
 import { requestsAtOnce } from './stack-client.js';
 
@@ -72,4 +72,16 @@ export function commitOf(directory: string): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** For two results of `commitOf`. False if they are the same commit, or if this repository does not have the other one. */
+export function isEarlierCommit(
+  directory: string,
+  own: string | undefined,
+  other: string | undefined,
+): boolean {
+  const [earlier, later] = [own, other].map((commit) => /^[0-9a-f]{7,}/.exec(commit ?? '')?.[0]);
+  if (earlier === undefined || later === undefined || earlier === later) return false;
+  const command = ['merge-base', '--is-ancestor', earlier, later];
+  return spawnSync('git', command, { cwd: directory, stdio: 'ignore', timeout: 10_000 }).status === 0;
 }

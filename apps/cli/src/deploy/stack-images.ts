@@ -179,6 +179,8 @@ export class StackImages implements Images {
       await followBuild(jsonLines<BuildLine>(body), terminal);
       for (const image of images) await this.#resolve(api, image);
     } catch (error) {
+      // The client reports a file that cannot be sent as a lost connection.
+      if (error instanceof Error && error.cause instanceof ComposeError) throw error.cause;
       if (!(error instanceof ApiError)) throw error;
       throw new ComposeError(
         build.at,

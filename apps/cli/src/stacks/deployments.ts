@@ -47,7 +47,15 @@ export async function awaitTurn(
   api: ApiClient,
   stack: string,
   terminal: Terminal,
-  { timeout, onFailing }: { timeout?: number | undefined; onFailing?: (number: number) => Promise<void> },
+  {
+    timeout,
+    onFailing,
+    onWait,
+  }: {
+    timeout?: number | undefined;
+    onFailing?: (number: number) => Promise<void>;
+    onWait?: (number: number) => void;
+  },
 ): Promise<number> {
   const untilMs = deadlineOf(timeout);
   for (;;) {
@@ -57,6 +65,7 @@ export async function awaitTurn(
     const { number, author, message } = latest;
     const whose = `deployment ${number} of ${stack} by ${author}${message ? ` (${message})` : ''}`;
     terminal.print(`Waiting for ${whose}. To stop it, run: enxame stack cancel ${stack}`);
+    onWait?.(number);
     let react = onFailing;
     while (latest.state === 'running') {
       if (performance.now() >= untilMs)
