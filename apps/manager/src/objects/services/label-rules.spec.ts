@@ -46,6 +46,12 @@ describe('service labels', () => {
     ]);
   });
 
+  it('does not warn of the labels that a hook has from its service', () => {
+    const hook = { Name: 'shop_web-pre-start', Mode: { ReplicatedJob: {} } };
+    const spec = { ...specWith({}, { 'enxame.http': 'shop.example.com' }), ...hook };
+    expect([...ignoredLabelRule({ view, spec })]).to.deep.equal([]);
+  });
+
   it('refuses a new label while a manager is too old for it, but not one that the service has already', () => {
     const spec = specWith({ 'enxame.scale': '1' });
     expect([...labelFeatureRule({ view, spec })].join()).to.match(

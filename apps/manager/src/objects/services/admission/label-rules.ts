@@ -3,6 +3,8 @@ import {
   declaredLabels,
   EnxameError,
   features,
+  hookNameOf,
+  isJob,
   labelGroups,
   managersWithout,
   suggestion,
@@ -32,8 +34,10 @@ export function* ignoredLabelRule({ spec }: RuleInput): Objections {
   for (const name of Object.keys(labels))
     if (/^enxame\./i.test(name) && !known.includes(name))
       yield `unknown label ${name} is ignored${suggestion(name, known, { editsMax: 20 })}`;
+  // A hook's containers have the labels of its service, which uses them.
+  const isHook = isJob(spec) && spec.Name.includes(hookNameOf(''));
   for (const { name, needs, isSetOn } of declaredLabels) {
-    if (!isSetOn(spec) && isSetOn(spec.TaskTemplate.ContainerSpec ?? {}))
+    if (!isHook && !isSetOn(spec) && isSetOn(spec.TaskTemplate.ContainerSpec ?? {}))
       yield `label ${name} is ignored on containers. Set it on the service with --label, or with deploy.labels in a compose file`;
     if (isSetOn(spec) && needs !== undefined && labels[needs] === undefined)
       yield `label ${name} has no effect without the label ${needs}`;
