@@ -222,7 +222,7 @@ function addressesIn(
 const httpPortsOf = (urls: readonly NamedUrl[]): Map<number, string> =>
   new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));
 
-function routedPortsOf(
+export function routedPortsOf(
   view: ClusterView,
   service: Readonly<Service>,
   exposedPort: number,

@@ -19,7 +19,7 @@ import { deployments, historyOf, isOpen, latestDeployments } from './deployment-
 import { failingSites, planFailingSites } from './failing-sites.js';
 import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
-import { PublishedAnswers } from './published-answers.js';
+import { RootAnswers } from './root-answers.js';
 import { RecentRequests } from './recent-requests.js';
 import type { Requests } from './request-outcome.js';
 
@@ -43,7 +43,10 @@ export class DeploymentLoop extends LeaderLoop {
   #sweptAtMs = 0;
   #clockSteps = 0;
   readonly #backEnds = new BackEndChecks((task, greetings) => askPorts(this.client, task, greetings));
-  readonly #answers = new PublishedAnswers((task, greetings) => askPorts(this.client, task, greetings));
+  readonly #answers = new RootAnswers(
+    (task, greetings) => askPorts(this.client, task, greetings),
+    () => this.reconciler.kick('a web server has answered'),
+  );
 
   get requests(): Requests {
     return this.#requests;

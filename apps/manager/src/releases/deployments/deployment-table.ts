@@ -128,7 +128,8 @@ export interface Step {
   runningProgram?: string;
   /** The targets of the published ports that it takes from a service which served them. */
   inheritedPorts?: number[];
-  /** The service last answered `GET /` on its published port with a status below 500. */
+  /** The service answered `GET /` with a status below 500 when the deployment began, or when it was last asked. */
+  answeredBefore?: true;
   answersHttp?: true;
   warnings?: string[];
 }

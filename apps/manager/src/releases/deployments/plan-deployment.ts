@@ -42,7 +42,7 @@ import { withCompletions } from './one-off-services.js';
 import { removeParked } from './parked-services.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
-import { answerFailure, withAnswer, type PublishedAnswers } from './published-answers.js';
+import { answerFailure, withAnswer, withEarlierAnswers, type RootAnswers } from './root-answers.js';
 import {
   requestFailure,
   uncountedRequests,
@@ -87,7 +87,7 @@ export interface DeploymentInput {
   newId: IdSource;
   requests?: Requests;
   backEnds?: Pick<BackEndChecks, 'judge'>;
-  answers?: Pick<PublishedAnswers, 'of'> | undefined;
+  answers?: Pick<RootAnswers, 'of'> | undefined;
 }
 
 const blockedMsUsual = 60_000;
@@ -99,6 +99,9 @@ const logsKeptMs = 5_000;
 const portReleaseMs = 2_000;
 /** The key in `Watches` for the wait for a gateway. */
 const routesKey = 'routes';
+/** The same for the first answers to `GET /`. A server that hangs must not hold up its repair. */
+const answersKey = 'answers';
+const answersMsMax = 1_000;
 
 type Fields = Partial<
   Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data' | 'content' | 'begunAtMs'>
@@ -113,13 +116,16 @@ export function planDeployment(
   const input = { ...given, isUndo, isRescue: isUndo && hasNoWayBack(given.view, deployment) };
   if (deployment.data !== undefined && deployment.data.state !== 'done')
     return { changes: awaitData(input.view, deployment), watches: earlier };
+  const askedAtMs = earlier.get(answersKey) ?? input.nowMs;
+  const begun = withEarlierAnswers(input, deployment, input.nowMs - askedAtMs >= answersMsMax);
+  if (begun === undefined) return { changes: [], watches: new Map([...earlier, [answersKey, askedAtMs]]) };
   const { token, role, stacks } = deployment.caller;
   const access = token
     ? accessOfToken({ ...token, role, stacks: stacks?.slice() }, () => input.view)
     : rootAccess();
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
-  const watched = deployment.steps.map((stored) => {
+  const watched = begun.map((stored) => {
     if (!isWatched(stored)) return withoutNeedlessWaits(input, deployment, stored);
     const startKey = `${stored.rolloutId} started`;
     const { step, verdict: held, isOnTrial, sinceMs } = holdOf(input, stored, earlier.get(startKey));

@@ -62,7 +62,7 @@ import { judgeService } from '../judge-service.js';
 import { planDeployment, type Watches } from '../plan-deployment.js';
 import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
-import type { PublishedAnswers } from '../published-answers.js';
+import type { RootAnswers } from '../root-answers.js';
 import type { Requests } from '../request-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
 import { digest, proxyConfigsOf, serviceOf, stack } from './service-text.js';
@@ -109,7 +109,7 @@ export class Stage {
 
   /** Replaces the described requests with counted ones. */
   visitors: Visitors | undefined;
-  answers: PublishedAnswers | undefined;
+  answers: RootAnswers | undefined;
 
   get #requests(): Requests {
     return this.visitors?.requests ?? this.#described;

@@ -1,10 +1,11 @@
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { historyOf } from './deployment-table.js';
-import { PublishedAnswers } from './published-answers.js';
+import { RootAnswers } from './root-answers.js';
 import { Stage } from './testing/stage.js';
+import { Visitors } from './testing/visitors.js';
 
-describe('a deployment of a sole web server on a published port', () => {
+describe('a deployment of a web server whose visitors are not counted', () => {
   let stage: Stage;
   let answers: Record<string, boolean | null | 'unreachable' | 'tls' | 'closed'>;
   const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
@@ -12,7 +13,8 @@ describe('a deployment of a sole web server on a published port', () => {
   beforeEach(() => {
     answers = { 1: true, 2: true, 500: false, hung: null, away: 'unreachable', tls: 'tls', closed: 'closed' };
     stage = new Stage();
-    stage.answers = new PublishedAnswers(async ({ revisionId }, [greeting]) => {
+    stage.visitors = new Visitors(0, () => 'ok');
+    stage.answers = new RootAnswers(async ({ revisionId }, [greeting]) => {
       const { Image } = stage.world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!;
       const answer = answers[Image.split(/[:@]/)[1]!]!;
       if (answer === 'unreachable') throw new Error('the node does not answer');
@@ -24,6 +26,7 @@ describe('a deployment of a sole web server on a published port', () => {
 
   async function stateAfter(seconds: number, line?: string): Promise<string> {
     if (line) stage.run(line);
+    await setImmediate();
     for (let second = 0; second < seconds; second++) {
       stage.run('run 1');
       await setImmediate();
@@ -42,9 +45,7 @@ describe('a deployment of a sole web server on a published port', () => {
       expect(await stateAfter(15, deploy('1'))).to.equal('succeeded');
       for (const _try of [1, 2]) {
         expect(await stateAfter(80, deploy(tag))).to.equal('failed');
-        expect(latest().reason).to.include(
-          `GET / gets ${what} from service shop_web, and worked in deployment 1`,
-        );
+        expect(latest().reason).to.include(`GET / gets ${what} from service shop_web, and worked before`);
         expect(stage.run('stable web')).to.include('stable: demo:1;');
       }
       expect(await stateAfter(15, 'undo')).to.equal('succeeded');
@@ -69,8 +70,30 @@ describe('a deployment of a sole web server on a published port', () => {
 
   it('only warns if no earlier release has answered', async () => {
     expect(await stateAfter(15, deploy('500'))).to.equal('succeeded');
-    expect(stage.run('warnings')).to.include('GET / on its published port gets a 5xx status');
+    expect(stage.run('warnings')).to.include('GET / gets a 5xx status');
   });
+
+  it('fails for a renamed service that takes the port', async () => {
+    await stateAfter(15, deploy('1'));
+    await stateAfter(100, 'deploy front:500,port=8080 prune=service:web:first');
+    expect(historyOf(stage.world.view, 'shop')[1]!.state).to.equal('failed');
+  });
+
+  it('fails if only the version that it finds has answered', async () => {
+    await stateAfter(15, deploy('500'));
+    await stateAfter(15, 'update web:1');
+    expect(await stateAfter(80, deploy('500'))).to.equal('failed');
+  });
+
+  for (const [visits, state] of [
+    [0, 'failed'],
+    [2, 'succeeded'],
+  ] as const)
+    it(`has ${state} for a site with ${visits} good visits at a time`, async () => {
+      stage.visitors = new Visitors(visits, () => 'ok');
+      await stateAfter(25, 'deploy web:1,site');
+      expect(await stateAfter(90, 'deploy web:500,site')).to.equal(state);
+    });
 
   it('only warns with the failure action continue', async () => {
     await stateAfter(15, deploy('1'));

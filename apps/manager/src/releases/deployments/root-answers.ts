@@ -1,0 +1,181 @@
+/**
+ * No gateway counts the requests to a published port, and a site may have no visitors. So a deployment asks each such web
+ * server for `GET /` when it begins and before it ends, and fails if that has stopped working.
+ */
+import { publishedPortsOf } from '#libs/compose/changes';
+import { isJob, stackLabel, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
+import { rolloutRules } from '#libs/orchestrator';
+import { greetings, publishedHttpPortsOf, routedPortsOf, runs, type Ask } from './back-end-checks.js';
+import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { keepsData, type RequestInput } from './request-outcome.js';
+import { countMin, hasSuccess, total } from './request-shares.js';
+import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
+
+/** It is `unasked` if no task's node answers, and `unknown` if there is no web server to ask. */
+type Answer = 'works' | 'error' | 'silent' | 'unasked' | 'unknown';
+
+const worstFirst: readonly Answer[] = ['error', 'silent', 'works', 'unasked', 'unknown'];
+const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
+/** A program with data may answer 503 while it migrates. */
+const waitsMs = { usual: 60_000, data: 300_000 };
+const warning = 'GET / gets a 5xx status';
+
+interface Question {
+  deployment: number | undefined;
+  isOpen: boolean;
+  answer?: Answer;
+  /** When the planner first saw the answer. */
+  seenAtMs?: number;
+}
+
+export class RootAnswers {
+  /** By the service's revision. */
+  readonly #questions = new WeakMap<object, Question>();
+  readonly #ask: Ask;
+  readonly #onAnswer: (() => void) | undefined;
+
+  constructor(ask: Ask, onAnswer?: () => void) {
+    this.#ask = ask;
+    this.#onAnswer = onAnswer;
+  }
+
+  /** Undefined until there is a recent answer. Asks again when that is due. */
+  of(view: ClusterView, service: Readonly<Service>, nowMs: number): Answer | undefined {
+    const revision = view.revisions.get(service.revisionId);
+    const tasks = view
+      .tasksOfService(service.id)
+      .filter((t) => runs(t) && t.revisionId === service.revisionId);
+    if (revision === undefined || tasks.length === 0 || isJob(service.spec)) return 'unknown';
+    const [exposedPort = 0, another] = tasks[0]!.status.container?.exposedPorts ?? [];
+    const ports = isRouted(view, service)
+      ? [...routedPortsOf(view, service, another === undefined ? exposedPort : 0)]
+      : [...publishedHttpPortsOf(service)];
+    if (ports.length === 0) return 'unknown';
+
+    const deployment = releasesOf(view, service).at(-1)?.number;
+    const known = this.#questions.get(revision);
+    const question: Question =
+      known && known.deployment === deployment ? known : { deployment, isOpen: false };
+    this.#questions.set(revision, question);
+    if (question.answer !== undefined) question.seenAtMs ??= nowMs;
+    const ageMs = Math.abs(nowMs - (question.seenAtMs ?? Infinity));
+    if (!question.isOpen && ageMs >= everyMs) {
+      question.isOpen = true;
+      const asked = tasks
+        .slice(0, tasksMax)
+        .map((task) => this.#answerOf(task, ports).catch(() => 'unasked' as const));
+      void Promise.all(asked).then((all) => {
+        const answer = worstFirst.find((each) => all.includes(each));
+        Object.assign(question, { isOpen: false, answer, seenAtMs: undefined });
+        this.#onAnswer?.();
+      });
+    }
+    return ageMs < freshMs ? question.answer : undefined;
+  }
+
+  async #answerOf(task: Readonly<Task>, ports: [port: number, host: string][]): Promise<Answer> {
+    const { speaks = {} } = await this.#ask(task, greetings('root', ports));
+    const failed = ports.filter(([port]) => speaks[`root:${port}`] === false);
+    // Another protocol, such as TLS or gRPC, also counts as a status of 502.
+    const { speaks: http = {} } = failed.length > 0 ? await this.#ask(task, greetings('http', failed)) : {};
+    if (failed.some(([port]) => http[`http:${port}`] !== false)) return 'error';
+    const all = Object.values(speaks);
+    // A closed port is not greeted. Its task may have just replaced one that failed the check.
+    return all.length === 0 || all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
+  }
+}
+
+const releasesOf = (view: ClusterView, { spec }: Readonly<Service>): readonly Readonly<Deployment>[] =>
+  historyOf(view, spec.Labels?.[stackLabel] ?? '');
+
+type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefined };
+
+/** A site's visitors are better evidence. */
+function finalAnswerOf(
+  { view, nowMs, requests, answers }: AnswerInput,
+  service: Readonly<Service>,
+): Answer | 'visited' | undefined {
+  const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
+  if (hasSuccess(current) || total(recent, 'requests') >= countMin) return 'visited';
+  return answers ? answers.of(view, service, nowMs) : 'unknown';
+}
+
+/**
+ * For a deployment that has yet to begin: records which services answer now, themselves or through the service whose
+ * published port they take. Undefined while an answer is due, unless it `isOverdue`.
+ */
+export function withEarlierAnswers(
+  { view, nowMs, answers }: AnswerInput,
+  { kind, steps, content }: Readonly<Deployment>,
+  isOverdue: boolean,
+): readonly Step[] | undefined {
+  if (answers === undefined || kind !== 'deploy' || steps.some(({ state }) => state !== 'queued'))
+    return steps;
+  const live = steps.flatMap((step) => (step.kind === 'service' && view.serviceByName(step.name)) || []);
+  const found = live.map((service) => answers.of(view, service, nowMs));
+  if (found.includes(undefined) && !isOverdue) return undefined;
+  const working = live.filter((_, at) => found[at] === 'works').map(({ spec }) => spec);
+  return steps.map((step) => {
+    const { spec: next } = content.services.find(({ spec }) => spec.Name === step.name) ?? {};
+    const isPredecessor = (spec: ServiceSpec): boolean =>
+      spec.Name === step.name || publishedPortsOf(spec).some((port) => publishedPortsOf(next).includes(port));
+    return step.stage === 'services' && working.some(isPredecessor)
+      ? { ...step, answeredBefore: true }
+      : step;
+  });
+}
+
+/** Records the answer for the next deployment. The warning tells the user at once why this one waits. */
+export function withAnswer(input: AnswerInput, step: Step): Step {
+  const [service] = step.state === 'done' ? servicesOf(input.view, [step]) : [];
+  const answer = service && finalAnswerOf(input, service);
+  if (answer !== 'works' && answer !== 'error' && answer !== 'visited') return step;
+  const { answersHttp: _answersHttp, warnings = [], ...rest } = step;
+  const kept = [...warnings.filter((each) => each !== warning), ...(answer === 'error' ? [warning] : [])];
+  return {
+    ...rest,
+    ...(answer === 'works' && { answersHttp: true }),
+    ...(kept.length > 0 && { warnings: kept }),
+  };
+}
+
+/** Undefined if no web server holds the deployment back. */
+export function answerFailure(input: AnswerInput, steps: readonly Step[]): RouteFailure | undefined {
+  const failures = steps.flatMap((step) =>
+    servicesOf(input.view, [step]).flatMap((service) => failureOf(input, step, service) ?? []),
+  );
+  return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
+}
+
+/** True unless a release has succeeded with errors since the service last answered. */
+function hasAnswered(view: ClusterView, service: Readonly<Service>): boolean {
+  for (const { state, steps } of releasesOf(view, service).toReversed()) {
+    const step = steps.find(({ stage, name }) => stage === 'services' && name === service.spec.Name);
+    if (state === 'succeeded' && step?.warnings?.includes(warning)) return false;
+    if (step?.answeredBefore || (state === 'succeeded' && step?.answersHttp)) return true;
+  }
+  return false;
+}
+
+function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
+  const found = finalAnswerOf(input, service);
+  if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
+  // Falling asleep does not cure a version.
+  const answer = found === 'unknown' && step.warnings?.includes(warning) ? 'error' : found;
+  if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
+  if (rolloutRules(service).failureAction === 'continue' || !hasAnswered(input.view, service))
+    return undefined;
+  const { Name: name } = service.spec;
+  // A new leader cannot ask until the nodes have connected to it.
+  if (answer === 'unasked')
+    return {
+      reason: `no node of service ${name} says whether it answers. See "enxame status"`,
+      waitMs: waitsMs.usual,
+      isDoubt: true,
+    };
+  const what = answer === 'error' ? 'a 5xx status' : 'no answer';
+  return {
+    reason: `GET / gets ${what} from service ${name}, and worked before. See "enxame logs ${name}". If that is intended, set update_config.failure_action: continue`,
+    waitMs: waitsMs[keepsData(input.view, service) ? 'data' : 'usual'],
+  };
+}
