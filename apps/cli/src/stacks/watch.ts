@@ -1,5 +1,5 @@
 /** Shows a deployment's progress and result. The cluster runs the deployment, even if this process exits. */
-import type { ApiClient } from '#libs/api-client';
+import { ApiError, type ApiClient } from '#libs/api-client';
 import type { Position } from '#libs/compose';
 import { inComposeTerms } from '../deploy/compose-advice.js';
 import type { Terminal } from '../deploy/terminal.js';
@@ -50,7 +50,7 @@ export async function watchToEnd(
   const nameOf = (name: string): string => options.sourceOf?.(name)?.key ?? shortName(stack, name);
   const follow = async (first: Deployment): Promise<Deployment> => {
     const progress = new Progress(terminal, nameOf, options);
-    for (let current = first; ; current = await nextVersion(api, current, untilMs)) {
+    for (let current = first; ; current = await watchNext(api, current, untilMs)) {
       const isOver = current.state !== 'running' || performance.now() >= untilMs;
       progress.show(current, isOver);
       if (!isOver) continue;
@@ -95,6 +95,16 @@ export async function watchToEnd(
   await options.beforeSuccess?.();
   const isPast = Date.now() - Date.parse(started.endedAt ?? '') > freshMs;
   await printSuccess(api, ended, nameOf, terminal, isPast);
+}
+
+/** A token may expire meanwhile, which does not stop what it has started. */
+export function watchNext(api: ApiClient, current: Deployment, untilMs: number): Promise<Deployment> {
+  return nextVersion(api, current, untilMs).catch((error: unknown) => {
+    if (!(error instanceof ApiError) || ![401, 403].includes(error.status)) throw error;
+    throw new UserError(
+      `${error.message}. Deployment ${current.number} of ${current.stack} goes on. ${howToGoOn(current)}`,
+    );
+  });
 }
 
 class Progress {
