@@ -8,6 +8,7 @@ import { Readable } from 'node:stream';
 import { extract } from 'tar-stream';
 import { BuildContext } from './build-context.js';
 import { commitOf, isEarlierCommit } from './deployment-request.js';
+import { requireImagesForHandovers } from './missing-images.js';
 import type { DeployOptions } from './options.js';
 import { planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -156,8 +157,8 @@ secrets: {pw: {environment: PW}}`,
     expect(lines()).to.deep.equal([]);
   });
 
-  /** The plan's text for a change from one Compose file to another. */
-  function planText(before: string, after: string, prunes: boolean): string {
+  /** For a change from one Compose file to another. */
+  function planOf(before: string, after: string) {
     const [old, stack] = [before, after].map((text) =>
       stackOf({ 'compose.yaml': `${text}\nnetworks: {one: {}, two: {}}` }),
     ) as [Stack, Stack];
@@ -166,7 +167,24 @@ secrets: {pw: {environment: PW}}`,
     const live = old.services.map(({ spec }) => ({ ID: spec.Name, Spec: spec }));
     const services = JSON.parse(JSON.stringify(live).replaceAll('"Target":"', '"Target":"id-')) as never;
     const networks = old.networks.map(({ spec }) => ({ ...spec, Id: `id-${spec.Name}` })) as never;
-    const plan = planStack(stack, { services, tasks: [], networks, payloads: [] }, images);
+    return { stack, plan: planStack(stack, { services, tasks: [], networks, payloads: [] }, images) };
+  }
+
+  it('is refused if a service would make way for an image that nobody has', async () => {
+    const file = (name: string, image: string): string =>
+      `services: {${name}: {image: ${image}, ports: ["81:80"]}}`;
+    const check = (name: string, copies: number) =>
+      requireImagesForHandovers(
+        { json: async () => ({ copies }) } as never,
+        planOf(file('web', 'a'), file(name, 'typo:1')).plan,
+        new Set(['typo:1']),
+      ).catch(String);
+    expect(await check('site', 0)).to.include('shop_web would make way for service site');
+    expect([await check('site', 1), await check('web', 0)]).to.deep.equal([undefined, undefined]);
+  });
+
+  function planText(before: string, after: string, prunes: boolean): string {
+    const { stack, plan } = planOf(before, after);
     return planLines({ stack, plan, buildCount: 0, prunes, warnings: [], fit: undefined }, false).join('\n');
   }
 
