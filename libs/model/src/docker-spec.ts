@@ -26,6 +26,10 @@ export function isJob(spec: Pick<ServiceSpec, 'Mode'>): boolean {
   return spec.Mode?.ReplicatedJob !== undefined || spec.Mode?.GlobalJob !== undefined;
 }
 
+/** True for a job with a name from `hookNameOf`. */
+export const isHook = (spec: Pick<ServiceSpec, 'Name' | 'Mode'>): boolean =>
+  isJob(spec) && /-pre-start(-\d+)?$/.test(spec.Name);
+
 export interface TaskSpec {
   ContainerSpec?: ContainerSpec;
   /** With the runtime `plugin`. */

@@ -1,5 +1,5 @@
 /** A task's additional DNS names on its networks, besides the task's own name. Pure. */
-import { taskNameOf, type ClusterView, type Task } from '#libs/model';
+import { isHook, taskNameOf, type ClusterView, type Task } from '#libs/model';
 import { expandTemplate } from '#libs/template';
 
 const shortIdCharacters = 12;
@@ -15,6 +15,9 @@ export function hostnamesOf(view: ClusterView, task: Readonly<Task>): string[] {
   const hostname = revision?.taskTemplate.ContainerSpec?.Hostname ?? '';
   const names = shortId === undefined ? [] : [shortId];
   if (revision === undefined || node === undefined || hostname === '') return names;
+  // A hook has the hostname of its service, whose callers must not be sent to it.
+  const service = view.services.get(task.serviceId);
+  if (service !== undefined && isHook(service.spec)) return names;
   const { platform, hostname: nodeName } = node.description;
   const given = expandTemplate(hostname, {
     service: { id: task.serviceId, name: revision.serviceName, labels: revision.serviceLabels },

@@ -3,8 +3,7 @@ import {
   declaredLabels,
   EnxameError,
   features,
-  hookNameOf,
-  isJob,
+  isHook,
   labelGroups,
   managersWithout,
   suggestion,
@@ -34,10 +33,9 @@ export function* ignoredLabelRule({ spec }: RuleInput): Objections {
   for (const name of Object.keys(labels))
     if (/^enxame\./i.test(name) && !known.includes(name))
       yield `unknown label ${name} is ignored${suggestion(name, known, { editsMax: 20 })}`;
-  // A hook's containers have the labels of its service, which uses them.
-  const isHook = isJob(spec) && spec.Name.includes(hookNameOf(''));
   for (const { name, needs, isSetOn } of declaredLabels) {
-    if (!isHook && !isSetOn(spec) && isSetOn(spec.TaskTemplate.ContainerSpec ?? {}))
+    // A hook's containers have the labels of its service, which uses them.
+    if (!isHook(spec) && !isSetOn(spec) && isSetOn(spec.TaskTemplate.ContainerSpec ?? {}))
       yield `label ${name} is ignored on containers. Set it on the service with --label, or with deploy.labels in a compose file`;
     if (isSetOn(spec) && needs !== undefined && labels[needs] === undefined)
       yield `label ${name} has no effect without the label ${needs}`;
