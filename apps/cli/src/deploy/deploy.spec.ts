@@ -8,7 +8,7 @@ import { Readable } from 'node:stream';
 import { extract } from 'tar-stream';
 import { BuildContext } from './build-context.js';
 import { commitOf, isEarlierCommit } from './deployment-request.js';
-import { requireImagesForHandovers } from './missing-images.js';
+import { refuseHopelessHandovers } from './hopeless-handovers.js';
 import type { DeployOptions } from './options.js';
 import { planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -174,12 +174,22 @@ secrets: {pw: {environment: PW}}`,
     const file = (name: string, image: string): string =>
       `services: {${name}: {image: ${image}, ports: ["81:80"]}}`;
     const check = (name: string, copies: number) =>
-      requireImagesForHandovers(
+      refuseHopelessHandovers(
         { json: async () => ({ copies }) } as never,
         planOf(file('web', 'a'), file(name, 'typo:1')).plan,
         new Set(['typo:1']),
       ).catch(String);
     expect(await check('site', 0)).to.include('shop_web would make way for service site');
+    expect([await check('site', 1), await check('web', 0)]).to.deep.equal([undefined, undefined]);
+  });
+
+  it('is refused if a service would make way for one that no node accepts', async () => {
+    const file = (name: string): string => `services: {${name}: {image: a, ports: ["81:80"]}}`;
+    const check = (name: string, placed: number) =>
+      refuseHopelessHandovers({} as never, planOf(file('web'), file(name)).plan, new Set(), {
+        services: [{ name: `shop_${name}`, placed, wanted: 2 }],
+      } as never).catch(String);
+    expect(await check('site', 0)).to.include('but no node accepts service site');
     expect([await check('site', 1), await check('web', 0)]).to.deep.equal([undefined, undefined]);
   });
 

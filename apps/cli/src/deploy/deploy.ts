@@ -19,7 +19,7 @@ import { checkData } from './check-data.js';
 import { commitOf, isEarlierCommit, requestOf } from './deployment-request.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import { chooseFirstData, copyFirstData, withFirstData } from './initial-data.js';
-import { requireImagesForHandovers } from './missing-images.js';
+import { refuseHopelessHandovers } from './hopeless-handovers.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -131,7 +131,7 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   if (options.json) printJson(planDocument(report));
   else terminal.print(...planLines(report, options.dryRun));
   if (!options.prune) refuseSecondWriters(plan);
-  await requireImagesForHandovers(api, plan, images.unresolved);
+  await refuseHopelessHandovers(api, plan, images.unresolved, fit);
   if (isPlanOnly) return;
 
   if (changesAnything(report)) await askWhetherToGoOn(options, 'Deploy?');
