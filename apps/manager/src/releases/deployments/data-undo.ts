@@ -96,6 +96,7 @@ export function planDataUndo(
     // Skip a volume that the earlier undo swapped and that is still marked as lost, because no task has used it since.
     if (done && isTouched(done) && isLostVolume(view, copy.volume)) return done;
     placesOf(view, copy);
+    requireNoPausedUser(view, stack, copy.volume);
     return { name: copy.volume };
   });
   const left = new Set(
@@ -322,3 +323,16 @@ export function planHalfRestored(
 
 export const finishCommand = ({ stack, restores }: Pick<Deployment, 'stack' | 'restores'>): string =>
   `enxame stack undo ${stack} --to ${restores} --with-data`;
+
+/** A task on a paused node keeps running, but would get no successor there once the restore has stopped it. */
+function requireNoPausedUser(view: ClusterView, stack: string, volume: string): void {
+  const paused = servicesOf(view, stack)
+    .filter(({ spec }) => mountedDataOf(spec).some(({ name }) => name === volume))
+    .flatMap(({ id }) => view.tasksOfService(id).filter(({ status }) => status.state === 'running'))
+    .map(({ nodeId = '' }) => view.nodes.get(nodeId))
+    .find((node) => node?.spec.Availability === 'pause')?.description.hostname;
+  if (paused !== undefined)
+    throw refusal(
+      `node ${paused} is paused, so the services that use volume ${volume} could not start again. Run "docker node update --availability active ${paused}"`,
+    );
+}
