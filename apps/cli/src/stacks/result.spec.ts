@@ -61,6 +61,18 @@ describe('the result of a deployment that succeeded', () => {
     ]);
   });
 
+  it('does not call a stack up whose web server has never answered without an error', async () => {
+    const step = {
+      kind: 'service',
+      action: 'create',
+      text: '1/1 running',
+      warnings: ['GET / gets a 5xx status'],
+    };
+    expect(await printed(apiWith([{}]), 'shop', undefined, [step])).to.deep.equal([
+      'shop is running, but recent requests have failed: https://a.test',
+    ]);
+  });
+
   it('does not call a stack up whose services all have 0 replicas', async () => {
     const stopped = { kind: 'service', action: 'update', text: 'untried: the service has 0 replicas' };
     const resultOf = (...steps: object[]) => printed(apiWith([{}]), 'shop', undefined, steps);
