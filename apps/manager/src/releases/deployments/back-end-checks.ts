@@ -27,7 +27,10 @@ const [peersMax, portsMax] = [3, 4];
 /** Nothing declares the protocol of a published port, and other programs, such as Redis, report HTTP as an attack. */
 const usualHttpPorts = new Set([80, 3000, 5000, 8000, 8080]);
 
-export type Ask = (task: Readonly<Task>, greetings: readonly string[]) => Promise<Pick<NodeHealth, 'speaks'>>;
+export type Ask = (
+  task: Readonly<Task>,
+  greetings: readonly string[],
+) => Promise<Pick<NodeHealth, 'speaks' | 'listeners'>>;
 
 /** A task that runs is asked this often, and so many rounds are kept. */
 const watch = { everyMs: 1_000, rounds: 4 };

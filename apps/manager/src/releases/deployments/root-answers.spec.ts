@@ -7,7 +7,7 @@ import { Visitors } from './testing/visitors.js';
 
 describe('a deployment of a web server whose visitors are not counted', () => {
   let stage: Stage;
-  let answers: Record<string, boolean | null | 'unreachable' | 'tls' | 'closed'>;
+  let answers: Record<string, boolean | null | 'unreachable' | 'tls' | 'closed' | 'older'>;
   const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
 
   beforeEach(() => {
@@ -19,6 +19,7 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       const answer = answers[Image.split(/[:@]/)[1]!]!;
       if (answer === 'unreachable') throw new Error('the node does not answer');
       if (answer === 'closed') return { speaks: {} };
+      if (answer === 'older') return { speaks: {}, listeners: [{ port: 80, isLoopback: false }] };
       const [kind] = greeting!.split(':');
       return { speaks: { [`${kind}:80`]: answer !== 'tls' && (kind === 'http' || answer) } };
     });
@@ -98,6 +99,12 @@ describe('a deployment of a web server whose visitors are not counted', () => {
   it('only warns with the failure action continue', async () => {
     await stateAfter(15, deploy('1'));
     expect(await stateAfter(15, deploy('500', ',continue'))).to.equal('succeeded');
+  });
+
+  it('does not fail on a node that is too old for the question', async () => {
+    await stateAfter(15, deploy('1'));
+    answers[2] = 'older';
+    expect(await stateAfter(15, deploy('2'))).to.equal('succeeded');
   });
 
   it('does not warn of a port with another protocol', async () => {

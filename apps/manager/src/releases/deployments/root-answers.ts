@@ -3,7 +3,15 @@
  * server for `GET /` when it begins and before it ends, and fails if that has stopped working.
  */
 import { publishedPortsOf } from '#libs/compose/changes';
-import { isJob, stackLabel, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
+import {
+  isJob,
+  reachablePorts,
+  stackLabel,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import { rolloutRules } from '#libs/orchestrator';
 import { greetings, publishedHttpPortsOf, routedPortsOf, runs, type Ask } from './back-end-checks.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
@@ -11,7 +19,7 @@ import { keepsData, type RequestInput } from './request-outcome.js';
 import { countMin, hasSuccess, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
-/** It is `unasked` if no task's node answers, and `unknown` if there is no web server to ask. */
+/** It is `unasked` if no task's node answers, and `unknown` if there is no web server, or no way to ask it. */
 type Answer = 'works' | 'error' | 'silent' | 'unasked' | 'unknown';
 
 const worstFirst: readonly Answer[] = ['error', 'silent', 'works', 'unasked', 'unknown'];
@@ -74,12 +82,15 @@ export class RootAnswers {
   }
 
   async #answerOf(task: Readonly<Task>, ports: [port: number, host: string][]): Promise<Answer> {
-    const { speaks = {} } = await this.#ask(task, greetings('root', ports));
+    const { speaks = {}, listeners = [] } = await this.#ask(task, greetings('root', ports));
     const failed = ports.filter(([port]) => speaks[`root:${port}`] === false);
     // Another protocol, such as TLS or gRPC, also counts as a status of 502.
     const { speaks: http = {} } = failed.length > 0 ? await this.#ask(task, greetings('http', failed)) : {};
     if (failed.some(([port]) => http[`http:${port}`] !== false)) return 'error';
     const all = Object.values(speaks);
+    // An older agent ignores the question, which says nothing against an open port.
+    const isOpen = ports.some(([port]) => reachablePorts(listeners).includes(port));
+    if (all.length === 0 && isOpen) return 'unknown';
     // A closed port is not greeted. Its task may have just replaced one that failed the check.
     return all.length === 0 || all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
   }
