@@ -188,8 +188,11 @@ export interface EndpointsItem {
   name: string;
   /** Sorted by task ID. */
   endpoints: GatewayEndpoint[];
-  /** `Service.traffic`: this revision gets `percent` of the clients, and all others share the rest. */
-  traffic?: { revisionId: RevisionId; percent: number };
+  /**
+   * This revision gets `percent` of the clients, and all others share the rest. One that `isFailing` keeps no client,
+   * and its tasks may be ejected.
+   */
+  traffic?: { revisionId: RevisionId; percent: number; isFailing?: true };
   /** There is no endpoint because an update or a move has stopped the last task, and the next one is on its way. */
   isBeingReplaced?: true;
   /** Set while there is no endpoint and the next task waits for the old one to exit: the old task's stop grace period. */

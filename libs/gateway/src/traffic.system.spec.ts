@@ -334,6 +334,13 @@ describe('traffic through a real HAProxy', () => {
       ]);
     });
 
+    it('keeps no client on a version that is known to fail', async () => {
+      await gateway.serve({ services: canary, tasks, percent: 50, isFailing: true });
+      const sides = new Set<string | undefined>();
+      for (let count = 0; count < 40; count++) sides.add(await sideOf({ cookie: 'enxame_bucket=0' }));
+      expect([[...sides].sort(), cookiesOf(await send())]).to.deep.equal([['new', 'old'], '']);
+    });
+
     it('uses the other revision while one has no task', async () => {
       await gateway.serve({ services: canary, tasks: { web: ['new'] }, percent: 0 });
       expect(await sideOf({})).to.equal('new');

@@ -46,6 +46,11 @@ describe('ejections', () => {
     expect(failAllButLast({ ...endpointsOf(['new1', 'a', 'b']), traffic })).to.deep.equal(['a']);
   });
 
+  it('take the only task of a version that is known to fail', () => {
+    const traffic = { revisionId: 'new' as RevisionId, percent: 50, isFailing: true } as const;
+    expect(failAllButLast({ ...endpointsOf(['new1', 'a']), traffic })).to.deep.equal(['new1']);
+  });
+
   it('end when all other tasks fail too, and begin again once one of them works', () => {
     const [ejections, service] = [new Ejections(), endpointsOf([a, b])];
     const changes = [a, b, a, b].map((task) => ejections.failed(task, service, 0, 5));

@@ -72,12 +72,11 @@ export class Ejections {
 
 /**
  * While traffic is split, each side is counted separately, because ejecting a whole canary would hide its errors from
- * the rollout.
+ * the rollout. A version that is known to fail has nothing to hide.
  */
 function groupsOf({ endpoints, traffic }: EndpointsItem): TaskId[][] {
+  const canary = traffic?.isFailing ? undefined : traffic?.revisionId;
   return [true, false].map((isNew) =>
-    endpoints
-      .filter(({ revisionId }) => (revisionId === traffic?.revisionId) === isNew)
-      .map(({ taskId }) => taskId),
+    endpoints.filter(({ revisionId }) => (revisionId === canary) === isNew).map(({ taskId }) => taskId),
   );
 }

@@ -22,6 +22,8 @@ import { answer, digest, formatWord, section, word } from './text.js';
 
 export const bucketCookie = 'enxame_bucket';
 export const bucketCount = 10_000;
+/** Added to a route's name in `mapFiles.splits` while its new revision is known to fail. */
+export const failingMark = '.failing';
 /** `new` or `old` picks a side, which is how a version without traffic is tested. */
 export const versionHeader = 'enxame-version';
 
@@ -159,7 +161,7 @@ export function renderRoute(
   const reachable = (item?.endpoints ?? []).filter(
     (endpoint) => targetFor(target, endpoint).port ?? endpoint.exposedPort,
   );
-  const { revisionId, percent = 0 } = (target.splits && item?.traffic) || {};
+  const { revisionId, percent = 0, isFailing } = (target.splits && item?.traffic) || {};
   const fresh = reachable.filter((endpoint) => endpoint.revisionId === revisionId);
   const old = reachable.filter((endpoint) => endpoint.revisionId !== revisionId);
   const isSplit = fresh.length > 0 && old.length > 0;
@@ -191,6 +193,7 @@ export function renderRoute(
     splits: [
       [name + newSide, String(picked.length)],
       [name, String(isSplit ? Math.round((percent * bucketCount) / 100) : 0)],
+      ...(isFailing ? [[name + failingMark, '1'] as [string, string]] : []),
     ],
   };
 }

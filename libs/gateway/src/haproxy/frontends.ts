@@ -1,7 +1,7 @@
 /** The sections that every gateway has: they accept a request and choose its backend. */
 import { clientLeftStatus, type GatewayHost, type GatewayItem, type Scheme } from '../contract.js';
 import { pathBytesMax } from '../rules/values.js';
-import { bucketCookie, bucketCount, versionHeader } from './backends.js';
+import { bucketCookie, bucketCount, failingMark, versionHeader } from './backends.js';
 import { choiceRules } from './choice-rules.js';
 import { errorRules, taskFailurePages } from './error-pages.js';
 import { logRules } from './log-line.js';
@@ -280,6 +280,8 @@ function splittingRules(): string[] {
     `http-request set-var(req.share) var(txn.route),map_str_int(${mapFiles.splits})`,
     'http-request allow unless { var(req.share) -m found }',
     `http-request set-var(req.bucket) req.cook_val(${bucketCookie}),mod(${bucketCount})`,
+    `http-request set-var(req.failing) var(txn.route),concat(${failingMark}),map_str(${mapFiles.splits})`,
+    `http-request set-var(req.bucket) rand(${bucketCount}) if { var(req.failing) -m found }`,
     `http-request set-var(txn.drawn) rand(${bucketCount}) unless { var(req.bucket) -m int ge 0 }`,
     'http-request set-var(req.bucket) var(txn.drawn)',
     `http-request set-var(req.share) int(${bucketCount}) if { req.hdr(${versionHeader}) -m str -i new }`,

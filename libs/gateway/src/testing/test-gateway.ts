@@ -47,6 +47,7 @@ export interface Setup {
   tasks?: Record<string, string[]>;
   /** The share of revision `new`. */
   percent?: number;
+  isFailing?: true;
   settings?: Partial<GatewayItem>;
   host?: Partial<GatewayHost>;
   certified?: string[];
@@ -143,7 +144,16 @@ export class TestGateway {
     );
   }
 
-  inputOf({ services, tasks, percent, settings, host, certified, challenged }: Setup): GatewayInput {
+  inputOf({
+    services,
+    tasks,
+    percent,
+    isFailing,
+    settings,
+    host,
+    certified,
+    challenged,
+  }: Setup): GatewayInput {
     this.#tasks.clear();
     const endpointOf = (service: string, revision: string, index: number): GatewayEndpoint => {
       const address = `${this.#subnet}.${2 + this.#tasks.size}`;
@@ -161,7 +171,9 @@ export class TestGateway {
         id: name as ServiceId,
         name,
         endpoints: (tasks?.[name] ?? ['old']).map((revision, index) => endpointOf(name, revision, index)),
-        ...(percent !== undefined && { traffic: { revisionId: 'new' as RevisionId, percent } }),
+        ...(percent !== undefined && {
+          traffic: { revisionId: 'new' as RevisionId, percent, ...(isFailing && { isFailing }) },
+        }),
       }),
     );
     return {

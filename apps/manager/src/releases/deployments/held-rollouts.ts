@@ -9,7 +9,7 @@
 import { isTerminal, isWanted, settingsOf, stackLabel, type ClusterView, type Service } from '#libs/model';
 import { latestRollout, rolloutRules } from '#libs/orchestrator';
 import type { BackEndChecks } from './back-end-checks.js';
-import { historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
+import { errorsText, historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
 import { keepsCrashing } from './live-site.js';
 import { calls } from './service-calls.js';
@@ -164,13 +164,12 @@ export function holdOf(
     };
   }
   const isExposed = fault !== 'hangs' && tasks.current > tasks.older;
-  const verb = fault === 'hangs' ? 'hang' : 'fail';
   return {
     step: held,
     sinceMs,
     verdict: {
       state: 'running',
-      text: `requests to its new tasks ${verb}, and those to the old ones do not`,
+      text: fault === 'hangs' ? errorsText.replace('fail', 'hang') : errorsText,
       isBlocked: true,
       blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },
