@@ -109,7 +109,7 @@ export class PortWait {
         pauseMs: greetingPauseMs,
       };
     if (kind === 'ready') return { is: 'ready' };
-    const advice = kind === 'root' ? 'rename the service in a release of its own' : 'give it a health check';
+    const advice = kind === 'root' ? 'set update_config.failure_action: continue' : 'give it a health check';
     return {
       is: 'failed',
       error: `GET / on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp} or does that on purpose, ${advice}`,

@@ -52,7 +52,11 @@ describe("the check of a deployment's back end", () => {
     [`${api},arg=http://api:8080`, []],
     [`${api},port=8081`, ['ready:80:localhost', 'works:80:localhost']],
     [`${api},port=8081 web:0,arg=http://api:8080`, both],
-    [`${api},site web:0,arg=http://api:8080`, []],
+    [`${api},site web:0,arg=http://api:8080`, ['root:80:shop.example.com']],
+    [`${api},site,checked web:0`, ['root:80:shop.example.com']],
+    [`${api},site web:0 migrate:doneV,job,after=api`, ['ready:80:shop.example.com']],
+    [`${api},site,canary web:0`, []],
+    ['api:V,replicas=2,site,continue web:0', []],
     [`${usual} migrate:doneV,job,after=api`, ['ready:8080:api']],
   ] as const)
     it(`asks a new task for ${expected.join(' and ') || 'nothing'} in ${services}`, async () => {

@@ -1,8 +1,8 @@
 /**
  * No gateway sees a back end's answers, and callers with keep-alive connections may not reach a new task until the last
  * old one has gone. So during a deployment, a new task takes no connections until it answers `GET /` as the running ones do,
- * and is asked again for as long as old tasks are left. The same goes for a web server on a published port, and for a
- * renamed site, which gets its first request only when its predecessor is pruned.
+ * and is asked again for as long as old tasks are left. The same goes for a web server on a published port. A site's
+ * new task is asked only at its start, so that no visitor meets a version that cannot answer at all.
  */
 import { addressesOf, takesSite } from '#libs/compose/changes';
 import {
@@ -56,13 +56,20 @@ export class BackEndChecks {
   /** Returns what to add to a starting task's `AwaitedPorts.greetings`. */
   async greetingsFor(view: ClusterView, task: Readonly<Task>, exposedPort = 0): Promise<string[]> {
     const service = view.services.get(task.serviceId);
-    const check = service && checkOf(view, service, { renamed: renamedTasksOf(view, service), exposedPort });
+    if (service === undefined) return [];
+    const renamed = renamedTasksOf(view, service);
+    const check = checkOf(view, service, { renamed, exposedPort });
     if (check === undefined) return [];
     const { ports, current, older } = check;
     if (task.cause === 'create' && older.length === 0) return [];
-    const mayFail = check.mayFail && task.revisionId === service!.revisionId;
-    // Nothing else judges a renamed site in time, so a health check does not spare it.
-    const kind = mayFail && isRouted(view, service!) ? 'root' : 'ready';
+    const mayFail = check.mayFail && task.revisionId === service.revisionId;
+    const isSite = isRouted(view, service);
+    // A canary is there to be tried by visitors.
+    const isCanary = settingsOf(service.spec).rollout.strategy !== undefined;
+    if (isSite && renamed.length === 0 && (isCanary || rolloutRules(service).failureAction === 'continue'))
+      return [];
+    // A health check may pass while every page fails, so it does not spare a site.
+    const kind = mayFail && isSite ? 'root' : 'ready';
     const peers = older.length > 0 ? older : current;
     const answers = await Promise.all(
       peers.map((peer) => this.#answersOf(view, peer, greetings(kind, ports))),
@@ -84,6 +91,7 @@ export class BackEndChecks {
     nowMs: number,
     isSuspect = false,
   ): 'passes' | 'fails' | 'unclear' | undefined {
+    if (isRouted(view, service)) return undefined;
     const [check, revision] = [checkOf(view, service, { isSuspect }), view.revisions.get(service.revisionId)];
     if (!check?.mayFail || check.current.length === 0 || revision === undefined) return undefined;
     const state = this.#watched.get(revision) ?? { askedAtMs: -Infinity, isAsking: false, rounds: [] };
@@ -177,13 +185,13 @@ function checkOf(
   if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
   const isSite = isRouted(view, service);
-  const isSpared = isSite ? renamed.length === 0 : test !== 'NONE' && !isSuspect;
+  const isSpared = !isSite && test !== 'NONE' && !isSuspect;
   if (isSpared || isRolloutUrgent(view, service)) return undefined;
   const { named, configured } = addressesIn(view, service, deployment);
   const called = isSite
     ? routedPortsOf(view, service, exposedPort)
     : httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
-  const ports = [...(called.size > 0 ? called : publishedHttpPortsOf(service))].slice(0, portsMax);
+  const ports = [...(called.size > 0 || isSite ? called : publishedHttpPortsOf(service))].slice(0, portsMax);
   const running = [...view.tasksOfService(id).filter(runs), ...renamed];
   const sample = (isCurrent: boolean) =>
     running.filter((task) => (task.revisionId === revisionId) === isCurrent).slice(0, peersMax);
