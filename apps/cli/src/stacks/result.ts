@@ -65,7 +65,9 @@ function upResult(steps: readonly Step[], notes: readonly string[]): string {
   if (services.length > 0 && services.every(({ text }) => text.startsWith('untried')))
     return 'is deployed, but runs no task';
   const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
+  if (warnings.includes('stays stopped, because')) return 'is deployed, but not all its services are up';
   if (/(got|gets) a [45]xx status/.test(warnings)) return 'is running, but recent requests have failed';
+  if (warnings.includes('GET / gets no answer')) return 'is running, but has not answered a request';
   if (warnings.includes('no node has room for the rest')) return 'is running, but not with all its replicas';
   return warnings.includes('runs have all failed')
     ? 'is running, but the recent runs of a job have failed'

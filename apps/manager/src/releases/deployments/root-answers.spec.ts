@@ -53,6 +53,13 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(stage.run('spec web')).to.equal('spec: demo:1');
     });
 
+  it('warns of a first release that hangs, until it answers', async () => {
+    expect(await stateAfter(15, deploy('hung'))).to.equal('succeeded');
+    expect(latest().steps[0]!.warnings).to.include('GET / gets no answer');
+    await stateAfter(15, deploy('1'));
+    expect(latest().steps[0]!.warnings ?? []).to.not.include('GET / gets no answer');
+  });
+
   it('is undone with --on-failure rollback', async () => {
     await stateAfter(15, deploy('1'));
     await stateAfter(100, deploy('500', ' on-failure=rollback'));
@@ -69,8 +76,17 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(stage.run('warnings')).to.not.include('5xx');
   });
 
-  it('only warns if no earlier release has answered', async () => {
-    expect(await stateAfter(15, deploy('500'))).to.equal('succeeded');
+  it('fails a first release with errors, also when it is repeated', async () => {
+    for (const _try of [1, 2]) {
+      expect(await stateAfter(80, deploy('500'))).to.equal('failed');
+      expect(latest().reason).to.include('GET / gets a 5xx status from service shop_web. See');
+    }
+    expect(await stateAfter(15, deploy('1'))).to.equal('succeeded');
+  });
+
+  it('only warns if an earlier release has succeeded with such errors', async () => {
+    expect(await stateAfter(15, 'deploy web:500,port=8080,continue')).to.equal('succeeded');
+    expect(await stateAfter(15, deploy('500', ',arg=next'))).to.equal('succeeded');
     expect(stage.run('warnings')).to.include('GET / gets a 5xx status');
   });
 
@@ -86,15 +102,18 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(await stateAfter(80, deploy('500'))).to.equal('failed');
   });
 
-  for (const [visits, state] of [
-    [0, 'failed'],
-    [2, 'succeeded'],
-  ] as const)
-    it(`has ${state} for a site with ${visits} good visits at a time`, async () => {
+  // The good visits may all be a monitor's health checks.
+  for (const visits of [0, 2])
+    it(`fails for a site with ${visits} good visits at a time`, async () => {
       stage.visitors = new Visitors(visits, () => 'ok');
       await stateAfter(25, 'deploy web:1,site');
-      expect(await stateAfter(90, 'deploy web:500,site')).to.equal(state);
+      expect(await stateAfter(90, 'deploy web:500,site')).to.equal('failed');
     });
+
+  it('believes the visitors of a site whose GET / has never worked', async () => {
+    stage.visitors = new Visitors(2, () => 'ok');
+    expect(await stateAfter(25, 'deploy web:500,site')).to.equal('succeeded');
+  });
 
   it('only warns with the failure action continue', async () => {
     await stateAfter(15, deploy('1'));

@@ -1,6 +1,6 @@
 /**
  * No gateway counts the requests to a published port, and a site may have no visitors. So a deployment asks each such web
- * server for `GET /` when it begins and before it ends, and fails if that has stopped working.
+ * server for `GET /` when it begins and before it ends, and fails if that has stopped working, or if a new one gets an error.
  */
 import { publishedPortsOf } from '#libs/compose/changes';
 import {
@@ -20,13 +20,14 @@ import { countMin, hasSuccess, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
 /** It is `unasked` if no task's node answers, and `unknown` if there is no web server, or no way to ask it. */
-type Answer = 'works' | 'error' | 'silent' | 'unasked' | 'unknown';
+type Answer = 'works' | 'error' | 'silent' | 'closed' | 'unasked' | 'unknown';
 
-const worstFirst: readonly Answer[] = ['error', 'silent', 'works', 'unasked', 'unknown'];
+const worstFirst: readonly Answer[] = ['error', 'silent', 'closed', 'works', 'unasked', 'unknown'];
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
 const warning = 'GET / gets a 5xx status';
+const silenceWarning = 'GET / gets no answer';
 
 interface Question {
   deployment: number | undefined;
@@ -90,9 +91,9 @@ export class RootAnswers {
     const all = Object.values(speaks);
     // An older agent ignores the question, which says nothing against an open port.
     const isOpen = ports.some(([port]) => reachablePorts(listeners).includes(port));
-    if (all.length === 0 && isOpen) return 'unknown';
     // A closed port is not greeted. Its task may have just replaced one that failed the check.
-    return all.length === 0 || all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
+    if (all.length === 0) return isOpen ? 'unknown' : 'closed';
+    return all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
   }
 }
 
@@ -101,14 +102,16 @@ const releasesOf = (view: ClusterView, { spec }: Readonly<Service>): readonly Re
 
 type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefined };
 
-/** A site's visitors are better evidence. */
+/** A site's visitors are better evidence, unless `GET /` has stopped working: they may all be a monitor's health checks. */
 function finalAnswerOf(
-  { view, nowMs, requests, answers }: AnswerInput,
+  { view, nowMs, requests, answers, isUndo }: AnswerInput,
   service: Readonly<Service>,
 ): Answer | 'visited' | undefined {
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
-  if (hasSuccess(current) || total(recent, 'requests') >= countMin) return 'visited';
-  return answers ? answers.of(view, service, nowMs) : 'unknown';
+  const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
+  if (isVisited && (isUndo || !hasAnswered(view, service))) return 'visited';
+  const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
+  return !isVisited || answer === undefined || answer === 'error' || answer === 'silent' ? answer : 'visited';
 }
 
 /**
@@ -140,9 +143,14 @@ export function withEarlierAnswers(
 export function withAnswer(input: AnswerInput, step: Step): Step {
   const [service] = step.state === 'done' ? servicesOf(input.view, [step]) : [];
   const answer = service && finalAnswerOf(input, service);
-  if (answer !== 'works' && answer !== 'error' && answer !== 'visited') return step;
+  if (answer !== 'works' && answer !== 'error' && answer !== 'silent' && answer !== 'visited') return step;
   const { answersHttp: _answersHttp, warnings = [], ...rest } = step;
-  const kept = [...warnings.filter((each) => each !== warning), ...(answer === 'error' ? [warning] : [])];
+  // Silence does not refute an error.
+  const kept = warnings.filter(
+    (each) => each !== silenceWarning && (each !== warning || answer === 'silent'),
+  );
+  if (answer === 'error') kept.push(warning);
+  if (answer === 'silent') kept.push(silenceWarning);
   return {
     ...rest,
     ...(answer === 'works' && { answersHttp: true }),
@@ -168,15 +176,23 @@ function hasAnswered(view: ClusterView, service: Readonly<Service>): boolean {
   return false;
 }
 
+const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
+  releasesOf(view, service).some(
+    ({ state, content }) =>
+      state === 'succeeded' && content.services.some(({ spec }) => spec.Name === service.spec.Name),
+  );
+
 function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
   const found = finalAnswerOf(input, service);
   if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
   // Falling asleep does not cure a version.
   const answer = found === 'unknown' && step.warnings?.includes(warning) ? 'error' : found;
   if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
-  if (rolloutRules(service).failureAction === 'continue' || !hasAnswered(input.view, service))
-    return undefined;
   const { Name: name } = service.spec;
+  const hasWorked = hasAnswered(input.view, service);
+  // Silence may be a slow page or another protocol, so only a version that has answered makes it a fault.
+  const isFault = hasWorked || (answer === 'error' && !wasReleased(input.view, service));
+  if (rolloutRules(service).failureAction === 'continue' || !isFault) return undefined;
   // A new leader cannot ask until the nodes have connected to it.
   if (answer === 'unasked')
     return {
@@ -186,7 +202,7 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
     };
   const what = answer === 'error' ? 'a 5xx status' : 'no answer';
   return {
-    reason: `GET / gets ${what} from service ${name}, and worked before. See "enxame logs ${name}". If that is intended, set update_config.failure_action: continue`,
+    reason: `GET / gets ${what} from service ${name}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}". If that is intended, set update_config.failure_action: continue`,
     waitMs: waitsMs[keepsData(input.view, service) ? 'data' : 'usual'],
   };
 }
