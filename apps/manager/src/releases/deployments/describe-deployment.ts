@@ -3,7 +3,9 @@ import type { RowChange } from '#libs/model';
 import type { EventRecord } from '../../problems/events/event-record.js';
 import type { Deployment } from './deployment-table.js';
 
-type Described = Omit<EventRecord, 'id' | 'atMs'> & { alert?: { key: string; commands: string[] } };
+type Described = Omit<EventRecord, 'id' | 'atMs'> & {
+  alert?: { key: string; commands: string[]; resolvesSinceMs?: number };
+};
 
 function titleOf({ stack, number, restores }: Readonly<Deployment>): string {
   return `Deployment ${number} of ${stack}${restores === undefined ? '' : `, an undo to deployment ${restores},`}`;
@@ -29,7 +31,7 @@ export function describeDeployment({ before, after: row }: RowChange<Deployment>
     replaced: `was replaced${because(reason)}`,
   };
   const isBad = state === 'failed';
-  // Alert here only if the failure is being undone. A failure that remains is reported as a problem, which has its own
+  // Alert here only if the failure is being undone, and when that is done. A failure that remains is reported as a problem, which has its own
   // alert.
   const alert = { key: `failed-deployment/stack/${stack}`, commands: [`enxame stack history ${stack}`] };
   return [
@@ -40,6 +42,8 @@ export function describeDeployment({ before, after: row }: RowChange<Deployment>
       level: isBad ? 'problem' : 'info',
       message: `${titleOf(row)} ${endings[state]}${undoneBy === undefined ? '' : ' It is being undone.'}`,
       ...(undoneBy !== undefined && { alert }),
+      ...(causedBy !== undefined &&
+        state === 'succeeded' && { alert: { ...alert, resolvesSinceMs: row.createdAtMs } }),
     },
   ];
 }
