@@ -28,7 +28,8 @@ export function isJob(spec: Pick<ServiceSpec, 'Mode'>): boolean {
 
 /** True for a job with a name from `hookNameOf`. */
 export const isHook = (spec: Pick<ServiceSpec, 'Name' | 'Mode'>): boolean =>
-  isJob(spec) && /-pre-start(-\d+)?$/.test(spec.Name);
+  isJob(spec) && hookName.test(spec.Name);
+export const hookName = /-pre-start(-\d+)?$/;
 
 export interface TaskSpec {
   ContainerSpec?: ContainerSpec;

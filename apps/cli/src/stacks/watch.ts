@@ -146,7 +146,9 @@ class Progress {
     const { at } = this.#options.sourceOf?.(name) ?? {};
     const subject = `${at ? `${at.file}:${at.line}: ` : ''}service ${this.#nameOf(name)}: `;
     for (const warning of this.#options.shownWarnings?.(name, warnings) ?? warnings)
-      this.#terminal.warn(action === 'remove' ? warning : subject + inComposeTerms(warning));
+      this.#terminal.warn(
+        action === 'remove' && warning.includes(name) ? warning : subject + inComposeTerms(warning),
+      );
   }
 }
 

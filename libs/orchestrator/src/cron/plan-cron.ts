@@ -59,7 +59,7 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   const history = new RunHistory(input, service, job);
   for (const run of history.running) {
     if (isHalted(service)) history.end(run, 'failed', newerThanData);
-    else if (isLeftBehind(boards.of(run))) history.end(run, 'failed', 'an undo has replaced its version');
+    else if (isLeftBehind(boards.of(run))) history.end(run, 'replaced', 'an undo has replaced its version');
     else continueRun(history, run, boards.of(run));
   }
   endOverdueRuns(board, history, job);

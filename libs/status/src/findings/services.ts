@@ -1,5 +1,5 @@
 /** Checks of services and jobs. */
-import { failureOf, formatSpan, isTerminal, withoutExitCode, type TaskTrouble } from '#libs/model';
+import { failureOf, formatSpan, hookName, isTerminal, withoutExitCode, type TaskTrouble } from '#libs/model';
 import type { ClusterFacts, ServiceFacts } from '../facts.js';
 import { aboutService, advice, because, problem, type Identified, type Severity } from './finding.js';
 
@@ -141,7 +141,6 @@ function isUnplaceable({ health }: ServiceFacts): boolean {
 
 function commandsFor(service: ServiceFacts): string[] {
   const { name, health } = service;
-  const runAgain = health?.isScheduled ? 'enxame cron run' : 'docker service update --force';
   const canRollBack =
     service.updateState === 'paused' && !service.updateMessage?.includes('Cannot roll back');
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
@@ -151,8 +150,15 @@ function commandsFor(service: ServiceFacts): string[] {
     health?.noNode || isRollbackPaused ? `enxame why ${name}` : `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`enxame logs ${name} --tail 20`] : []),
     ...(canRollBack ? [`docker service rollback ${name}`] : []),
-    ...(health?.abandoned && !isRollbackPaused ? [`${runAgain} ${name}   # run the failed tasks again`] : []),
+    ...(health?.abandoned && !isRollbackPaused ? [retryOf(service)] : []),
   ];
+}
+
+/** Running a hook alone would migrate the data and leave its service at the old version. */
+function retryOf({ name, stack, isJob, health }: ServiceFacts): string {
+  if (stack !== undefined && isJob && hookName.test(name))
+    return `enxame deploy -p ${stack}   # with the stack's Compose file, to run it again`;
+  return `${health?.isScheduled ? 'enxame cron run' : 'docker service update --force'} ${name}   # run the failed tasks again`;
 }
 
 function taskLines(task: TaskTrouble): string[] {
