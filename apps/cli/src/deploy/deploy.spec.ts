@@ -7,8 +7,7 @@ import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { extract } from 'tar-stream';
 import { BuildContext } from './build-context.js';
-import { commitOf, isEarlierCommit } from './deployment-request.js';
-import { refuseHopelessHandovers } from './hopeless-handovers.js';
+import { commitOf, lacksCommit } from './deployment-request.js';
 import type { DeployOptions } from './options.js';
 import { planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -102,15 +101,17 @@ describe("a project on the user's disk", () => {
       [first, '--help'],
       [undefined, second],
     ];
-    expect(pairs.map(([own, other]) => isEarlierCommit(directory, own, other))).to.deep.equal([
+    expect(pairs.map(([own, other]) => lacksCommit(directory, own, other))).to.deep.equal([
       true,
       true,
       false,
       false,
-      false,
+      true,
       false,
       false,
     ]);
+    git('clone', '--depth=1', `file://${directory}`, 'shallow');
+    expect(lacksCommit(`${directory}/shallow`, second, first)).to.equal(false);
   });
 
   it('has a plan without the value of a secret, also where a variable or command repeats it', () => {
@@ -170,33 +171,22 @@ secrets: {pw: {environment: PW}}`,
     return { stack, plan: planStack(stack, { services, tasks: [], networks, payloads: [] }, images) };
   }
 
-  it('is refused if a service would make way for an image that nobody has', async () => {
-    const file = (name: string, image: string): string =>
-      `services: {${name}: {image: ${image}, ports: ["81:80"]}}`;
-    const check = (name: string, copies: number) =>
-      refuseHopelessHandovers(
-        { json: async () => ({ copies }) } as never,
-        planOf(file('web', 'a'), file(name, 'typo:1')).plan,
-        new Set(['typo:1']),
-      ).catch(String);
-    expect(await check('site', 0)).to.include('shop_web would make way for service site');
-    expect([await check('site', 1), await check('web', 0)]).to.deep.equal([undefined, undefined]);
-  });
-
-  it('is refused if a service would make way for one that no node accepts', async () => {
-    const file = (name: string): string => `services: {${name}: {image: a, ports: ["81:80"]}}`;
-    const check = (name: string, placed: number) =>
-      refuseHopelessHandovers({} as never, planOf(file('web'), file(name)).plan, new Set(), {
-        services: [{ name: `shop_${name}`, placed, wanted: 2 }],
-      } as never).catch(String);
-    expect(await check('site', 0)).to.include('but no node accepts service site');
-    expect([await check('site', 1), await check('web', 0)]).to.deep.equal([undefined, undefined]);
-  });
-
   function planText(before: string, after: string, prunes: boolean): string {
     const { stack, plan } = planOf(before, after);
     return planLines({ stack, plan, buildCount: 0, prunes, warnings: [], fit: undefined }, false).join('\n');
   }
+
+  it('has a plan that warns of a pruned back end which a URL still names', () => {
+    const web = 'web: {image: a, environment: {API: "http://api:8000"}}';
+    const isWarned = (more: string): boolean =>
+      planText(`services: {${web}, api: {image: a}}`, `services: {${web}, ${more}}`, true).includes(
+        'shop_api is still named in a URL of shop_web',
+      );
+    expect([isWarned('next: {image: a}'), isWarned('next: {image: a, container_name: api}')]).to.deep.equal([
+      true,
+      false,
+    ]);
+  });
 
   it('has a plan that warns of a caller which stays behind on a network', () => {
     const file = (caller: string, from: string, to: string): string => `services:

@@ -16,10 +16,9 @@ import { UserError } from '../user-error.js';
 import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
 import { checkData } from './check-data.js';
-import { commitOf, isEarlierCommit, requestOf } from './deployment-request.js';
+import { commitOf, lacksCommit, requestOf } from './deployment-request.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import { chooseFirstData, copyFirstData, withFirstData } from './initial-data.js';
-import { refuseHopelessHandovers } from './hopeless-handovers.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
 import { readProject } from './read-project.js';
@@ -131,7 +130,6 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   if (options.json) printJson(planDocument(report));
   else terminal.print(...planLines(report, options.dryRun));
   if (!options.prune) refuseSecondWriters(plan);
-  await refuseHopelessHandovers(api, plan, images.unresolved, fit);
   if (isPlanOnly) return;
 
   if (changesAnything(report)) await askWhetherToGoOn(options, 'Deploy?');
@@ -154,16 +152,22 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
 async function takeTurn(sources: Sources, { timeout }: DeployOptions, terminal: Terminal): Promise<number> {
   const { api, stack, directory, commit } = sources;
   const see = (number: number): number => (sources.firstSeen ??= number);
-  const basedOn = await awaitTurn(api, stack.name, terminal, { timeout, onWait: see });
-  if (see(basedOn) === basedOn) return basedOn;
+  let hasWaited = false;
+  const onWait = (number: number): void => {
+    hasWaited = true;
+    see(number);
+  };
+  const basedOn = await awaitTurn(api, stack.name, terminal, { timeout, onWait });
+  if (see(basedOn) === basedOn && !hasWaited) return basedOn;
   const { items } = await api.call('listDeployments', { params: { stack: stack.name } });
   const later = items.findLast(
-    ({ state, number }) => number > see(basedOn) && (state === 'succeeded' || state === 'waiting'),
+    ({ state, number }) => number >= see(basedOn) && (state === 'succeeded' || state === 'waiting'),
   );
-  if (later && isEarlierCommit(directory, commit, later.commit))
-    throw new UserError(
-      `deployment ${later.number} has deployed a later commit meanwhile, so nothing was changed. To deploy this one anyway, run the command again`,
-    );
+  if (later === undefined || !lacksCommit(directory, commit, later.commit)) return basedOn;
+  const lack = `deployment ${later.number} has deployed commit ${later.commit!.slice(0, 8)}, which this one does not contain`;
+  // The command began after that deployment, so it may be meant to take it back.
+  if (later.number === see(basedOn)) terminal.warn(lack);
+  else throw new UserError(`${lack}. Nothing was changed. To deploy anyway, run the command again`);
   return basedOn;
 }
 

@@ -74,14 +74,13 @@ export function commitOf(directory: string): string | undefined {
   }
 }
 
-/** For two results of `commitOf`. False if they are the same commit, or if this repository does not have the other one. */
-export function isEarlierCommit(
-  directory: string,
-  own: string | undefined,
-  other: string | undefined,
-): boolean {
+/** For two results of `commitOf`. True only if `own` is known not to contain `other`, which a shallow clone may hide. */
+export function lacksCommit(directory: string, own: string | undefined, other: string | undefined): boolean {
   const [earlier, later] = [own, other].map((commit) => /^[0-9a-f]{7,}/.exec(commit ?? '')?.[0]);
   if (earlier === undefined || later === undefined || earlier === later) return false;
-  const command = ['merge-base', '--is-ancestor', earlier, later];
-  return spawnSync('git', command, { cwd: directory, stdio: 'ignore', timeout: 10_000 }).status === 0;
+  const git = (...words: string[]) =>
+    spawnSync('git', words, { cwd: directory, encoding: 'utf8', timeout: 10_000 });
+  if (git('merge-base', '--is-ancestor', earlier, later).status === 0) return true;
+  const isWhole = git('rev-parse', '--is-shallow-repository').stdout?.trim() === 'false';
+  return isWhole && git('merge-base', '--is-ancestor', later, earlier).status !== 0;
 }

@@ -35,7 +35,6 @@ export class StackImages implements Images {
   readonly resolved = new Map<string, ResolvedImage>();
   readonly fingerprints = new Map<Build, string>();
   readonly lost = new Set<string>();
-  readonly unresolved = new Set<string>();
   readonly unmoved = new Set<string>();
   readonly rebuilds: boolean;
   readonly warnings: Warning[] = [];
@@ -99,7 +98,6 @@ export class StackImages implements Images {
         await this.#resolve(api, image);
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
-        this.unresolved.add(image);
         const isKept = wanted.some((service) => {
           const running = live.get(service.spec.Name);
           return imageNameOf(service.spec) === image && running && runsSameImage(service, running);

@@ -2,9 +2,10 @@
  * The parts of this library that the manager needs to compare specs. The manager imports only this file, so it does not
  * load the YAML parser.
  */
-import { isJob, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
+import { hostNamesOf, isJob, serviceLabels, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
 import { writes } from './data.js';
+import { addressesOf } from './other-services.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
 import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange } from './sites.js';
 
@@ -68,6 +69,7 @@ function awaitedBy(change: SpecChange, all: readonly SpecChange[]): SpecChange[]
 function handoverDowntime(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
   const { before } = giver;
   if (!before || isJob(before) || replicasMaxOf(before) === 0 || !takesOver(taker, giver)) return [];
+  if (serviceLabels.cron.schedule.isSetOn(before)) return [];
   const isEntangled = (each: SpecChange): boolean =>
     each === giver || all.some((other) => takesOver(each, other));
   // The giver cannot wait for these, because they wait for it or for another handover.
@@ -126,8 +128,21 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
   });
 }
 
-/** What it means for a service's visitors that it is removed, unless another service gets the same routes. */
+/** What it means for a service's visitors and callers that it is removed, unless another service gets its routes or name. */
 export function removalConsequences(removed: ServiceSpec, all: readonly SpecChange[]): string[] {
+  const staying = all.flatMap(({ after }) => after ?? []);
+  const callers = staying.filter((caller) =>
+    addressesOf(removed, caller).some(
+      ({ host }) => !staying.some((each) => hostNamesOf(each).includes(host)),
+    ),
+  );
+  return [
+    ...lostSites(removed, all),
+    ...callers.map(({ Name }) => `is still named in a URL of ${Name}, whose requests to it will fail`),
+  ];
+}
+
+function lostSites(removed: ServiceSpec, all: readonly SpecChange[]): string[] {
   const kept = new Set(all.flatMap(({ after }) => sitesOf(after)));
   const lost = sitesOf(removed).filter((site) => !kept.has(site));
   if (lost.length === 0) return [];

@@ -10,6 +10,7 @@ import {
   trafficToken,
 } from '../../api/edge/providers.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
+import { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import type { TrafficFeed } from '../../inspection/stats/traffic-feed.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
@@ -21,6 +22,7 @@ import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
 import { RootAnswers } from './root-answers.js';
 import { RecentRequests } from './recent-requests.js';
+import { SuccessorImages } from './successors.js';
 import type { Requests } from './request-outcome.js';
 
 const restMs = 20;
@@ -47,6 +49,9 @@ export class DeploymentLoop extends LeaderLoop {
     (task, greetings) => askPorts(this.client, task, greetings),
     () => this.reconciler.kick('a web server has answered'),
   );
+  readonly #images = new SuccessorImages({ ask: (call) => this.nodes.ask(call) }, () =>
+    this.reconciler.kick('a pull has ended'),
+  );
 
   get requests(): Requests {
     return this.#requests;
@@ -58,6 +63,7 @@ export class DeploymentLoop extends LeaderLoop {
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(trafficToken) private readonly traffic: TrafficFeed,
     @Inject(EngineClient) private readonly client: EngineClient,
+    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
     @Inject(logToken) log: Log,
   ) {
     super({
@@ -130,6 +136,7 @@ export class DeploymentLoop extends LeaderLoop {
       requests: this.#requests,
       backEnds: this.#backEnds,
       answers: this.#answers,
+      images: this.#images,
     };
     const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
     try {

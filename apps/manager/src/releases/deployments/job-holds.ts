@@ -11,7 +11,7 @@ type Plan = Pick<Deployment, 'kind' | 'content'>;
 export const writerWait = 'the writer of its exclusive volume to stop';
 
 /** A service that does not wait for the job is left alone, because the job may need it. */
-function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: readonly Step[]) {
+export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: readonly Step[]) {
   if (kind !== 'deploy' || !job.isJob || job.stage !== 'services') return [];
   const spec = content.services.find((each) => each.spec.Name === job.name)?.spec;
   const live = view.serviceByName(job.name);

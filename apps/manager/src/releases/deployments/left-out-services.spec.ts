@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 
 describe('an automatic undo', () => {
@@ -10,5 +11,18 @@ describe('an automatic undo', () => {
     expect(play(release, 'run 90'))
       .to.contain('an undo to deployment 1, failed')
       .and.contain('web has no running task');
+  });
+});
+
+describe('a failed deployment', () => {
+  it('names a service that was down with its node', () => {
+    const stage = new Stage();
+    const deploy = (tag: string): string => `deploy db:1,on=n2 web:${tag},on=n1`;
+    for (const line of ['node n2', deploy('1'), 'run 15', deploy('flaky'), 'run 1', 'cut-off n2'])
+      stage.run(line);
+    stage.run('run 90');
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.notes).to.include(
+      'Service shop_db had no task, because node n2 was down. That may be the cause.',
+    );
   });
 });

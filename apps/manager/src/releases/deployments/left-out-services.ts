@@ -1,5 +1,5 @@
 /** The services of a stack that a deployment has no step for. Pure. */
-import { isJob, type ClusterView } from '#libs/model';
+import { isJob, isWanted, type ClusterView } from '#libs/model';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { doubtAbout, replicasOf } from './final-verdict.js';
 import { isUp } from './judge-service.js';
@@ -47,6 +47,27 @@ function servicesWithoutSteps(view: ClusterView, { content, steps }: Readonly<De
     const objectId = steps.some((step) => step.name === name) ? undefined : view.serviceByName(name)?.id;
     return objectId
       ? { stage: 'services', kind: 'service', name, objectId, action: 'keep', state: 'done', text: '' }
+      : [];
+  });
+}
+
+/** A service often fails because another one is down, whose own step may be done by then. */
+export function lostNodeNotes(view: ClusterView, { content }: Readonly<Deployment>): string[] {
+  return content.services.flatMap(({ spec: { Name: name } }) => {
+    const live = view.serviceByName(name);
+    const tasks = live && !runsOnce(view, live.spec) ? view.tasksOfService(live.id) : [];
+    const nodes = tasks.flatMap(
+      (task) => (task.status.state === 'running' && view.nodes.get(task.nodeId ?? '')) || [],
+    );
+    const isServed = tasks.some(
+      (task) =>
+        isWanted(task) &&
+        task.status.state === 'running' &&
+        view.nodes.get(task.nodeId ?? '')?.status.state !== 'down',
+    );
+    const lost = nodes.find(({ status }) => status.state === 'down');
+    return lost && !isServed
+      ? `Service ${name} had no task, because node ${lost.description.hostname} was down. That may be the cause.`
       : [];
   });
 }

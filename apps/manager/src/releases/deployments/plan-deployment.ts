@@ -28,7 +28,7 @@ import { planHolds } from './holds.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
 import { leaveOldNetworks, nextToLeave } from './kept-networks.js';
 import { takesUndoBack } from './late-undo-failure.js';
-import { leftOutNotes, skippedOutage, skippedServices } from './left-out-services.js';
+import { leftOutNotes, lostNodeNotes, skippedOutage, skippedServices } from './left-out-services.js';
 import {
   failureBeforePromotion,
   isBeforeLast,
@@ -71,6 +71,7 @@ import {
   strandedHandovers,
   unclaimedPorts,
 } from './stranded-handovers.js';
+import { obstacleOf, type Obstacle, type SuccessorImages } from './successors.js';
 import { takeBack } from './take-back.js';
 import { hasLostPorts, returnPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
@@ -88,6 +89,7 @@ export interface DeploymentInput {
   requests?: Requests;
   backEnds?: Pick<BackEndChecks, 'judge'>;
   answers?: Pick<RootAnswers, 'of'> | undefined;
+  images?: Pick<SuccessorImages, 'pull'> | undefined;
 }
 
 const blockedMsUsual = 60_000;
@@ -116,6 +118,8 @@ export function planDeployment(
   const input = { ...given, isUndo, isRescue: isUndo && hasNoWayBack(given.view, deployment) };
   if (deployment.data !== undefined && deployment.data.state !== 'done')
     return { changes: awaitData(input.view, deployment), watches: earlier };
+  const obstacle = obstacleOf(input, deployment);
+  if (obstacle !== undefined) return awaitSuccessor(input, deployment, obstacle, earlier);
   const askedAtMs = earlier.get(answersKey) ?? input.nowMs;
   const begun = withEarlierAnswers(input, deployment, input.nowMs - askedAtMs >= answersMsMax);
   if (begun === undefined) return { changes: [], watches: new Map([...earlier, [answersKey, askedAtMs]]) };
@@ -255,10 +259,12 @@ export function planDeployment(
   )
     if (isSame(({ state, text, warnings }) => [state, isRecent || text, warnings]))
       return { changes: [], watches };
+  if (fields.state === 'failed')
+    fields.notes = [...(fields.notes ?? deployment.notes), ...lostNodeNotes(input.view, deployment)];
   const whyNoUndo = unreached?.whyNoUndo ?? (unreached?.isDoubt ? 'the stack may work by now' : undefined);
   if (fields.state === 'failed' && whyNoUndo !== undefined) {
     if (deployment.onFailure === 'rollback')
-      fields.notes = [...deployment.notes, `Nothing was undone, because ${whyNoUndo}.`];
+      fields.notes = [...fields.notes!, `Nothing was undone, because ${whyNoUndo}.`];
   } else if (
     (fields.state === 'failed' &&
       (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))) ||
@@ -301,6 +307,30 @@ function awaitData(view: ClusterView, deployment: Readonly<Deployment>): Change[
     ...planHolds(view, { ...deployment, ...fields }),
     deployments.patch(deployment, { ...fields, notes, steps: steps.map(closed) }),
   ];
+}
+
+function awaitSuccessor(
+  { nowMs }: DeploymentInput,
+  deployment: Readonly<Deployment>,
+  { name, text, reason, waitMs }: Obstacle,
+  earlier: Watches,
+): { changes: Change[]; watches: Watches } {
+  const key = `${name} ${text}`;
+  const watches = new Map([[key, earlier.get(key) ?? nowMs]]);
+  const steps = deployment.steps.map((step) => ({ ...step, text: step.name === name ? text : '' }));
+  const fields: Fields | undefined =
+    nowMs - watches.get(key)! >= waitMs
+      ? {
+          state: 'failed',
+          reason,
+          steps: steps.map((step) =>
+            step.name === name ? { ...step, state: 'refused', text: reason! } : closed(step),
+          ),
+        }
+      : isDeepStrictEqual(steps, deployment.steps)
+        ? undefined
+        : { steps };
+  return { changes: fields ? [deployments.patch(deployment, fields)] : [], watches };
 }
 
 /** What is pruned may be all that still works, so it stays while the new versions do not answer. */
@@ -470,7 +500,12 @@ function withUndo(
     );
     return repair.changes.length > 0
       ? [...changes, ...repair.changes, deployments.patch(deployment, { steps: repaired, state: 'running' })]
-      : [...changes, ended({ notes: [...deployment.notes, note, ...notesWithout] })];
+      : [
+          ...changes,
+          ended({
+            notes: [...deployment.notes, ...lostNodeNotes(context.view, deployment), note, ...notesWithout],
+          }),
+        ];
   };
   const { stack, number } = deployment;
   const to = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded')?.number;

@@ -72,6 +72,7 @@ import {
   runsOnce,
   stateIdOf,
 } from './stack-content.js';
+import { requireRoom } from './successors.js';
 import { Transaction } from './transaction.js';
 import { leadsForward, withUndoOrder } from './undo-order.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
@@ -264,6 +265,7 @@ export function planUndo(
     },
     request,
   );
+  if (request.cause === undefined) requireRoom(transaction.context, record);
   const hasChanges = hasPrepared || data !== undefined || steps.some(({ action }) => action !== 'keep');
   return { record, changes: transaction.changes, target, hasChanges };
 }

@@ -30,7 +30,7 @@ import type { FitDto, ServiceFitDto } from './fit.dto.js';
 
 const tasksMax = 20_000;
 
-interface Input {
+export interface FitInput {
   view: ClusterView;
   nowMs: number;
   newId: IdSource;
@@ -38,7 +38,7 @@ interface Input {
 
 type Seat = Pick<Task, 'slot' | 'nodeId'>;
 
-export function checkFit(input: Input, specs: readonly ServiceSpec[], remove: readonly string[]): FitDto {
+export function checkFit(input: FitInput, specs: readonly ServiceSpec[], remove: readonly string[]): FitDto {
   const { nowMs, newId } = input;
   let { view } = input;
   const apply = (changes: Change[]): void => {
@@ -168,7 +168,7 @@ function seatsOf(view: ClusterView, service: Readonly<Service>): Seat[] {
  * Tasks that the new spec would not replace keep their nodes. Every other slot, or node of a global service, gets a
  * pending task.
  */
-function taskChanges({ view, nowMs, newId }: Input, service: Readonly<Service>): Change[] {
+function taskChanges({ view, nowMs, newId }: FitInput, service: Readonly<Service>): Change[] {
   const templates = new TemplateComparison(view);
   const keyOf = ({ slot, nodeId }: Seat): unknown => (isGlobal(service) ? nodeId : slot);
   const open = new Map(seatsOf(view, service).map((seat) => [keyOf(seat), seat]));

@@ -16,7 +16,7 @@ import { requireInScope } from '../../../api/routing/index.js';
 import { ignoredTraefikWarnings, routeWarnings } from '../../../traffic/gateway/route-warnings.js';
 import { NetworkCreateDto } from '../../networks/network-create.dto.js';
 import { checkedNetworkSpec } from '../../networks/network-rules.js';
-import { checkFit } from '../../../scheduling/placement/check-fit.js';
+import { checkFit, type FitInput } from '../../../scheduling/placement/check-fit.js';
 import type { FitDto } from '../../../scheduling/placement/fit.dto.js';
 import { checkPayloadName, type PayloadNoun } from '../../secrets-and-configs/payload-rules.js';
 import { planCreate, planRemoval, planUpdate, type WriteContext } from '../service-changes.js';
@@ -83,7 +83,7 @@ function step(
   return { kind, name: typeof Name === 'string' ? Name : '', refusals, warnings: verdict.warnings };
 }
 
-export function fitOf(context: WriteContext, specs: ServiceSpec[], remove: string[]): FitDto | undefined {
+export function fitOf(context: FitInput, specs: ServiceSpec[], remove: string[]): FitDto | undefined {
   try {
     const { fits, services } = checkFit(context, specs, remove);
     return { fits, services: services.map(({ labelError: _admitted, ...fit }) => fit) };

@@ -65,6 +65,7 @@ import { planUndo } from '../plan-undo.js';
 import type { RootAnswers } from '../root-answers.js';
 import type { Requests } from '../request-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
+import type { SuccessorImages } from '../successors.js';
 import { digest, proxyConfigsOf, serviceOf, stack } from './service-text.js';
 import type { Visitors } from './visitors.js';
 
@@ -110,6 +111,7 @@ export class Stage {
   /** Replaces the described requests with counted ones. */
   visitors: Visitors | undefined;
   answers: RootAnswers | undefined;
+  images: SuccessorImages | undefined;
 
   get #requests(): Requests {
     return this.visitors?.requests ?? this.#described;
@@ -458,6 +460,7 @@ export class Stage {
           requests: this.#requests,
           backEnds: this.visitors?.backEnds,
           answers: this.answers,
+          images: this.images,
         },
         open,
         this.#watches,

@@ -1,0 +1,96 @@
+import { isWanted } from '#libs/model';
+import { expect } from 'chai';
+import { setImmediate } from 'node:timers/promises';
+import { historyOf } from './deployment-table.js';
+import { SuccessorImages } from './successors.js';
+import { Stage } from './testing/stage.js';
+
+describe('a deployment that stops a service before its successor starts', () => {
+  let stage: Stage;
+  let endPull: () => void;
+  const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
+  const wantedTasks = () => [...stage.world.view.tasks.all()].filter(isWanted).map(({ id }) => id);
+
+  beforeEach(() => {
+    stage = new Stage();
+    const ask = async ({ path, body }: { path: string; body: { image: string } }): Promise<unknown> => {
+      const tag = body.image.split(/[:@]/)[1];
+      if (tag === 'silent') throw new Error('n1: no response');
+      if (path.endsWith('/has-image')) return tag === 'local';
+      if (tag === 'large') return new Promise<void>((resolve) => (endPull = resolve));
+      if (tag === 'typo' || tag === 'local') throw new Error('n1: manifest unknown');
+      return null;
+    };
+    stage.images = new SuccessorImages({ ask } as never);
+  });
+
+  async function stateAfter(seconds: number, line?: string): Promise<string> {
+    if (line) stage.run(line);
+    for (let second = 0; second < seconds; second++) {
+      await setImmediate();
+      stage.run('run 1');
+    }
+    return latest().state;
+  }
+
+  const rename = 'deploy site:NEW,port=81 prune=service:web:first';
+  const cases: [what: string, before: string, after: string][] = [
+    ['a rename', 'web:1,port=81', rename],
+    ['a port that changes hands', 'web:1,port=81', 'deploy web:1 site:NEW,port=81'],
+    ['a change of mode', 'web:1', 'deploy web:NEW,global'],
+    ['a job', 'web:1,volume,exclusive', 'deploy hook:NEW,job,volume web:2,volume,exclusive,after=hook'],
+    [
+      'a job’s owner',
+      'web:1,volume,exclusive',
+      'deploy hook:done,job,volume web:NEW,volume,exclusive,after=hook',
+    ],
+  ];
+  for (const [what, before, after] of cases)
+    for (const [version, cause] of [
+      ['typo', 'cannot get image demo:typo'],
+      ['2,huge', 'insufficient resources'],
+    ] as const)
+      it(`changes nothing for ${what} with ${cause}`, async () => {
+        expect(await stateAfter(15, `deploy ${before}`)).to.equal('succeeded');
+        const tasks = wantedTasks();
+        expect(await stateAfter(20, after.replace('NEW', version))).to.equal('failed');
+        expect(latest().reason).to.include(cause).and.include('because shop_web would stop for it');
+        expect(wantedTasks()).to.deep.equal(tasks);
+        expect(await stateAfter(40, after.replace('NEW', after.includes('NEW,job') ? 'done' : '3'))).to.equal(
+          'succeeded',
+        );
+      });
+
+  for (const tag of ['local', 'silent'])
+    it(`goes on if the image is ${tag}`, async () => {
+      await stateAfter(15, 'deploy web:1,port=81');
+      expect(await stateAfter(20, rename.replace('NEW', tag))).to.equal('succeeded');
+    });
+
+  it('keeps the old service during a slow pull', async () => {
+    await stateAfter(15, 'deploy web:1,port=81');
+    const tasks = wantedTasks();
+    expect(await stateAfter(90, rename.replace('NEW', 'large'))).to.equal('running');
+    expect(latest().steps.at(-1)!.text).to.equal('getting its image on n1');
+    expect(wantedTasks()).to.deep.equal(tasks);
+    endPull();
+    expect(await stateAfter(20)).to.equal('succeeded');
+  });
+
+  it('refuses an undo whose version fits on no node', async () => {
+    stage.run('node n2');
+    await stateAfter(15, 'deploy web:1,port=81,on=n2');
+    expect(await stateAfter(20, rename.replace('NEW', '2,on=n1'))).to.equal('succeeded');
+    stage.run('drop n2');
+    expect(stage.run('undo')).to.include(
+      'refused: the undo would stop site, and web could not start: no suitable node',
+    );
+  });
+
+  it('can be cancelled during the pull', async () => {
+    await stateAfter(15, 'deploy web:1,port=81');
+    await stateAfter(5, rename.replace('NEW', 'large'));
+    expect(await stateAfter(2, 'cancel')).to.equal('cancelled');
+    expect(stage.run('tasks web')).to.equal('running');
+  });
+});

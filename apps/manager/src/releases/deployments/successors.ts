@@ -1,0 +1,163 @@
+/**
+ * An ordinary update keeps an old task until the new one has a node and an image. A handover, a change of mode and a job on
+ * an exclusive volume stop a service first, so a deployment makes sure of both before it changes anything.
+ */
+import { takesOver } from '#libs/compose/changes';
+import { describeError, EnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
+import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
+import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
+import { fitOf } from '../../objects/services/admission/dry-run.js';
+import type { FitInput } from '../../scheduling/placement/check-fit.js';
+import type { DeployedService, Deployment } from './deployment-table.js';
+import { successorsOf } from './handover-order.js';
+import { ownersOf } from './job-holds.js';
+import { runs } from './back-end-checks.js';
+
+/** Long enough for the nodes to connect to a new leader. */
+const noNodeMs = 15_000;
+const pullMsMax = 600_000;
+const answerMs = 10_000;
+
+type Plan = Pick<Deployment, 'kind' | 'steps' | 'content' | 'data'>;
+
+/** Why a deployment cannot begin yet. It fails with the `reason` once that has lasted for `waitMs`. */
+export interface Obstacle {
+  name: string;
+  text: string;
+  reason?: string;
+  waitMs: number;
+}
+
+/** Null while the node pulls. Otherwise the error, or undefined if nothing is known against the image. */
+type PullResult = string | null | undefined;
+
+export class SuccessorImages {
+  /** By the entry in the deployment's content. */
+  readonly #pulls = new WeakMap<object, PullResult>();
+  readonly #nodes: Pick<NodeVolumes, 'ask'>;
+  readonly #onEnd: (() => void) | undefined;
+
+  constructor(nodes: Pick<NodeVolumes, 'ask'>, onEnd?: () => void) {
+    this.#nodes = nodes;
+    this.#onEnd = onEnd;
+  }
+
+  pull(service: DeployedService, node: NodeReference): PullResult {
+    if (!this.#pulls.has(service)) {
+      this.#pulls.set(service, null);
+      void this.#errorOf(service, node).then((error) => {
+        this.#pulls.set(service, error);
+        this.#onEnd?.();
+      });
+    }
+    return this.#pulls.get(service);
+  }
+
+  async #errorOf({ spec, auth }: DeployedService, node: NodeReference): Promise<string | undefined> {
+    const body = { image: spec.TaskTemplate.ContainerSpec?.Image, auth };
+    const ask = (route: string, ms: number) =>
+      this.#nodes.ask({
+        node,
+        method: 'POST',
+        path: `/successor/${route}`,
+        body,
+        signal: AbortSignal.timeout(ms),
+      });
+    try {
+      await ask('image', pullMsMax);
+      return undefined;
+    } catch (error) {
+      // A task runs a local image if the registry fails. A node that is silent, or too old to answer, proves nothing.
+      return (await ask('has-image', answerMs).catch(() => true)) ? undefined : describeError(error);
+    }
+  }
+}
+
+export function obstacleOf(
+  input: FitInput & { images?: Pick<SuccessorImages, 'pull'> | undefined },
+  deployment: Readonly<Deployment>,
+): Obstacle | undefined {
+  const { kind, steps, cancel } = deployment;
+  if (kind !== 'deploy' || cancel !== undefined || steps.some(({ state }) => state !== 'queued'))
+    return undefined;
+  const obstacles = fitsOf(input, deployment).flatMap(({ service, stopped, fit }): Obstacle | [] => {
+    const { Name: name, TaskTemplate } = service.spec;
+    const refusal = (cause: string): string =>
+      `${name}: ${cause}. Nothing was changed, because ${stopped} would stop for it`;
+    const node = [...input.view.nodes.all()].find((each) => each.description.hostname === fit.nodes[0]?.node);
+    if (node === undefined)
+      return {
+        name,
+        text: 'waiting for a node',
+        reason: refusal(fit.reason ?? 'no node accepts it'),
+        waitMs: noNodeMs,
+      };
+    const error = input.images?.pull(service, referenceTo(node));
+    if (error === undefined) return [];
+    const text = `getting its image on ${node.description.hostname}`;
+    return error === null
+      ? { name, text, waitMs: Infinity }
+      : {
+          name,
+          text,
+          reason: refusal(`cannot get image ${TaskTemplate.ContainerSpec?.Image}: ${error}`),
+          waitMs: 0,
+        };
+  });
+  return obstacles.toSorted((a, b) => a.waitMs - b.waitMs)[0];
+}
+
+/** For the plan of an undo, whose client checks the images. */
+export function requireRoom(input: FitInput, undo: Plan): void {
+  const { service, stopped, fit } = fitsOf(input, undo).find((each) => each.fit.placed === 0) ?? {};
+  if (service !== undefined)
+    throw new EnxameError(
+      'failed-precondition',
+      `the undo would stop ${stopped}, and ${service.spec.Name} could not start: ${fit!.reason}`,
+    );
+}
+
+/** Where the services would run for which another is `stopped`. */
+function fitsOf(input: FitInput, plan: Plan) {
+  // The room of every service that changes counts as free, so that only a hopeless case is refused.
+  const changed = plan.steps.flatMap(({ kind, action, name }) =>
+    kind === 'service' && action !== 'keep' ? name : [],
+  );
+  return plan.content.services.flatMap((service) => {
+    const stopped = stoppedFor(input.view, plan, service.spec);
+    const [fit] =
+      (stopped.length > 0 && fitOf(input, [service.spec], [...stopped, ...changed])?.services) || [];
+    return fit !== undefined && fit.wanted > 0 ? { service, stopped: stopped[0]!, fit } : [];
+  });
+}
+
+/** The running services that stop before this one starts, or before it can be updated. */
+function stoppedFor(view: ClusterView, deployment: Plan, spec: ServiceSpec): string[] {
+  const { steps, content, data } = deployment;
+  const step = steps.find(({ stage, name }) => stage === 'services' && name === spec.Name);
+  if (step === undefined || isScheduled(view, { spec })) return [];
+  const changeOf = (name: string) => ({
+    before: view.serviceByName(name)?.spec,
+    after: content.services.find((each) => each.spec.Name === name)?.spec,
+  });
+  const isWritten = step.action !== 'keep';
+  const givers = steps.filter(
+    (other) =>
+      isWritten &&
+      other.kind === 'service' &&
+      (other === step
+        ? step.action === 'recreate' ||
+          steps.some((job) => ownersOf(view, deployment, job, steps).some((owner) => owner.step === step))
+        : takesOver(changeOf(step.name), changeOf(other.name)) ||
+          successorsOf(view, deployment, other, steps).includes(step)),
+  );
+  const restored = data?.stops.includes(step.name) && !step.isJob ? [step] : [];
+  return [
+    ...givers,
+    ...restored,
+    ...ownersOf(view, deployment, step, steps).map((owner) => owner.step),
+  ].flatMap(({ name }) => {
+    const live = view.serviceByName(name);
+    return live && view.tasksOfService(live.id).some(runs) ? name : [];
+  });
+}
