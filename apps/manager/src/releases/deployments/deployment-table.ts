@@ -394,6 +394,7 @@ export const hasMadeWay = (steps: readonly Step[]): boolean =>
   steps.some(({ stage, hasWritten }) => stage === 'make-way' && hasWritten);
 
 export const holdWarning = 'requests to its new tasks fail, so no more tasks are replaced until they succeed';
+export const neverStarted = 'it never started, and was removed';
 export const errorsText = 'requests to its new tasks fail, and those to the old ones do not';
 export const trialNote = ', watching its first requests';
 

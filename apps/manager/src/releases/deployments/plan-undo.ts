@@ -33,6 +33,7 @@ import {
   snapshotOffer,
 } from './data-undo.js';
 import {
+  neverStarted,
   historyOf,
   type DeployedService,
   type Deployment,
@@ -332,8 +333,9 @@ function migrationNotes(
     .slice(restored + 1)
     .flatMap(({ steps }) => steps)
     .filter(
-      ({ isJob, hasWritten, name, action }) =>
+      ({ isJob, hasWritten, name, action, text }) =>
         hasWritten &&
+        !text.endsWith(neverStarted) &&
         (isJob ||
           (action !== 'remove' &&
             (completionOf(view, name).completedProgram !== undefined ||

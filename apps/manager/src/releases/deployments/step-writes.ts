@@ -35,6 +35,7 @@ import {
 import { attempt } from './attempt.js';
 import { requireNoUnseenRun } from './awaited-jobs.js';
 import {
+  neverStarted,
   hasCompletedBefore,
   hasMadeWay,
   type DeployedService,
@@ -509,7 +510,7 @@ export function withdraw(
         (isFirstRun && (rollout.state === 'running' || !isOpenJob) && hasNeverStarted(view, service))
       ) {
         draft.add(planRemoval(draft.context, service));
-        return ended(isStopped ? 'the job was stopped and removed' : 'it never started, and was removed');
+        return ended(isStopped ? 'the job was stopped and removed' : neverStarted);
       }
       // The step stays open until the job's last task has ended.
       if (isOpenJob) return haltJob(draft, step);

@@ -87,6 +87,13 @@ describe('a deployment that stops a service before its successor starts', () => 
     );
   });
 
+  it('leaves a job that never started out of the warnings of an undo', async () => {
+    await stateAfter(15, 'deploy web:1');
+    expect(await stateAfter(80, 'deploy hook:done,job,huge web:2')).to.equal('failed');
+    await stateAfter(15, 'undo');
+    expect(latest().notes.join()).to.not.include('hook');
+  });
+
   it('can be cancelled during the pull', async () => {
     await stateAfter(15, 'deploy web:1,port=81');
     await stateAfter(5, rename.replace('NEW', 'large'));
