@@ -3,7 +3,7 @@
  * and *busy* from the moment its new task is created until the delay has passed. Source: SwarmKit
  * `orchestrator/update/updater.go`.
  */
-import { isWanted, wantedReplicas, type Task } from '#libs/model';
+import { isWanted, settingsOf, wantedReplicas, type Task } from '#libs/model';
 import type { RolloutHold } from '../planning.js';
 import type { UpdateRules } from '../policy.js';
 import { taskInReserve } from '../replicated.js';
@@ -124,8 +124,11 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
   const example = slot.tasks.at(-1);
   if (example === undefined) return;
   const serving = outgoing.findLast((task) => board.isRunning(task));
-  // Even an old task that is not running must have exited before its successor starts.
-  const stopping = slot.tasks.findLast((task) => isAssigned(task) && !hasEnded(task) && !isLost(view, task));
+  // Even an old task that is not running must have exited before its successor starts, unless the two may overlap.
+  const stopping =
+    order === 'start-first' && !settingsOf(board.service.spec).volumes.isExclusive
+      ? undefined
+      : slot.tasks.findLast((task) => isAssigned(task) && !hasEnded(task) && !isLost(view, task));
   const stopsFirst =
     order === 'stop-first' || (serving !== undefined && holdsExclusiveVolumes(board.service.spec, serving));
   const awaited = serving === undefined ? stopping : stopsFirst ? serving : undefined;
