@@ -110,9 +110,9 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(await stateAfter(90, 'deploy web:500,site')).to.equal('failed');
     });
 
-  it('believes the visitors of a site whose GET / has never worked', async () => {
+  it('fails a first release beside good visits too', async () => {
     stage.visitors = new Visitors(2, () => 'ok');
-    expect(await stateAfter(25, 'deploy web:500,site')).to.equal('succeeded');
+    expect(await stateAfter(90, 'deploy web:500,site')).to.equal('failed');
   });
 
   it('only warns with the failure action continue', async () => {

@@ -102,16 +102,17 @@ const releasesOf = (view: ClusterView, { spec }: Readonly<Service>): readonly Re
 
 type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefined };
 
-/** A site's visitors are better evidence, unless `GET /` has stopped working: they may all be a monitor's health checks. */
+/** A site's visitors are better evidence, unless `GET /` fails: they may all be a monitor's health checks. */
 function finalAnswerOf(
   { view, nowMs, requests, answers, isUndo }: AnswerInput,
   service: Readonly<Service>,
 ): Answer | 'visited' | undefined {
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
-  if (isVisited && (isUndo || !hasAnswered(view, service))) return 'visited';
+  if (isVisited && isUndo) return 'visited';
   const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
-  return !isVisited || answer === undefined || answer === 'error' || answer === 'silent' ? answer : 'visited';
+  const isBad = answer === 'error' || (answer === 'silent' && hasAnswered(view, service));
+  return isVisited && answer !== undefined && !isBad ? 'visited' : answer;
 }
 
 /**
