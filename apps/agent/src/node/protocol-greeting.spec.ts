@@ -178,4 +178,16 @@ describe('a greeting', () => {
       server.close();
       expect(answers).to.deep.equal([ready, works]);
     });
+
+  it('asks a site as its visitors do, and a back end as its callers do', async () => {
+    const seen: string[] = [];
+    const server = httpServer(({ headers, url }, response) =>
+      response.end(String(seen.push(headers.host! + url!))),
+    );
+    const port = await listening(server);
+    const to = { host: '127.0.0.1', port, waitMs: 5_000, signal: AbortSignal.timeout(20_000) };
+    for (const site of ['a.test/', 'a.test/api/v1', 'api']) await speaks('root', to, site);
+    server.close();
+    expect(seen).to.deep.equal(['a.test/', 'a.test/api/v1', `api:${port}/`]);
+  });
 });

@@ -68,7 +68,7 @@ export async function greet(
   const answers: NonNullable<NodeHealth['speaks']> = {};
   const ask = async (greeting: string): Promise<void> => {
     const [, protocol, port, site] =
-      /^(http|h2c|https|ready|works|root):(\d+)(?::([\w.-]+))?$/.exec(greeting) ?? [];
+      /^(http|h2c|https|ready|works|root):(\d+)(?::([\w.-]+(?:\/[\w./~-]*)?))?$/.exec(greeting) ?? [];
     // These stand in for a health check, and the image may have one that the leader does not know of.
     if ((protocol === 'ready' || protocol === 'works') && health.status !== 'none') return;
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
@@ -126,11 +126,12 @@ export async function speaks(protocol: Protocol, to: Address, site = 'localhost'
   return again === 'silent' && !http ? null : again && again === 'accepts';
 }
 
-/** As at a gateway, anything but an HTTP answer counts as 502. */
-async function rootStatus(to: Address, host: string): Promise<number | null | undefined> {
+/** As at a gateway, anything but an HTTP answer counts as 502. A route's `site` has a path, and its clients name no port. */
+async function rootStatus(to: Address, site: string): Promise<number | null | undefined> {
+  const [host, path] = site.includes('/') ? site.split(/(?=\/)(.*)/) : [`${site}:${to.port}`, '/'];
   const answer = await exchange(
     { ...to, waitMs: to.requestMs ?? to.waitMs },
-    `GET / HTTP/1.1\r\nHost: ${host}:${to.port}\r\nUser-Agent: enxame\r\nConnection: close\r\n\r\n`,
+    `GET ${path} HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: enxame\r\nConnection: close\r\n\r\n`,
     (text) => text.includes('\r\n\r\n'),
   );
   if (typeof answer !== 'object') return answer && null;

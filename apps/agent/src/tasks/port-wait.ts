@@ -99,20 +99,22 @@ export class PortWait {
 
   #judgeCheck(key: string, answer: boolean | null, waitedMs: number): PortVerdict {
     const [kind, port] = key.split(':');
+    const path =
+      /\/.*/.exec(this.#ports.greetings.find((each) => each.startsWith(`${key}:`)) ?? '')?.[0] ?? '/';
     const fault = answer === null ? 'silent' : 'works';
     const limitMs = checkMsMax[kind === 'ready' ? kind : fault];
     const sinceMs = (this.#failsCheckSinceMs[fault] ??= waitedMs);
     if (waitedMs - sinceMs < limitMs)
       return {
         is: 'waiting',
-        message: `${waitingForPorts} port ${port} and answer GET / without an error`,
+        message: `${waitingForPorts} port ${port} and answer GET ${path} without an error`,
         pauseMs: greetingPauseMs,
       };
     if (kind === 'ready') return { is: 'ready' };
     const advice = kind === 'root' ? 'set update_config.failure_action: continue' : 'give it a health check';
     return {
       is: 'failed',
-      error: `GET / on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp} or does that on purpose, ${advice}`,
+      error: `GET ${path} on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp} or does that on purpose, ${advice}`,
     };
   }
 

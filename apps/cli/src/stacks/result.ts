@@ -144,6 +144,7 @@ export async function printFailure(
     deployment.state !== 'running' &&
     deployment.undoneBy === undefined &&
     failedData === undefined &&
+    !(deployment.reason?.includes('Nothing was changed') && items.at(-2)?.state === 'succeeded') &&
     items.some(({ state }) => state === 'succeeded');
   terminal.print(
     '',

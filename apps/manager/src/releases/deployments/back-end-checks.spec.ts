@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { itemsOfTask } from '../../cluster/sessions/assignment-items.js';
 import { PortAdviser } from '../../traffic/awaited-ports.js';
-import { BackEndChecks, calledPortsOf } from './back-end-checks.js';
+import { BackEndChecks, calledPortsOf, routedPortsOf } from './back-end-checks.js';
 import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
@@ -40,7 +40,10 @@ describe("the check of a deployment's back end", () => {
   function greetings(): Promise<string[]> {
     const { view } = stage.world;
     const { id, revisionId } = view.serviceByName('shop_api')!;
-    return checks.greetingsFor(view, view.tasksOfService(id).find((task) => task.revisionId === revisionId)!);
+    return checks.greetingsFor(
+      view,
+      view.tasksOfService(id).findLast((task) => task.revisionId === revisionId)!,
+    );
   }
 
   const both = ['ready:8080:api', 'works:8080:api'];
@@ -52,9 +55,9 @@ describe("the check of a deployment's back end", () => {
     [`${api},arg=http://api:8080`, []],
     [`${api},port=8081`, ['ready:80:localhost', 'works:80:localhost']],
     [`${api},port=8081 web:0,arg=http://api:8080`, both],
-    [`${api},site web:0,arg=http://api:8080`, ['root:80:shop.example.com']],
-    [`${api},site,checked web:0`, ['root:80:shop.example.com']],
-    [`${api},site web:0 migrate:doneV,job,after=api`, ['ready:80:shop.example.com']],
+    [`${api},site web:0,arg=http://api:8080`, ['root:80:shop.example.com/']],
+    [`${api},site,checked web:0`, ['root:80:shop.example.com/']],
+    [`${api},site web:0 migrate:doneV,job,after=api`, ['ready:80:shop.example.com/']],
     [`${api},site,canary web:0`, []],
     ['api:V,replicas=2,site,continue web:0', []],
     [`${usual} migrate:doneV,job,after=api`, ['ready:8080:api']],
@@ -63,6 +66,25 @@ describe("the check of a deployment's back end", () => {
       release(services);
       expect(await greetings()).to.deep.equal(expected);
     });
+
+  it('asks for the path of a route that has one', async () => {
+    release(`${api},site web:0`);
+    const { view } = stage.world;
+    const service = view.serviceByName('shop_api')!;
+    const Labels = { ...service.spec.Labels, 'enxame.http': '*.a.test/v1/users,*.a.test/v1' };
+    const ports = routedPortsOf(view, { ...service, spec: { ...service.spec, Labels } }, 0);
+    expect([...ports]).to.deep.equal([[80, 'www.a.test/v1']]);
+  });
+
+  it('asks the task of a rollback that outlasts its deployment, if its own version answers', async () => {
+    release('api:V,site,replicas=3,in-turn web:0');
+    works = (tag) => tag === '1';
+    for (const line of ['run 4', 'cancel', 'run 0.5']) stage.run(line);
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('cancelled');
+    expect(await greetings()).to.deep.equal(['ready:80:shop.example.com/']);
+    stage.run('run 30');
+    expect(await greetings()).to.deep.equal([]);
+  });
 
   it('has a new task wait for the port that its callers will use, if its predecessor has another', async () => {
     release(`${api} web:V,site,arg=http://api:808V`);
@@ -145,7 +167,7 @@ describe("the check of a deployment's back end", () => {
     const awaited = () => adviser.answer(task!.nodeId!, { taskId: task!.id, exposedPort: 0 });
     expect(await awaited()).to.deep.include({
       otherPorts: [80],
-      greetings: ['root:80:shop.example.com'],
+      greetings: ['root:80:shop.example.com/'],
     });
     works = () => false;
     expect(await awaited()).to.deep.include({ entryPorts: [], otherPorts: [], greetings: [] });

@@ -4,7 +4,8 @@
  * and is asked again for as long as old tasks are left. The same goes for a web server on a published port. A site's
  * new task is asked only at its start, so that no visitor meets a version that cannot answer at all.
  */
-import { addressesOf, takesSite } from '#libs/compose/changes';
+import { addressesOf, sitesOfRule, takesSite } from '#libs/compose/changes';
+import type { Target } from '#libs/gateway';
 import {
   anyPort,
   isJob,
@@ -17,9 +18,10 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isRescue, rolloutRules, stableVersion } from '#libs/orchestrator';
+import { isRescue, latestRollout, rolloutRules, stableVersion } from '#libs/orchestrator';
 import { routedTargets } from '../../traffic/entry-ports.js';
-import { deployments, isRolloutUrgent, type Deployment } from './deployment-table.js';
+import { routesIn } from '../../traffic/gateway/cluster-routes.js';
+import { deployments, historyOf, isOpen, isRolloutUrgent, type Deployment } from './deployment-table.js';
 import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
 
@@ -70,7 +72,8 @@ export class BackEndChecks {
       return [];
     // A health check may pass while every page fails, so it does not spare a site.
     const kind = mayFail && isSite ? 'root' : 'ready';
-    const peers = older.length > 0 ? older : current;
+    // The version that a rollback leaves is no standard.
+    const peers = older.length === 0 || (isRescue(service) && current.length > 0) ? current : older;
     const answers = await Promise.all(
       peers.map((peer) => this.#answersOf(view, peer, greetings(kind, ports))),
     );
@@ -142,7 +145,7 @@ interface Check {
 }
 
 export const greetings = (kind: 'ready' | 'works' | 'root' | 'http', ports: Check['ports']): string[] =>
-  ports.map(([port, host]) => `${kind}:${port}:${host}`);
+  ports.map(([port, host]) => `${kind}:${port}:${kind === 'http' ? host.split('/')[0] : host}`);
 
 export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
@@ -181,8 +184,13 @@ function checkOf(
   }: { renamed?: Readonly<Task>[]; exposedPort?: number; isSuspect?: boolean },
 ): Check | undefined {
   const { id, spec, revisionId } = service;
-  const deployment = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '');
-  if (!deployment?.steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id)) return undefined;
+  const deployment = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
+  const step = deployment?.steps.find(({ objectId, hasWritten }) => hasWritten && objectId === id);
+  if (deployment === undefined || step === undefined) return undefined;
+  // A deployment that fails or is cancelled may end before its rollback does.
+  const { state, undoes } = latestRollout(view, service);
+  if (!isOpen(deployment) && !(state === 'running' && undoes !== undefined && undoes === step.rolloutId))
+    return undefined;
   const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
   const isSite = isRouted(view, service);
   const isSpared = !isSite && test !== 'NONE' && !isSuspect;
@@ -233,15 +241,41 @@ function addressesIn(
 const httpPortsOf = (urls: readonly NamedUrl[]): Map<number, string> =>
   new Map(urls.filter(({ isHttp }) => isHttp).map(({ port, host }) => [Number(port), host]));
 
+/** For each port, the `HOST/PATH` of its widest site, as the task sees it. */
 export function routedPortsOf(
   view: ClusterView,
   service: Readonly<Service>,
   exposedPort: number,
 ): Map<number, string> {
-  const host =
-    settingsOf(service.spec).http.sites?.find((site) => !site.host.includes('*'))?.host ?? 'localhost';
+  const { sites = [], port: usualPort } = settingsOf(service.spec).http;
+  const { routes = [] } = routesIn(view).get(service.id) ?? {};
+  const siteOf = (target: Target): string => {
+    const own = sites.flatMap(({ host, path = '', port = usualPort }) =>
+      port === target.port ? host + path : [],
+    );
+    const others = routes
+      .filter((route) => route.target?.port === target.port && route.target?.serviceId === service.id)
+      .flatMap(({ rules, middlewares }) => {
+        const isRewritten = middlewares.some(({ kind }) => /^(strip|add|replace)-/.test(kind));
+        return rules
+          .flatMap(({ text }) => sitesOfRule(text))
+          .map((site) => (isRewritten ? site.split('/')[0]! : site));
+      });
+    const [host = 'localhost', ...path] =
+      (own.length > 0 ? own : others)
+        .map((site) => site.replace(/^\*\./, 'www.').replace(/^\*/, 'localhost'))
+        .filter((site) => /^[\w.-]+(\/[\w./~-]*)?$/.test(site))
+        .map((site) => site.split('/'))
+        .toSorted((a, b) => a.length - b.length)[0] ?? [];
+    return `${host}/${path.join('/')}`;
+  };
   const targets = routedTargets(view, service).filter(({ protocol }) => protocol === 'http');
-  return new Map(targets.flatMap(({ port = exposedPort }) => (port > 0 ? [[port, host]] : [])));
+  return new Map(
+    targets.flatMap((target) => {
+      const { port = exposedPort } = target;
+      return port > 0 ? [[port, siteOf(target)]] : [];
+    }),
+  );
 }
 
 export const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>

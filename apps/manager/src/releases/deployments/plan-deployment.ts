@@ -176,7 +176,7 @@ export function planDeployment(
       isUndo ? current : [...current, ...skippedServices(input, deployment)],
       earlier.get(routesKey),
     ) ??
-    answerFailure(input, current);
+    answerFailure(input, isUndo ? [...current, ...skippedServices(input, deployment)] : current);
   const unanswered =
     isAboutToPrune(deployment, judged) || isAboutToDropLast(deployment, judged)
       ? requestDoubt(judged)

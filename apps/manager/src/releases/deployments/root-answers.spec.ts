@@ -60,6 +60,19 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(latest().steps[0]!.warnings ?? []).to.not.include('GET / gets no answer');
   });
 
+  for (const ending of ['on-failure=rollback', ''])
+    it(`fails an undo to a version that a migration has broken ${ending}`, async () => {
+      stage.visitors = new Visitors(1, () => 'ok');
+      await stateAfter(15, 'deploy web:1,site');
+      stage.visitors = Object.assign(new Visitors(0, () => 'ok'), { requests: stage.visitors.requests });
+      await stateAfter(2, `deploy m:done,job other:crash,after=m web:1,site ${ending}`);
+      answers[1] = false;
+      await stateAfter(150);
+      if (ending === '') await stateAfter(90, 'undo');
+      expect([latest().kind, latest().state]).to.deep.equal(['undo', 'failed']);
+      expect(latest().reason).to.include('GET / gets a 5xx status from service shop_web');
+    });
+
   it('is undone with --on-failure rollback', async () => {
     await stateAfter(15, deploy('1'));
     await stateAfter(100, deploy('500', ' on-failure=rollback'));

@@ -104,12 +104,11 @@ type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefine
 
 /** A site's visitors are better evidence, unless `GET /` fails: they may all be a monitor's health checks. */
 function finalAnswerOf(
-  { view, nowMs, requests, answers, isUndo }: AnswerInput,
+  { view, nowMs, requests, answers }: AnswerInput,
   service: Readonly<Service>,
 ): Answer | 'visited' | undefined {
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
-  if (isVisited && isUndo) return 'visited';
   const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
   const isBad = answer === 'error' || (answer === 'silent' && hasAnswered(view, service));
   return isVisited && answer !== undefined && !isBad ? 'visited' : answer;
@@ -177,6 +176,14 @@ function hasAnswered(view: ClusterView, service: Readonly<Service>): boolean {
   return false;
 }
 
+/** Half a site is better than what the undo has left, so that only warns. */
+function servesSinceStart({ view, nowMs, requests }: AnswerInput, service: Readonly<Service>): boolean {
+  const { begunAtMs = nowMs } = releasesOf(view, service).at(-1) ?? {};
+  return hasSuccess(
+    (requests?.of(view, service, nowMs).current ?? []).filter(({ atMs }) => atMs > begunAtMs),
+  );
+}
+
 const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
   releasesOf(view, service).some(
     ({ state, content }) =>
@@ -194,6 +201,7 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
   // Silence may be a slow page or another protocol, so only a version that has answered makes it a fault.
   const isFault = hasWorked || (answer === 'error' && !wasReleased(input.view, service));
   if (rolloutRules(service).failureAction === 'continue' || !isFault) return undefined;
+  if (input.isUndo && servesSinceStart(input, service)) return undefined;
   // A new leader cannot ask until the nodes have connected to it.
   if (answer === 'unasked')
     return {
@@ -201,9 +209,12 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
       waitMs: waitsMs.usual,
       isDoubt: true,
     };
+  const [site = ''] = routedPortsOf(input.view, service, 1).values();
+  const path = /\/.*/.exec(site)?.[0] ?? '/';
+  const advice = input.isUndo ? '' : '. If that is intended, set update_config.failure_action: continue';
   const what = answer === 'error' ? 'a 5xx status' : 'no answer';
   return {
-    reason: `GET / gets ${what} from service ${name}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}". If that is intended, set update_config.failure_action: continue`,
-    waitMs: waitsMs[keepsData(input.view, service) ? 'data' : 'usual'],
+    reason: `GET ${path} gets ${what} from service ${name}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
+    waitMs: waitsMs[step.hasWritten && !input.isUndo && keepsData(input.view, service) ? 'data' : 'usual'],
   };
 }
