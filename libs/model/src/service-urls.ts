@@ -18,12 +18,25 @@ export function urlsOf({ TaskTemplate }: ServiceSpec): NamedUrl[] {
 /** Also finds `HOST:PORT` without a scheme, as proxies write their upstreams. Skips lines that are comments. */
 export function addressesInFile(content: string): NamedUrl[] {
   const text = content.replace(/^[ \t]*(#|\/\/).*/gm, '').toLowerCase();
-  const bare = Array.from(
-    text.matchAll(/(?:^|[\s"'=,[])([\w.-]+):(80|\d{3,5})(?![\w.-])/g),
-    ([, name = '', port = '']) => ({ isHttp: false, host: serviceIn(name), port }),
+  const urls = urlsIn(text);
+  const proxied = new Set(urls.flatMap(({ isHttp, host }) => (isHttp ? host : [])));
+  // An nginx upstream that an http:// URL names speaks HTTP, and so do the targets of Caddy's reverse_proxy.
+  const upstreams = Array.from(
+    text.matchAll(/\bupstream[ \t]+([\w.-]+)\s*\{([^{}]*)|\breverse_proxy(.*)/g),
+    ([, name = '', servers = '', targets]) => targets ?? (proxied.has(name) ? servers : ''),
   );
-  return [...urlsIn(text), ...bare];
+  const http = new Set(bareIn(upstreams.join('\n')).map(({ host, port }) => `${host}:${port}`));
+  return [
+    ...urls,
+    ...bareIn(text).map((each) => ({ ...each, isHttp: http.has(`${each.host}:${each.port}`) })),
+  ];
 }
+
+const bareIn = (text: string): Omit<NamedUrl, 'isHttp'>[] =>
+  Array.from(
+    text.matchAll(/(?:^|[\s"'=,[])([\w.-]+):(80|\d{3,5})(?![\w.-])/g),
+    ([, name = '', port = '']) => ({ host: serviceIn(name), port }),
+  );
 
 function urlsIn(text: string): NamedUrl[] {
   return Array.from(
