@@ -46,15 +46,16 @@ describe("the check of a deployment's back end", () => {
     );
   }
 
-  const both = ['ready:8080:api', 'works:8080:api'];
+  const asked = ['root:8080:api'];
   for (const [services, expected] of [
-    [usual, both],
-    [`${api} web:0,arg=HTTP://me:pass@shop_api/`, ['ready:80:shop_api', 'works:80:shop_api']],
+    [usual, asked],
+    [usual.replace('api:V', 'api:V,checked'), asked],
+    [`${api} web:0,arg=HTTP://me:pass@shop_api/`, ['root:80:shop_api']],
     [`${api} web:0,arg=redis://api:6379,arg=https://api,arg=http://api.example.com`, []],
-    [`${api} web:0,site,proxies=api`, both],
+    [`${api} web:0,site,proxies=api`, asked],
     [`${api},arg=http://api:8080`, []],
-    [`${api},port=8081`, ['ready:80:localhost', 'works:80:localhost']],
-    [`${api},port=8081 web:0,arg=http://api:8080`, both],
+    [`${api},port=8081`, ['root:80:localhost']],
+    [`${api},port=8081 web:0,arg=http://api:8080`, asked],
     [`${api},site web:0,arg=http://api:8080`, ['root:80:shop.example.com/']],
     [`${api},site,checked web:0`, ['root:80:shop.example.com/']],
     [`${api},site web:0 migrate:doneV,job,after=api`, ['ready:80:shop.example.com/']],
@@ -149,7 +150,7 @@ describe("the check of a deployment's back end", () => {
     stage.run('deploy next:2 web:0,site,arg=http://next:8080 prune=service:api');
     const { view } = stage.world;
     const [task] = view.tasksOfService(view.serviceByName('shop_next')!.id);
-    expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
+    expect(await checks.greetingsFor(view, task!)).to.deep.equal(['root:8080:next']);
   });
 
   it('has a renamed site answer as the pruned one does, because that goes at its first request', async () => {
@@ -181,7 +182,7 @@ describe("the check of a deployment's back end", () => {
     stage.run('run 10');
     const { view } = stage.world;
     const [task] = view.tasksOfService(view.serviceByName('shop_next')!.id);
-    expect(await checks.greetingsFor(view, task!)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
+    expect(await checks.greetingsFor(view, task!)).to.deep.equal(['root:8080:next']);
   });
 
   for (const [first, ending] of [
@@ -197,7 +198,7 @@ describe("the check of a deployment's back end", () => {
       const task = view.tasksOfService(view.serviceByName('shop_next')!.id).find(isWanted)!;
       expect(itemsOfTask(view, task, ({ desiredState }) => desiredState)[0]).to.include({ isUpdate: true });
       expect(calledPortsOf(view, task)).to.deep.equal([8080]);
-      expect(await checks.greetingsFor(view, task)).to.deep.equal(['ready:8080:next', 'works:8080:next']);
+      expect(await checks.greetingsFor(view, task)).to.deep.equal(['root:8080:next']);
     });
 
   it("stays while the old tasks' nodes cannot be asked, and ends when those tasks fail too", async () => {
@@ -206,7 +207,7 @@ describe("the check of a deployment's back end", () => {
     works = () => {
       throw new Error('unreachable');
     };
-    expect(await greetings()).to.deep.equal(both);
+    expect(await greetings()).to.deep.equal(asked);
     works = () => false;
     expect(await greetings()).to.deep.equal([]);
   });

@@ -70,8 +70,8 @@ export class BackEndChecks {
     const isCanary = settingsOf(service.spec).rollout.strategy !== undefined;
     if (isSite && renamed.length === 0 && (isCanary || rolloutRules(service).failureAction === 'continue'))
       return [];
-    // A health check may pass while every page fails, so it does not spare a site.
-    const kind = mayFail && isSite ? 'root' : 'ready';
+    // A health check may pass while every page fails, so it spares a task only the wait that cannot fail.
+    const kind = mayFail ? 'root' : 'ready';
     // The version that a rollback leaves is no standard.
     const peers = older.length === 0 || (isRescue(service) && current.length > 0) ? current : older;
     const answers = await Promise.all(
@@ -81,7 +81,7 @@ export class BackEndChecks {
       const known = answers.map((each) => each?.[`${kind}:${port}`]).filter((each) => each !== undefined);
       return known.length > 0 && known.every(Boolean);
     });
-    return [...greetings(kind, served), ...(mayFail && kind === 'ready' ? greetings('works', served) : [])];
+    return greetings(kind, served);
   }
 
   /**
@@ -94,8 +94,9 @@ export class BackEndChecks {
     nowMs: number,
     isSuspect = false,
   ): 'passes' | 'fails' | 'unclear' | undefined {
-    if (isRouted(view, service)) return undefined;
-    const [check, revision] = [checkOf(view, service, { isSuspect }), view.revisions.get(service.revisionId)];
+    const [test = 'NONE'] = service.spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
+    if (isRouted(view, service) || (test !== 'NONE' && !isSuspect)) return undefined;
+    const [check, revision] = [checkOf(view, service), view.revisions.get(service.revisionId)];
     if (!check?.mayFail || check.current.length === 0 || revision === undefined) return undefined;
     const state = this.#watched.get(revision) ?? { askedAtMs: -Infinity, isAsking: false, rounds: [] };
     this.#watched.set(revision, state);
@@ -177,11 +178,7 @@ function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly
 function checkOf(
   view: ClusterView,
   service: Readonly<Service>,
-  {
-    renamed = [],
-    exposedPort = 0,
-    isSuspect = false,
-  }: { renamed?: Readonly<Task>[]; exposedPort?: number; isSuspect?: boolean },
+  { renamed = [], exposedPort = 0 }: { renamed?: Readonly<Task>[]; exposedPort?: number } = {},
 ): Check | undefined {
   const { id, spec, revisionId } = service;
   const deployment = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
@@ -191,10 +188,8 @@ function checkOf(
   const { state, undoes } = latestRollout(view, service);
   if (!isOpen(deployment) && !(state === 'running' && undoes !== undefined && undoes === step.rolloutId))
     return undefined;
-  const [test = 'NONE'] = spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
   const isSite = isRouted(view, service);
-  const isSpared = !isSite && test !== 'NONE' && !isSuspect;
-  if (isSpared || isRolloutUrgent(view, service)) return undefined;
+  if (isRolloutUrgent(view, service)) return undefined;
   const { named, configured } = addressesIn(view, service, deployment);
   const called = isSite
     ? routedPortsOf(view, service, exposedPort)
