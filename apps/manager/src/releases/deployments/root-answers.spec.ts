@@ -89,17 +89,26 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(stage.run('warnings')).to.not.include('5xx');
   });
 
-  it('fails a first release with errors, also when it is repeated', async () => {
-    for (const _try of [1, 2]) {
-      expect(await stateAfter(80, deploy('500'))).to.equal('failed');
-      expect(latest().reason).to.include('GET / gets a 5xx status from service shop_web. See');
-    }
-    expect(await stateAfter(15, deploy('1'))).to.equal('succeeded');
+  for (const [tag, what] of [
+    ['500', 'a 5xx status'],
+    ['hung', 'no answer'],
+  ] as const)
+    it(`fails the first release of a site for ${what}, also when it is repeated`, async () => {
+      for (const _try of [1, 2]) {
+        expect(await stateAfter(80, `deploy web:${tag},site`)).to.equal('failed');
+        expect(latest().reason).to.include(`GET / gets ${what} from service shop_web. See`);
+      }
+      expect(await stateAfter(15, 'deploy web:1,site')).to.equal('succeeded');
+    });
+
+  it('only warns of a first release on a published port', async () => {
+    expect(await stateAfter(15, deploy('500'))).to.equal('succeeded');
+    expect(stage.run('warnings')).to.include('GET / gets a 5xx status');
   });
 
   it('only warns if an earlier release has succeeded with such errors', async () => {
-    expect(await stateAfter(15, 'deploy web:500,port=8080,continue')).to.equal('succeeded');
-    expect(await stateAfter(15, deploy('500', ',arg=next'))).to.equal('succeeded');
+    expect(await stateAfter(15, 'deploy web:500,site,continue')).to.equal('succeeded');
+    expect(await stateAfter(15, 'deploy web:500,site,arg=next')).to.equal('succeeded');
     expect(stage.run('warnings')).to.include('GET / gets a 5xx status');
   });
 

@@ -1,6 +1,6 @@
 /**
  * No gateway counts the requests to a published port, and a site may have no visitors. So a deployment asks each such web
- * server for `GET /` when it begins and before it ends, and fails if that has stopped working, or if a new one gets an error.
+ * server for `GET /` when it begins and before it ends, and fails if that has stopped working, or never works on a new site.
  */
 import { publishedPortsOf } from '#libs/compose/changes';
 import {
@@ -198,8 +198,9 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
   if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
   const { Name: name } = service.spec;
   const hasWorked = hasAnswered(input.view, service);
-  // Silence may be a slow page or another protocol, so only a version that has answered makes it a fault.
-  const isFault = hasWorked || (answer === 'error' && !wasReleased(input.view, service));
+  // Nothing declares a published port's protocol or host, and a proxy rightly answers an unknown host with 503.
+  const isNewSite = isRouted(input.view, service) && !wasReleased(input.view, service);
+  const isFault = hasWorked || (isNewSite && (answer === 'error' || answer === 'silent'));
   if (rolloutRules(service).failureAction === 'continue' || !isFault) return undefined;
   if (input.isUndo && servesSinceStart(input, service)) return undefined;
   // A new leader cannot ask until the nodes have connected to it.
