@@ -69,8 +69,8 @@ export async function greet(
   const ask = async (greeting: string): Promise<void> => {
     const [, protocol, port, site] =
       /^(http|h2c|https|ready|works|root):(\d+)(?::([\w.-]+(?:\/[\w./~-]*)?))?$/.exec(greeting) ?? [];
-    // These stand in for a health check, and the image may have one that the leader does not know of.
-    if ((protocol === 'ready' || protocol === 'works') && health.status !== 'none') return;
+    // This one stands in for a health check, and the image may have one that the leader does not know of.
+    if (protocol === 'works' && health.status !== 'none') return;
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
     const host = listener?.address ?? (mode === 'host' ? '127.0.0.1' : interfaces[0]?.address);
     if (listener === undefined || host === undefined || host === onlyIpv6) return;

@@ -43,7 +43,8 @@ export async function printSuccess(
           ? unconfirmed.length > 0
             ? 'is running, but not all its ports are confirmed'
             : upResult(steps, notes)
-          : undoResult({ restores, notes });
+          : undoResult({ restores, notes }) +
+            (hasFailedRequests(steps) ? ', but recent requests have failed' : '');
   const held = steps.filter(
     ({ action, state }) => state === 'queued' && action !== 'remove' && action !== 'keep',
   );
@@ -57,6 +58,9 @@ export async function printSuccess(
   terminal.print(`${name} ${line}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);
 }
 
+const hasFailedRequests = (steps: readonly Step[]): boolean =>
+  steps.some(({ warnings }) => warnings?.some((each) => /(got|gets) a [45]xx status/.test(each)));
+
 /** The cluster only warns of some failures, but a stack that has them is not called up. */
 function upResult(steps: readonly Step[], notes: readonly string[]): string {
   if (notes.some((note) => note.startsWith('Not in this deployment')))
@@ -66,7 +70,7 @@ function upResult(steps: readonly Step[], notes: readonly string[]): string {
     return 'is deployed, but runs no task';
   const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
   if (warnings.includes('stays stopped, because')) return 'is deployed, but not all its services are up';
-  if (/(got|gets) a [45]xx status/.test(warnings)) return 'is running, but recent requests have failed';
+  if (hasFailedRequests(steps)) return 'is running, but recent requests have failed';
   if (warnings.includes('GET / gets no answer')) return 'is running, but has not answered a request';
   if (warnings.includes('no node has room for the rest')) return 'is running, but not with all its replicas';
   return warnings.includes('runs have all failed')

@@ -70,7 +70,7 @@ export class BackEndChecks {
     const isCanary = settingsOf(service.spec).rollout.strategy !== undefined;
     if (isSite && renamed.length === 0 && (isCanary || rolloutRules(service).failureAction === 'continue'))
       return [];
-    // A health check may pass while every page fails, so it spares a task only the wait that cannot fail.
+    // A health check may pass while every page fails, so it spares neither kind.
     const kind = mayFail ? 'root' : 'ready';
     // The version that a rollback leaves is no standard.
     const peers = older.length === 0 || (isRescue(service) && current.length > 0) ? current : older;
@@ -79,7 +79,10 @@ export class BackEndChecks {
     );
     const served = ports.filter(([port]) => {
       const known = answers.map((each) => each?.[`${kind}:${port}`]).filter((each) => each !== undefined);
-      return known.length > 0 && known.every(Boolean);
+      // The old tasks do not listen on a route's new port.
+      return known.length > 0
+        ? known.every(Boolean)
+        : isSite && older.length > 0 && check.hasAnswered && !isRescue(service);
     });
     return greetings(kind, served);
   }
@@ -143,6 +146,8 @@ interface Check {
   older: Readonly<Task>[];
   /** Otherwise a new task is only awaited for a while. */
   mayFail: boolean;
+  /** The service answered when the deployment began. */
+  hasAnswered: boolean;
 }
 
 export const greetings = (kind: 'ready' | 'works' | 'root' | 'http', ports: Check['ports']): string[] =>
@@ -205,7 +210,9 @@ function checkOf(
     rolloutRules(service).failureAction !== 'continue' &&
     // The new version may need a migration that follows it.
     !deployment.steps.some((step) => step.isJob && step.action !== 'keep' && step.state !== 'done');
-  return ports.length === 0 ? undefined : { ports, current, older, mayFail };
+  return ports.length === 0
+    ? undefined
+    : { ports, current, older, mayFail, hasAnswered: step.answeredBefore === true };
 }
 
 /** The ports on which a back end's task will be called once its deployment has ended, or `anyPort` if only a config names it. Empty for any other task. */

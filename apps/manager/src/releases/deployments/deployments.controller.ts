@@ -33,6 +33,7 @@ import type { WriteContext } from '../../objects/services/service-changes.js';
 import { DeploymentLoop } from './deployment-loop.js';
 import { describeCancel } from './cancel-plan.js';
 import { mustFinish } from './data-undo.js';
+import { misfitNotes } from './successors.js';
 import { consequenceNotes, neededImages } from './consequences.js';
 import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
 import {
@@ -204,7 +205,7 @@ export class DeploymentsController {
       ),
       stops: record.data?.stops ?? [],
       images: neededImages(view, record),
-      notes: [...consequenceNotes(view, record), ...record.notes],
+      notes: [...consequenceNotes(view, record), ...misfitNotes(context, record), ...record.notes],
       steps: presentSteps(access, record),
     };
   }

@@ -1,8 +1,10 @@
 import { isWanted } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
+import { rootAccess } from '../../api/routing/index.js';
 import { historyOf } from './deployment-table.js';
-import { SuccessorImages } from './successors.js';
+import { planUndo } from './plan-undo.js';
+import { misfitNotes, SuccessorImages } from './successors.js';
 import { Stage } from './testing/stage.js';
 
 describe('a deployment that stops a service before its successor starts', () => {
@@ -37,6 +39,7 @@ describe('a deployment that stops a service before its successor starts', () => 
   const cases: [what: string, before: string, after: string][] = [
     ['a rename', 'web:1,port=81', rename],
     ['a port that changes hands', 'web:1,port=81', 'deploy web:1 site:NEW,port=81'],
+    ['another published port', 'web:1,port=81', 'deploy web:NEW,port=82'],
     ['a change of mode', 'web:1', 'deploy web:NEW,global'],
     ['a job', 'web:1,volume,exclusive', 'deploy hook:NEW,job,volume web:2,volume,exclusive,after=hook'],
     [
@@ -85,6 +88,20 @@ describe('a deployment that stops a service before its successor starts', () => 
     expect(stage.run('undo')).to.include(
       'refused: the undo would stop site, and web could not start: no suitable node',
     );
+  });
+
+  it('warns of an undo that does not fit, if the old task stays', async () => {
+    stage.run('node n2');
+    await stateAfter(15, 'deploy web:1,on=n2');
+    await stateAfter(20, 'deploy web:2,on=n1');
+    const notes = (): string[] => {
+      const { view, nowMs, newId } = stage.world;
+      const context = { view, nowMs, newId, access: rootAccess() };
+      return misfitNotes(context, planUndo(context, 'shop', {}).record);
+    };
+    expect(notes()).to.deep.equal([]);
+    stage.run('drop n2');
+    expect(notes().join()).to.include('Service shop_web does not fit: 0 of 1 tasks');
   });
 
   it('leaves a job that never started out of the warnings of an undo', async () => {

@@ -2,7 +2,7 @@
  * An ordinary update keeps an old task until the new one has a node and an image. A handover, a change of mode and a job on
  * an exclusive volume stop a service first, so a deployment makes sure of both before it changes anything.
  */
-import { takesOver } from '#libs/compose/changes';
+import { publishedPortsOf, takesOver } from '#libs/compose/changes';
 import { describeError, EnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
 import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
@@ -117,6 +117,22 @@ export function requireRoom(input: FitInput, undo: Plan): void {
     );
 }
 
+/** For the same plan. The old tasks of these services stay. */
+export function misfitNotes(input: FitInput, { steps, content }: Plan): string[] {
+  const changed = steps.flatMap(({ kind, action, name }) =>
+    kind === 'service' && action !== 'keep' ? name : [],
+  );
+  const specs = content.services.flatMap(({ spec }) =>
+    changed.includes(spec.Name) && !isScheduled(input.view, { spec }) ? spec : [],
+  );
+  const removed = changed.filter((name) => !specs.some(({ Name }) => Name === name));
+  return (fitOf(input, specs, removed)?.services ?? []).flatMap(({ name, placed, wanted, reason }) =>
+    placed < wanted
+      ? `Service ${name} does not fit: ${placed} of ${wanted} tasks can be placed: ${reason}`
+      : [],
+  );
+}
+
 /** Where the services would run for which another is `stopped`. */
 function fitsOf(input: FitInput, plan: Plan) {
   // The room of every service that changes counts as free, so that only a hopeless case is refused.
@@ -130,6 +146,10 @@ function fitsOf(input: FitInput, plan: Plan) {
     return fit !== undefined && fit.wanted > 0 ? { service, stopped: stopped[0]!, fit } : [];
   });
 }
+
+/** Published ports change at once, also for the old tasks. */
+const losesPort = ({ before, after }: Record<'before' | 'after', ServiceSpec | undefined>): boolean =>
+  publishedPortsOf(before).some((port) => !publishedPortsOf(after).includes(port));
 
 /** The running services that stop before this one starts, or before it can be updated. */
 function stoppedFor(view: ClusterView, deployment: Plan, spec: ServiceSpec): string[] {
@@ -147,6 +167,7 @@ function stoppedFor(view: ClusterView, deployment: Plan, spec: ServiceSpec): str
       other.kind === 'service' &&
       (other === step
         ? step.action === 'recreate' ||
+          losesPort(changeOf(step.name)) ||
           steps.some((job) => ownersOf(view, deployment, job, steps).some((owner) => owner.step === step))
         : takesOver(changeOf(step.name), changeOf(other.name)) ||
           successorsOf(view, deployment, other, steps).includes(step)),
