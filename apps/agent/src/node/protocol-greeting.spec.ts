@@ -179,6 +179,31 @@ describe('a greeting', () => {
       expect(answers).to.deep.equal([ready, works]);
     });
 
+  for (const [location, works, requests] of [
+    ['/login?next=/', false, 2],
+    ['https://a.test/login', false, 2],
+    ['https://a.test/', true, 1],
+    ['https://other.test/login', true, 1],
+    ['//[', true, 1],
+    ['further/', true, 4],
+  ] as const)
+    it(`sends ${requests} requests to a site that redirects to ${location}`, async () => {
+      let count = 0;
+      const server = httpServer(({ url }, response) => {
+        count++;
+        response.writeHead(url!.startsWith('/login') ? 500 : 302, { location }).end();
+      });
+      const to = {
+        host: '127.0.0.1',
+        port: await listening(server),
+        waitMs: 5_000,
+        signal: AbortSignal.timeout(20_000),
+      };
+      const answer = await speaks('root', to, 'a.test/');
+      server.close();
+      expect([answer, count]).to.deep.equal([works, requests]);
+    });
+
   it('asks a site as its visitors do, and a back end as its callers do', async () => {
     const seen: string[] = [];
     const server = httpServer(({ headers, url }, response) =>

@@ -8,6 +8,7 @@ import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 const greetingsMax = 16;
 /** `opening` is added for a connection to open. `question` is below the time that a manager waits for the answer. A greeting goes on after that. */
 const waitMsMax = { connection: 1_000, opening: 1_500, question: 2_500, request: 30_000, total: 60_000 };
+const redirectsMax = 3;
 const answerBytesMax = 2_048;
 
 /** The client's preface and an empty SETTINGS frame. The server's first frame must be SETTINGS too (RFC 9113, 3.4). */
@@ -126,16 +127,31 @@ export async function speaks(protocol: Protocol, to: Address, site = 'localhost'
   return again === 'silent' && !http ? null : again && again === 'accepts';
 }
 
-/** As at a gateway, anything but an HTTP answer counts as 502. A route's `site` has a path, and its clients name no port. */
+/**
+ * As at a gateway, anything but an HTTP answer counts as 502. A route's `site` has a path, and its clients name no port.
+ * Redirects to other paths are followed, because many programs answer `/` with one before they do any work.
+ */
 async function rootStatus(to: Address, site: string): Promise<number | null | undefined> {
-  const [host, path] = site.includes('/') ? site.split(/(?=\/)(.*)/) : [`${site}:${to.port}`, '/'];
-  const answer = await exchange(
-    { ...to, waitMs: to.requestMs ?? to.waitMs },
-    `GET ${path} HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: enxame\r\nConnection: close\r\n\r\n`,
-    (text) => text.includes('\r\n\r\n'),
-  );
-  if (typeof answer !== 'object') return answer && null;
-  return Number(/^HTTP\/1\.. (\d{3})/.exec(answer.text)?.[1] ?? 502);
+  const isRoute = site.includes('/');
+  const [host, first = '/'] = isRoute ? site.split(/(?=\/)(.*)/) : [`${site}:${to.port}`];
+  const headers = `Host: ${host}\r\nUser-Agent: enxame\r\n${isRoute ? 'X-Forwarded-Proto: https\r\n' : ''}Connection: close\r\n`;
+  const paths = new Set([first]);
+  let status = 502;
+  for (const path of paths) {
+    const answer = await exchange(
+      { ...to, waitMs: to.requestMs ?? to.waitMs },
+      `GET ${path} HTTP/1.1\r\n${headers}\r\n`,
+      (text) => text.includes('\r\n\r\n'),
+    );
+    if (typeof answer !== 'object') return answer && null;
+    status = Number(/^HTTP\/1\.. (\d{3})/.exec(answer.text)?.[1] ?? 502);
+    const [, location] = /\r\nlocation: *(\S+)\r\n/i.exec(answer.text.split(/(?<=\r\n)\r\n/)[0]!) ?? [];
+    const base = URL.parse(`http://${host}${path}`);
+    const next = location && base && status >= 300 && status < 400 && URL.parse(location, base.href);
+    if (next && next.host === base.host && /^https?:$/.test(next.protocol) && paths.size <= redirectsMax)
+      paths.add(next.pathname + next.search);
+  }
+  return status;
 }
 
 /** False only if the port refuses plain HTTP and is seen to speak something else. */

@@ -66,10 +66,7 @@ export class BackEndChecks {
     if (task.cause === 'create' && older.length === 0) return [];
     const mayFail = check.mayFail && task.revisionId === service.revisionId;
     const isSite = isRouted(view, service);
-    // A canary is there to be tried by visitors.
-    const isCanary = settingsOf(service.spec).rollout.strategy !== undefined;
-    if (isSite && renamed.length === 0 && (isCanary || rolloutRules(service).failureAction === 'continue'))
-      return [];
+    if (isSite && renamed.length === 0 && rolloutRules(service).failureAction === 'continue') return [];
     // A health check may pass while every page fails, so it spares neither kind.
     const kind = mayFail ? 'root' : 'ready';
     // The version that a rollback leaves is no standard.

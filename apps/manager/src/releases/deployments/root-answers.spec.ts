@@ -64,7 +64,6 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     it(`fails an undo to a version that a migration has broken ${ending}`, async () => {
       stage.visitors = new Visitors(1, () => 'ok');
       await stateAfter(15, 'deploy web:1,site');
-      stage.visitors = Object.assign(new Visitors(0, () => 'ok'), { requests: stage.visitors.requests });
       await stateAfter(2, `deploy m:done,job other:crash,after=m web:1,site ${ending}`);
       answers[1] = false;
       await stateAfter(150);

@@ -176,14 +176,6 @@ function hasAnswered(view: ClusterView, service: Readonly<Service>): boolean {
   return false;
 }
 
-/** Half a site is better than what the undo has left, so that only warns. */
-function servesSinceStart({ view, nowMs, requests }: AnswerInput, service: Readonly<Service>): boolean {
-  const { begunAtMs = nowMs } = releasesOf(view, service).at(-1) ?? {};
-  return hasSuccess(
-    (requests?.of(view, service, nowMs).current ?? []).filter(({ atMs }) => atMs > begunAtMs),
-  );
-}
-
 const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
   releasesOf(view, service).some(
     ({ state, content }) =>
@@ -202,7 +194,6 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
   const isNewSite = isRouted(input.view, service) && !wasReleased(input.view, service);
   const isFault = hasWorked || (isNewSite && (answer === 'error' || answer === 'silent'));
   if (rolloutRules(service).failureAction === 'continue' || !isFault) return undefined;
-  if (input.isUndo && servesSinceStart(input, service)) return undefined;
   // A new leader cannot ask until the nodes have connected to it.
   if (answer === 'unasked')
     return {
