@@ -27,6 +27,8 @@ export interface RevisionTraffic {
   faults?: number;
   /** Of a route's `requests`: those that got a 4xx status. Gateways up to 0.9.0 do not report it. */
   rejected?: number;
+  /** Of a route's `requests`: those that the gateway itself answered below 400, as with a redirect to HTTPS. Absent up to 0.9.0. */
+  redirected?: number;
 }
 
 /** The type makes sure that a new count is not dropped when the leader reads a report. */
@@ -37,6 +39,7 @@ const optional: Record<Exclude<keyof RevisionTraffic, 'requests' | 'errors' | 'l
   unanswered: true,
   faults: true,
   rejected: true,
+  redirected: true,
 };
 export const optionalTrafficCounts = Object.keys(optional) as (keyof typeof optional)[];
 

@@ -66,6 +66,13 @@ describe('the traffic counter', () => {
     });
   });
 
+  it("tells the gateway's own redirects from a task's", () => {
+    counter.record({ ...request, status: 301, revisionId: undefined });
+    counter.record({ ...request, status: 301, isFromTask: true });
+    counter.report();
+    expect(reports[0]!.services[web.serviceId]!.routes!['shop']).to.include({ requests: 2, redirected: 1 });
+  });
+
   it('counts what clients saw by route, and every attempt by revision', async () => {
     counter.recordRetry({ ...web, revisionId: canary, latencyMs: 1 });
     counter.record(request);

@@ -123,6 +123,8 @@ export class TrafficCounter {
     if (isError && !request.isFromTask)
       add(entryOf(counts.routes, request.route), 'unanswered', request.count);
     else if (status >= 400 && !isError) add(entryOf(counts.routes, request.route), 'rejected', request.count);
+    else if (!isError && revisionId === undefined && !request.isFromTask)
+      add(entryOf(counts.routes, request.route), 'redirected', request.count);
     if (status >= 500 && status !== 503) add(entryOf(counts.routes, request.route), 'faults', request.count);
     if (revisionId === undefined) return;
     const revision = entryOf(counts.revisions, revisionId);
@@ -229,7 +231,7 @@ function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number, ti
 
 function add(
   traffic: RevisionTraffic,
-  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered' | 'rejected' | 'faults',
+  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered' | 'rejected' | 'redirected' | 'faults',
   amount: number,
 ): void {
   if (amount > 0) traffic[field] = (traffic[field] ?? 0) + amount;

@@ -28,3 +28,16 @@ describe("a site's errors beside a worker that waits for its restart", () => {
       expect(requests.of(world.view, site, world.nowMs).recent[0]!.isBesideOutage).to.equal(isExcuse);
     });
 });
+
+describe("the gateway's own redirects", () => {
+  it('are no successes of the site', () => {
+    const stage = new Stage();
+    for (const line of ['deploy web:1,site', 'run 15']) stage.run(line);
+    const { view, nowMs } = stage.world;
+    const [site, requests] = [view.serviceByName('shop_web')!, new RecentRequests(0)];
+    const routes = { site: { requests: 30, errors: 5, redirected: 25 } };
+    const report = { services: { [site.id]: { open: 0, held: 0, revisions: {}, routes } } };
+    requests.add(view, 'n1' as NodeId, report as unknown as TrafficReport, nowMs);
+    expect(requests.of(view, site, nowMs).recent[0]).to.include({ requests: 5, errors: 5 });
+  });
+});

@@ -213,11 +213,12 @@ function batchOf(
   current: RevisionId,
   atMs: number,
 ): Omit<Batch, 'stuck'> {
-  const sum = (key: 'requests' | 'errors' | 'rejected' | 'unanswered' | 'faults'): number =>
+  const sum = (key: 'requests' | 'errors' | 'rejected' | 'redirected' | 'unanswered' | 'faults'): number =>
     Object.values(routes).reduce((count, route) => count + (route[key] ?? 0), 0);
   return {
     atMs,
-    requests: sum('requests'),
+    // The gateway's own answers say nothing about the service.
+    requests: sum('requests') - sum('redirected'),
     errors: sum('errors'),
     rejected: sum('rejected'),
     unanswered: sum('unanswered'),
