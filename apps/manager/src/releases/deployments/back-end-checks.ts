@@ -79,7 +79,7 @@ export class BackEndChecks {
       // The old tasks do not listen on a route's new port.
       return known.length > 0
         ? known.every(Boolean)
-        : isSite && older.length > 0 && check.hasAnswered && !isRescue(service);
+        : isSite && older.length > 0 && hasAnswered(view, service);
     });
     return greetings(kind, served);
   }
@@ -143,8 +143,6 @@ interface Check {
   older: Readonly<Task>[];
   /** Otherwise a new task is only awaited for a while. */
   mayFail: boolean;
-  /** The service answered when the deployment began. */
-  hasAnswered: boolean;
 }
 
 export const greetings = (kind: 'ready' | 'works' | 'root' | 'http', ports: Check['ports']): string[] =>
@@ -190,13 +188,8 @@ function checkOf(
   const { state, undoes } = latestRollout(view, service);
   if (!isOpen(deployment) && !(state === 'running' && undoes !== undefined && undoes === step.rolloutId))
     return undefined;
-  const isSite = isRouted(view, service);
   if (isRolloutUrgent(view, service)) return undefined;
-  const { named, configured } = addressesIn(view, service, deployment);
-  const called = isSite
-    ? routedPortsOf(view, service, exposedPort)
-    : httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
-  const ports = [...(called.size > 0 || isSite ? called : publishedHttpPortsOf(service))].slice(0, portsMax);
+  const ports = webPortsOf(view, service, exposedPort);
   const running = [...view.tasksOfService(id).filter(runs), ...renamed];
   const sample = (isCurrent: boolean) =>
     running.filter((task) => (task.revisionId === revisionId) === isCurrent).slice(0, peersMax);
@@ -207,9 +200,32 @@ function checkOf(
     rolloutRules(service).failureAction !== 'continue' &&
     // The new version may need a migration that follows it.
     !deployment.steps.some((step) => step.isJob && step.action !== 'keep' && step.state !== 'done');
-  return ports.length === 0
-    ? undefined
-    : { ports, current, older, mayFail, hasAnswered: step.answeredBefore === true };
+  return ports.length === 0 ? undefined : { ports, current, older, mayFail };
+}
+
+/** The ports of a stack's service that speak HTTP, each with what to name in a greeting. */
+export function webPortsOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  exposedPort: number,
+): Check['ports'] {
+  if (isRouted(view, service)) return [...routedPortsOf(view, service, exposedPort)].slice(0, portsMax);
+  const deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1);
+  const { named = [], configured = [] } = deployment ? addressesIn(view, service, deployment) : {};
+  const called = httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
+  return [...(called.size > 0 ? called : publishedHttpPortsOf(service))].slice(0, portsMax);
+}
+
+export const rootWarning = 'GET / gets a 5xx status';
+
+/** True if the service has answered `GET /`, unless a release has succeeded with errors since. */
+export function hasAnswered(view: ClusterView, { spec }: Readonly<Service>): boolean {
+  for (const { state, steps } of historyOf(view, spec.Labels?.[stackLabel] ?? '').toReversed()) {
+    const step = steps.find(({ stage, name }) => stage === 'services' && name === spec.Name);
+    if (state === 'succeeded' && step?.warnings?.includes(rootWarning)) return false;
+    if (step?.answeredBefore || (state === 'succeeded' && step?.answersHttp)) return true;
+  }
+  return false;
 }
 
 /** The ports on which a back end's task will be called once its deployment has ended, or `anyPort` if only a config names it. Empty for any other task. */
@@ -277,7 +293,7 @@ export function routedPortsOf(
   );
 }
 
-export const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>
+const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>
   new Map(
     (spec.EndpointSpec?.Ports ?? [])
       .filter(({ Protocol = 'tcp', TargetPort = 0 }) => Protocol === 'tcp' && usualHttpPorts.has(TargetPort))

@@ -72,6 +72,18 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(latest().reason).to.include('GET / gets a 5xx status from service shop_web');
     });
 
+  it('waits for a back end that it has changed, if that has answered before', async () => {
+    const services = (tag: string): string => `deploy api:${tag} web:2,site,arg=http://api`;
+    expect(await stateAfter(15, services('500'))).to.equal('succeeded');
+    expect(stage.run('warnings')).to.not.include('GET /');
+    await stateAfter(15, services('1'));
+    expect(await stateAfter(90, services('500'))).to.equal('failed');
+    answers[1] = false;
+    expect(await stateAfter(30, 'undo')).to.equal('running');
+    answers[1] = true;
+    expect(await stateAfter(5)).to.equal('succeeded');
+  });
+
   it('is undone with --on-failure rollback', async () => {
     await stateAfter(15, deploy('1'));
     await stateAfter(100, deploy('500', ' on-failure=rollback'));

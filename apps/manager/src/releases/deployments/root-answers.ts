@@ -1,6 +1,6 @@
 /**
- * No gateway counts the requests to a published port, and a site may have no visitors. So a deployment asks each such web
- * server for `GET /` when it begins and before it ends, and fails if that has stopped working, or never works on a new site.
+ * No gateway counts the requests to a published port or a back end, and a site may have no visitors. So a deployment asks
+ * each such web server for `GET /` when it begins and before it ends, and fails if that has stopped working, or never works on a new site.
  */
 import { publishedPortsOf } from '#libs/compose/changes';
 import {
@@ -13,7 +13,15 @@ import {
   type Task,
 } from '#libs/model';
 import { rolloutRules } from '#libs/orchestrator';
-import { greetings, publishedHttpPortsOf, routedPortsOf, runs, type Ask } from './back-end-checks.js';
+import {
+  greetings,
+  hasAnswered,
+  rootWarning,
+  routedPortsOf,
+  runs,
+  webPortsOf,
+  type Ask,
+} from './back-end-checks.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { keepsData, type RequestInput } from './request-outcome.js';
 import { countMin, hasSuccess, total } from './request-shares.js';
@@ -26,7 +34,6 @@ const worstFirst: readonly Answer[] = ['error', 'silent', 'closed', 'works', 'un
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
-const warning = 'GET / gets a 5xx status';
 const silenceWarning = 'GET / gets no answer';
 
 interface Question {
@@ -56,9 +63,7 @@ export class RootAnswers {
       .filter((t) => runs(t) && t.revisionId === service.revisionId);
     if (revision === undefined || tasks.length === 0 || isJob(service.spec)) return 'unknown';
     const [exposedPort = 0, another] = tasks[0]!.status.container?.exposedPorts ?? [];
-    const ports = isRouted(view, service)
-      ? [...routedPortsOf(view, service, another === undefined ? exposedPort : 0)]
-      : [...publishedHttpPortsOf(service)];
+    const ports = webPortsOf(view, service, another === undefined ? exposedPort : 0);
     if (ports.length === 0) return 'unknown';
 
     const deployment = releasesOf(view, service).at(-1)?.number;
@@ -105,8 +110,12 @@ type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefine
 /** A site's visitors are better evidence, unless `GET /` fails: they may all be a monitor's health checks. */
 function finalAnswerOf(
   { view, nowMs, requests, answers }: AnswerInput,
+  step: Step,
   service: Readonly<Service>,
 ): Answer | 'visited' | undefined {
+  // A back end may never be asked for `/`, so only a change that breaks it counts.
+  const isBackEnd = !isRouted(view, service) && !service.spec.EndpointSpec?.Ports?.length;
+  if (isBackEnd && !(step.hasWritten && hasAnswered(view, service))) return 'unknown';
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
   const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
@@ -142,14 +151,14 @@ export function withEarlierAnswers(
 /** Records the answer for the next deployment. The warning tells the user at once why this one waits. */
 export function withAnswer(input: AnswerInput, step: Step): Step {
   const [service] = step.state === 'done' ? servicesOf(input.view, [step]) : [];
-  const answer = service && finalAnswerOf(input, service);
+  const answer = service && finalAnswerOf(input, step, service);
   if (answer !== 'works' && answer !== 'error' && answer !== 'silent' && answer !== 'visited') return step;
   const { answersHttp: _answersHttp, warnings = [], ...rest } = step;
   // Silence does not refute an error.
   const kept = warnings.filter(
-    (each) => each !== silenceWarning && (each !== warning || answer === 'silent'),
+    (each) => each !== silenceWarning && (each !== rootWarning || answer === 'silent'),
   );
-  if (answer === 'error') kept.push(warning);
+  if (answer === 'error') kept.push(rootWarning);
   if (answer === 'silent') kept.push(silenceWarning);
   return {
     ...rest,
@@ -166,16 +175,6 @@ export function answerFailure(input: AnswerInput, steps: readonly Step[]): Route
   return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
 }
 
-/** True unless a release has succeeded with errors since the service last answered. */
-function hasAnswered(view: ClusterView, service: Readonly<Service>): boolean {
-  for (const { state, steps } of releasesOf(view, service).toReversed()) {
-    const step = steps.find(({ stage, name }) => stage === 'services' && name === service.spec.Name);
-    if (state === 'succeeded' && step?.warnings?.includes(warning)) return false;
-    if (step?.answeredBefore || (state === 'succeeded' && step?.answersHttp)) return true;
-  }
-  return false;
-}
-
 const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
   releasesOf(view, service).some(
     ({ state, content }) =>
@@ -183,10 +182,10 @@ const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
   );
 
 function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
-  const found = finalAnswerOf(input, service);
+  const found = finalAnswerOf(input, step, service);
   if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
   // Falling asleep does not cure a version.
-  const answer = found === 'unknown' && step.warnings?.includes(warning) ? 'error' : found;
+  const answer = found === 'unknown' && step.warnings?.includes(rootWarning) ? 'error' : found;
   if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
   const { Name: name } = service.spec;
   const hasWorked = hasAnswered(input.view, service);
