@@ -182,6 +182,7 @@ describe('a greeting', () => {
   for (const [location, works, requests] of [
     ['/login?next=/', false, 2],
     ['https://a.test/login', false, 2],
+    ['https://www.a.test/login', false, 2],
     ['https://a.test/', true, 1],
     ['https://other.test/login', true, 1],
     ['//[', true, 1],

@@ -129,29 +129,35 @@ export async function speaks(protocol: Protocol, to: Address, site = 'localhost'
 
 /**
  * As at a gateway, anything but an HTTP answer counts as 502. A route's `site` has a path, and its clients name no port.
- * Redirects to other paths are followed, because many programs answer `/` with one before they do any work.
+ * Redirects are followed, because many programs answer `/` with one before they do any work.
  */
 async function rootStatus(to: Address, site: string): Promise<number | null | undefined> {
   const isRoute = site.includes('/');
-  const [host, first = '/'] = isRoute ? site.split(/(?=\/)(.*)/) : [`${site}:${to.port}`];
-  const headers = `Host: ${host}\r\nUser-Agent: enxame\r\n${isRoute ? 'X-Forwarded-Proto: https\r\n' : ''}Connection: close\r\n`;
-  const paths = new Set([first]);
+  const [firstHost = '', firstPath = '/'] = isRoute ? site.split(/(?=\/)(.*)/) : [`${site}:${to.port}`];
+  const headers = `User-Agent: enxame\r\n${isRoute ? 'X-Forwarded-Proto: https\r\n' : ''}Connection: close\r\n`;
+  const pages = new Map([[firstHost + firstPath, { host: firstHost, path: firstPath }]]);
   let status = 502;
-  for (const path of paths) {
+  for (const { host, path } of pages.values()) {
     const answer = await exchange(
       { ...to, waitMs: to.requestMs ?? to.waitMs },
-      `GET ${path} HTTP/1.1\r\n${headers}\r\n`,
+      `GET ${path} HTTP/1.1\r\nHost: ${host}\r\n${headers}\r\n`,
       (text) => text.includes('\r\n\r\n'),
     );
     if (typeof answer !== 'object') return answer && null;
     status = Number(/^HTTP\/1\.. (\d{3})/.exec(answer.text)?.[1] ?? 502);
-    const [, location] = /\r\nlocation: *(\S+)\r\n/i.exec(answer.text.split(/(?<=\r\n)\r\n/)[0]!) ?? [];
-    const base = URL.parse(`http://${host}${path}`);
-    const next = location && base && status >= 300 && status < 400 && URL.parse(location, base.href);
-    if (next && next.host === base.host && /^https?:$/.test(next.protocol) && paths.size <= redirectsMax)
-      paths.add(next.pathname + next.search);
+    const next = status >= 300 && status < 400 ? redirectIn(answer.text, `http://${host}${path}`) : undefined;
+    if (next && pages.size <= redirectsMax) pages.set(next.host + next.path, next);
   }
   return status;
+}
+
+/** Undefined unless it stays on the site, with or without `www`. Either way, only the same task is ever asked. */
+function redirectIn(response: string, from: string): Record<'host' | 'path', string> | undefined {
+  const [, location = ''] = /\r\nlocation: *(\S+)\r\n/i.exec(response.split(/(?<=\r\n)\r\n/)[0]!) ?? [];
+  const [base, next] = [URL.parse(from), URL.parse(location, from)];
+  if (!base || !next || !/^https?:$/.test(next.protocol)) return undefined;
+  const isSame = next.host.replace(/^www\./, '') === base.host.replace(/^www\./, '');
+  return isSame ? { host: next.host, path: next.pathname + next.search } : undefined;
 }
 
 /** False only if the port refuses plain HTTP and is seen to speak something else. */

@@ -76,10 +76,8 @@ export class BackEndChecks {
     );
     const served = ports.filter(([port]) => {
       const known = answers.map((each) => each?.[`${kind}:${port}`]).filter((each) => each !== undefined);
-      // The old tasks do not listen on a route's new port.
-      return known.length > 0
-        ? known.every(Boolean)
-        : isSite && older.length > 0 && hasAnswered(view, service);
+      // The old tasks do not listen on a port that is new.
+      return known.length > 0 ? known.every(Boolean) : older.length > 0 && hasAnswered(view, service);
     });
     return greetings(kind, served);
   }
