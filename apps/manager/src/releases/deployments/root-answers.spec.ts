@@ -75,7 +75,7 @@ describe('a deployment of a web server whose visitors are not counted', () => {
   it('waits for a back end that it has changed, if that has answered before', async () => {
     const services = (tag: string): string => `deploy api:${tag} web:2,site,arg=http://api`;
     expect(await stateAfter(15, services('500'))).to.equal('succeeded');
-    expect(stage.run('warnings')).to.not.include('GET /');
+    expect(stage.run('warnings')).to.include('GET / gets a 5xx status');
     await stateAfter(15, services('1'));
     expect(await stateAfter(90, services('500'))).to.equal('failed');
     answers[1] = false;

@@ -113,9 +113,9 @@ function finalAnswerOf(
   step: Step,
   service: Readonly<Service>,
 ): Answer | 'visited' | undefined {
-  // A back end may never be asked for `/`, so only a change that breaks it counts.
+  // No caller may ever ask a back end for `/`, so it is judged only when it changes.
   const isBackEnd = !isRouted(view, service) && !service.spec.EndpointSpec?.Ports?.length;
-  if (isBackEnd && !(step.hasWritten && hasAnswered(view, service))) return 'unknown';
+  if (isBackEnd && !step.hasWritten) return 'unknown';
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
   const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
