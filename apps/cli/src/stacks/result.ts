@@ -229,7 +229,8 @@ export function wayOutOfUndo(undo: Deployment, history: readonly Deployment[]): 
   const isSameVersion = originOf(served) === originOf(restores);
   if (isSameVersion && undo.notes.some((note) => note.includes('The data stays migrated')))
     return ['If this version does not fit the migrated data, deploy one that does.'];
-  return isSameVersion || earlier.some((each) => each.number === served && each.hasFailedLater)
+  const isWayBack = earlier.some((each) => each.number === restores && each.state !== 'succeeded');
+  return isSameVersion || isWayBack || earlier.some((each) => each.number === served && each.hasFailedLater)
     ? [anotherVersion(stack)]
     : [
         `To return the whole stack to the version from before the undo, run: enxame stack undo ${stack} --to ${served}`,

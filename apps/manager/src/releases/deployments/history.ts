@@ -188,8 +188,12 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
   const latest = history.at(-1);
   if (latest === undefined) throw noDeployment(stack);
   // If the stack has returned by itself from an undo that failed, the command tries that undo again.
+  // So it does if the return has failed too, and was to a deployment that no undo can name.
+  const isTarget = history.some((row) => row.number === latest.restores && row.state === 'succeeded');
   const failed =
-    latest.state === 'succeeded' ? history.find((row) => row.number === latest.causedBy) : undefined;
+    latest.state === 'succeeded' || !isTarget
+      ? history.find((row) => row.number === latest.causedBy)
+      : undefined;
   const number =
     to ??
     failed?.restores ??

@@ -9,7 +9,7 @@ import { withLateCompletions } from './one-off-services.js';
 import type { RequestInput } from './request-outcome.js';
 import { hasSuccess, shares, whyBroken, whyHanging } from './request-shares.js';
 import { isDataRestored } from './service-steps.js';
-import { contentOf, runsOnce, servicesOf } from './stack-content.js';
+import { contentOf, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
 import { originOf } from './undo-order.js';
 
 export function takesUndoBack(
@@ -44,6 +44,7 @@ export function takesUndoBack(
 export function servingContent(
   { view, nowMs, requests }: RequestInput,
   stack: string,
+  target: StackContent,
 ): StackContent | undefined {
   const latest = historyOf(view, stack).at(-1)!;
   if (requests === undefined || latest.kind !== 'deploy' || latest.state === 'succeeded') return undefined;
@@ -68,5 +69,11 @@ export function servingContent(
       ? { spec: stable.spec, after, auth: view.revisions.get(stable.revisionId)?.registryAuth }
       : { ...each, isUnproven: true as const };
   });
-  return withLateCompletions(view, { ...content, services });
+  // If only an unproven version has served, the way back would lead to the undo's own target.
+  const isTarget = services.every(
+    ({ spec }) =>
+      runsOnce(view, spec) ||
+      target.services.some((each) => each.spec.Name === spec.Name && isSameSpec(view, spec, each.spec)),
+  );
+  return isTarget ? undefined : withLateCompletions(view, { ...content, services });
 }

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { historyOf } from './deployment-table.js';
 import { stateIdOf } from './stack-content.js';
+import { undoTarget } from './history.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 
@@ -177,6 +178,15 @@ describe('a release whose back end goes live before its site', () => {
       expect(play(deploy('crash'), 'run 90', 'show'))
         .to.contain('Nothing was undone')
         .and.contain('api: demo:3 running');
+    });
+
+    it('lets the undo be tried again if the return to it fails too', () => {
+      play('undo');
+      stage.visitors = new Visitors(4, () => 'error');
+      play('run 300');
+      const { view } = stage.world;
+      expect(historyOf(view, 'shop').at(-1)).to.include({ state: 'failed', restores: 2 });
+      expect(undoTarget(view, 'shop').number).to.equal(1);
     });
 
     for (const lines of [['undo'], ['rollback web', 'run 30', 'undo']])

@@ -243,7 +243,7 @@ export function planUndo(
       state: 'running',
       restores: target.number,
       ...(request.cause && { causedBy: request.cause.number, author: request.cause.author }),
-      ...(hasMigrated && { wayBack: servingContent(context, stack) }),
+      ...(hasMigrated && { wayBack: servingContent(context, stack, target.content) }),
       message: request.message,
       commit: target.commit,
       onFailure: 'stop',
