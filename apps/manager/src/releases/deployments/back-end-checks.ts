@@ -59,14 +59,11 @@ export class BackEndChecks {
   async greetingsFor(view: ClusterView, task: Readonly<Task>, exposedPort = 0): Promise<string[]> {
     const service = view.services.get(task.serviceId);
     if (service === undefined) return [];
-    const renamed = renamedTasksOf(view, service);
-    const check = checkOf(view, service, { renamed, exposedPort });
+    const check = checkOf(view, service, { renamed: renamedTasksOf(view, service), exposedPort });
     if (check === undefined) return [];
     const { ports, current, older } = check;
     if (task.cause === 'create' && older.length === 0) return [];
     const mayFail = check.mayFail && task.revisionId === service.revisionId;
-    const isSite = isRouted(view, service);
-    if (isSite && renamed.length === 0 && rolloutRules(service).failureAction === 'continue') return [];
     // A health check may pass while every page fails, so it spares neither kind.
     const kind = mayFail ? 'root' : 'ready';
     // The version that a rollback leaves is no standard.
@@ -77,7 +74,7 @@ export class BackEndChecks {
     const served = ports.filter(([port]) => {
       const known = answers.map((each) => each?.[`${kind}:${port}`]).filter((each) => each !== undefined);
       // The old tasks do not listen on a port that is new.
-      return known.length > 0 ? known.every(Boolean) : older.length > 0 && hasAnswered(view, service);
+      return known.length > 0 ? known.some(Boolean) : older.length > 0 && hasAnswered(view, service);
     });
     return greetings(kind, served);
   }
