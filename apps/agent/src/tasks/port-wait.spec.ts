@@ -196,6 +196,26 @@ describe("the wait for a new task's ports", () => {
       expect([second, await at(second)]).to.deep.equal(end);
     });
 
+  for (const [kind, end] of [
+    ['root', 'failed'],
+    ['ready', 'ready'],
+  ] as const)
+    it(`waits for ${kind} as long as the start period of a health check that passes`, async () => {
+      const ports = {
+        entryPorts: [80],
+        otherPorts: [],
+        requiredPorts: [],
+        greetings: [`${kind}:80:api`],
+        failsAfterMs: 0,
+      };
+      const wait = new PortWait(ports, 200_000);
+      const greet = async () => ({ [`${kind}:80`]: false });
+      const seen = [];
+      for (const second of [0, 199, 200])
+        seen.push((await wait.look([{ port: 80, isLoopback: false }], true, second * 1000, greet)).is);
+      expect(seen).to.deep.equal(['waiting', 'waiting', end]);
+    });
+
   for (const [what, answers, seconds, verdict] of checks)
     it(`ends as ${verdict} after ${seconds} s for a back end that ${what}`, async () => {
       const wait = new PortWait({

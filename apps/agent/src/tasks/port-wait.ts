@@ -41,8 +41,12 @@ export class PortWait {
   /** A program that is slow to start may answer with errors for a moment, so these are timed apart from its silence. */
   readonly #failsCheckSinceMs: { silent?: number; works?: number } = {};
 
-  constructor(ports: AwaitedPorts) {
+  readonly #startPeriodMs: number;
+
+  /** A program may fail `GET /` for as long as the start period of its health check, even if it passes that. */
+  constructor(ports: AwaitedPorts, startPeriodMs = 0) {
     this.#ports = ports;
+    this.#startPeriodMs = startPeriodMs;
   }
 
   get isEmpty(): boolean {
@@ -102,7 +106,7 @@ export class PortWait {
     const path =
       /\/.*/.exec(this.#ports.greetings.find((each) => each.startsWith(`${key}:`)) ?? '')?.[0] ?? '/';
     const fault = answer === null ? 'silent' : 'works';
-    const limitMs = checkMsMax[kind === 'ready' ? kind : fault];
+    const limitMs = Math.max(checkMsMax[kind === 'ready' ? kind : fault], this.#startPeriodMs);
     const sinceMs = (this.#failsCheckSinceMs[fault] ??= waitedMs);
     if (waitedMs - sinceMs < limitMs)
       return {
@@ -111,10 +115,9 @@ export class PortWait {
         pauseMs: greetingPauseMs,
       };
     if (kind === 'ready') return { is: 'ready' };
-    const advice = kind === 'root' ? 'set update_config.failure_action: continue' : 'give it a health check';
     return {
       is: 'failed',
-      error: `GET ${path} on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp} or does that on purpose, ${advice}`,
+      error: `GET ${path} on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp}, give it a health check with a start_period. If it does that on purpose, set update_config.failure_action: continue`,
     };
   }
 

@@ -362,7 +362,7 @@ export class TaskController {
       const ports = await ask();
       // Without a leader, nobody would hear that the task runs, so asking again delays nothing.
       if (ports === undefined) return sleep(portsPollMsMax, 'again');
-      this.#portWait = new PortWait(ports);
+      this.#portWait = new PortWait(ports, container.config.health?.startPeriodMs);
       return 'again';
     }
     await this.#portWait.refresh(waitedMs, ask);

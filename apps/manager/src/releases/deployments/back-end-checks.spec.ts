@@ -60,7 +60,7 @@ describe("the check of a deployment's back end", () => {
     [`${api},site,checked web:0`, ['root:80:shop.example.com/']],
     [`${api},site web:0 migrate:doneV,job,after=api`, ['ready:80:shop.example.com/']],
     [`${api},site,canary web:0`, ['root:80:shop.example.com/']],
-    ['api:V,replicas=2,site,continue web:0', ['ready:80:shop.example.com/']],
+    ['api:V,replicas=2,site,in-turn,continue web:0', ['ready:80:shop.example.com/']],
     [`${usual} migrate:doneV,job,after=api`, ['ready:8080:api']],
   ] as const)
     it(`asks a new task for ${expected.join(' and ') || 'nothing'} in ${services}`, async () => {

@@ -67,7 +67,9 @@ export function serviceOf(text: string): ServiceRequestDto {
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
     ...(has('in-turn') && { UpdateConfig: { Order: 'stop-first', Parallelism: 1 } }),
     ...(has('one-by-one') && { UpdateConfig: { Order: 'start-first', Parallelism: 1 } }),
-    ...(has('continue') && { UpdateConfig: { FailureAction: 'continue' } }),
+    ...(has('continue') && {
+      UpdateConfig: { FailureAction: 'continue', ...(has('in-turn') && { Parallelism: 1 }) },
+    }),
     ...(has('rollback') && {
       UpdateConfig: {
         FailureAction: 'rollback',
