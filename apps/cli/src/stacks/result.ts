@@ -148,7 +148,9 @@ export async function printFailure(
     deployment.state !== 'running' &&
     deployment.undoneBy === undefined &&
     failedData === undefined &&
-    !(deployment.reason?.includes('Nothing was changed') && items.at(-2)?.state === 'succeeded') &&
+    !(
+      deployment.reason?.includes('No service was changed, because') && items.at(-2)?.state === 'succeeded'
+    ) &&
     items.some(({ state }) => state === 'succeeded');
   terminal.print(
     '',

@@ -3,13 +3,13 @@
  * and *busy* from the moment its new task is created until the delay has passed. Source: SwarmKit
  * `orchestrator/update/updater.go`.
  */
-import { isWanted, settingsOf, wantedReplicas, type Task } from '#libs/model';
+import { isWanted, wantedReplicas, type Task } from '#libs/model';
 import type { RolloutHold } from '../planning.js';
 import type { UpdateRules } from '../policy.js';
 import { taskInReserve } from '../replicated.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
-import { holdsExclusiveVolumes } from '../volumes/pins.js';
+import { allowsOverlap, holdsExclusiveVolumes } from '../volumes/pins.js';
 import { isStartingReplica, roomAmongServing } from './first-tasks.js';
 import { isOfRollout } from './proof.js';
 import { latestOf } from './record.js';
@@ -126,7 +126,7 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
   const serving = outgoing.findLast((task) => board.isRunning(task));
   // Even an old task that is not running must have exited before its successor starts, unless the two may overlap.
   const stopping =
-    order === 'start-first' && !settingsOf(board.service.spec).volumes.isExclusive
+    order === 'start-first' && allowsOverlap(board.service.spec)
       ? undefined
       : slot.tasks.findLast((task) => isAssigned(task) && !hasEnded(task) && !isLost(view, task));
   const stopsFirst =

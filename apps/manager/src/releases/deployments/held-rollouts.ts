@@ -169,7 +169,8 @@ export function holdOf(
     sinceMs,
     verdict: {
       state: 'running',
-      text: fault === 'hangs' ? errorsText.replace('fail', 'hang') : errorsText,
+      text:
+        fault === 'hangs' ? 'requests to its new tasks hang, and those to the old ones do not' : errorsText,
       isBlocked: true,
       blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },

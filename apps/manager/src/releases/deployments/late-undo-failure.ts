@@ -69,7 +69,7 @@ export function servingContent(
       ? { spec: stable.spec, after, auth: view.revisions.get(stable.revisionId)?.registryAuth }
       : { ...each, isUnproven: true as const };
   });
-  // If only an unproven version has served, the way back would lead to the undo's own target.
+  // If the proven versions are the ones that the undo restores, returning to them would only repeat the undo.
   const isTarget = services.every(
     ({ spec }) =>
       runsOnce(view, spec) ||

@@ -148,6 +148,11 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(await stateAfter(90, 'deploy web:500,site')).to.equal('failed');
   });
 
+  it('fails a first release that hangs beside good visits', async () => {
+    stage.visitors = new Visitors(2, () => 'ok');
+    expect(await stateAfter(90, 'deploy web:hung,site')).to.equal('failed');
+  });
+
   it('only warns with the failure action continue', async () => {
     await stateAfter(15, deploy('1'));
     expect(await stateAfter(15, deploy('500', ',continue'))).to.equal('succeeded');

@@ -119,7 +119,9 @@ function finalAnswerOf(
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
   const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
-  const isBad = answer === 'error' || (answer === 'silent' && hasAnswered(view, service));
+  const isBad =
+    answer === 'error' ||
+    (answer === 'silent' && (hasAnswered(view, service) || !wasReleased(view, service)));
   return isVisited && answer !== undefined && !isBad ? 'visited' : answer;
 }
 

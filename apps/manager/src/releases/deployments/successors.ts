@@ -1,6 +1,6 @@
 /**
  * An ordinary update keeps an old task until the new one has a node and an image. A handover, a change of mode and a job on
- * an exclusive volume stop a service first, so a deployment makes sure of both before it changes anything.
+ * an exclusive volume stop a service first, so a deployment makes sure of both before it changes any service.
  */
 import { publishedPortsOf, takesOver } from '#libs/compose/changes';
 import { describeError, EnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
@@ -83,7 +83,7 @@ export function obstacleOf(
   const obstacles = fitsOf(input, deployment).flatMap(({ service, stopped, fit }): Obstacle | [] => {
     const { Name: name, TaskTemplate } = service.spec;
     const refusal = (cause: string): string =>
-      `${name}: ${cause}. Nothing was changed, because ${stopped} would stop for it`;
+      `${name}: ${cause}. No service was changed, because ${stopped} would stop for it`;
     const node = [...input.view.nodes.all()].find((each) => each.description.hostname === fit.nodes[0]?.node);
     if (node === undefined)
       return {
@@ -119,9 +119,7 @@ export function requireRoom(input: FitInput, undo: Plan): void {
 
 /** For the same plan. The old tasks of these services stay. */
 export function misfitNotes(input: FitInput, { steps, content }: Plan): string[] {
-  const changed = steps.flatMap(({ kind, action, name }) =>
-    kind === 'service' && action !== 'keep' ? name : [],
-  );
+  const changed = changedServices(steps);
   const specs = content.services.flatMap(({ spec }) =>
     changed.includes(spec.Name) && !isScheduled(input.view, { spec }) ? spec : [],
   );
@@ -133,12 +131,13 @@ export function misfitNotes(input: FitInput, { steps, content }: Plan): string[]
   );
 }
 
+const changedServices = (steps: Plan['steps']): string[] =>
+  steps.flatMap(({ kind, action, name }) => (kind === 'service' && action !== 'keep' ? name : []));
+
 /** Where the services would run for which another is `stopped`. */
 function fitsOf(input: FitInput, plan: Plan) {
   // The room of every service that changes counts as free, so that only a hopeless case is refused.
-  const changed = plan.steps.flatMap(({ kind, action, name }) =>
-    kind === 'service' && action !== 'keep' ? name : [],
-  );
+  const changed = changedServices(plan.steps);
   return plan.content.services.flatMap((service) => {
     const stopped = stoppedFor(input.view, plan, service.spec);
     const [fit] =
