@@ -182,8 +182,8 @@ describe('docker run on overlay networks', function () {
   });
 
   it('assigns addresses from several subnets, within their ranges', async () => {
-    // The CLI sends them in any order.
-    const ranges = ['10.91.0', '10.92.0'].flatMap((subnet) => [
+    // The CLI sends them in any order. They lie outside 10.0.0.0/8, from which the other networks get theirs.
+    const ranges = ['198.18.0', '198.19.0'].flatMap((subnet) => [
       '--subnet',
       `${subnet}.0/24`,
       '--ip-range',
@@ -194,7 +194,7 @@ describe('docker run on overlay networks', function () {
     await on(1, 'network', 'create', '-d', 'overlay', '--attachable', '--ipv6', ...ranges, 'wide');
     const config = '{{range .IPAM.Config}}{{.Subnet}} {{.IPRange}} {{.Gateway}}\n{{end}}';
     expect((await on(1, 'network', 'inspect', 'wide', '--format', config)).split('\n').sort()[0]).to.equal(
-      '10.91.0.0/24 10.91.0.32/31 10.91.0.254',
+      '198.18.0.0/24 198.18.0.32/31 198.18.0.254',
     );
     const places = [1, 2, 2] as const;
     const own = '{{.NetworkSettings.Networks.wide.IPAddress}}';
@@ -204,8 +204,8 @@ describe('docker run on overlay networks', function () {
       const networks = ['--network', 'shared', '--network', 'wide'];
       await on(node, 'run', '-d', '--name', `wide-${index}`, ...networks, ...sleeper);
       const address = await on(node, 'inspect', `wide-${index}`, '--format', own);
-      expect(address).to.match(/^10\.9[12]\.0\.3[23]$/);
-      subnets.add(address.slice(0, '10.91'.length));
+      expect(address).to.match(/^198\.1[89]\.0\.3[23]$/);
+      subnets.add(address.slice(0, '198.18'.length));
     }
     expect(subnets.size).to.equal(2);
     const format =
