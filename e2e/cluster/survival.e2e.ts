@@ -71,8 +71,7 @@ describe('survival of kill -9', function () {
     await cluster.scale('web', 6);
     const result = await load.stop();
     console.log(`      ${what}: ${result.sent} requests, ${result.failed} failed`);
-    for (const line of result.failures) console.log(`        ${line}`);
-    expect(result.failed).to.equal(0);
+    expect(result.failures).to.deep.equal([]);
     const after = await containerIds();
     const kept = before.filter((id) => after.includes(id));
     // Scaling down may have chosen an old task instead of the new one; nothing else may have changed.

@@ -3,7 +3,14 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buildIpv6Ruleset, diffPrograms, diffRulesets, readGeneration, removalScript } from './index.js';
+import {
+  buildIpv6Ruleset,
+  buildRuleset,
+  diffPrograms,
+  diffRulesets,
+  readGeneration,
+  removalScript,
+} from './index.js';
 import type { BalancerProgram } from './index.js';
 
 const base: BalancerProgram = {
@@ -177,14 +184,31 @@ describe('the kernel accepts every script', function () {
     };
   }
 
-  it('incremental scripts produce the same rules as rebuilding the table', () => {
+  const chains = (): string[] => [...nft('list', 'chains').matchAll(/chain (\S+)/g)].map(([, name]) => name!);
+  /** The script of an agent that has just started. */
+  const rewrite = (program: BalancerProgram): string =>
+    diffRulesets(undefined, buildRuleset(program), chains());
+
+  it('keeps the table and its hooks, unless they differ', () => {
+    const tableHandle = (): string | undefined => /handle (\d+)/.exec(nft('-a', 'list', 'ruleset'))?.[1];
+    run(rewrite(base));
+    const first = tableHandle();
+    run(rewrite({ ...base, address: '192.0.2.3', publishedPorts: [] }));
+    expect(tableHandle()).to.equal(first);
+    expect(chains()).not.to.include('port_tcp_8080');
+    run(rewrite({ ...base, isStandalone: true }));
+    expect(tableHandle()).not.to.equal(first);
+    expect(chains()).not.to.include('overlay_guard');
+  });
+
+  it('incremental scripts and rewrites produce the same rules as rebuilding the table', () => {
     const seed = 20_261_123;
     const random = walk(seed);
     let current = randomProgram(random, 1);
     run(diffPrograms(undefined, current));
     for (let step = 2; step < 25; step++) {
       const next = randomProgram(random, step * 2 ** 30);
-      run(diffPrograms(current, next));
+      run(step % 3 === 2 ? rewrite(next) : diffPrograms(current, next));
       current = next;
     }
     // `nft list` shows chains and elements in the order of their creation, which has no meaning.
@@ -216,6 +240,7 @@ describe('the kernel accepts every script', function () {
       publishedPort: 20_000 + index,
     }));
     run(diffPrograms(undefined, { ...base, publishedPorts }));
+    run(rewrite({ ...base, publishedPorts }));
     expect(nft('list', 'chain', 'ip', 'enxame_spec', 'port_tcp_29999')).to.include('dnat to 10.0.2.5:80');
     run(removalScript('spec'));
   });

@@ -1,6 +1,7 @@
 /**
  * Generates nft scripts. Each script is one kernel transaction, so a reader sees either the old rules or the new ones.
  */
+import { createHash } from 'node:crypto';
 import type { BalancerProgram } from './program.js';
 import { buildRuleset, tableName } from './ruleset.js';
 import type { ElementSet } from './element-set.js';
@@ -26,10 +27,30 @@ function declareSet(name: string, set: ElementSet): string {
   return `  ${set.kind} ${name} {\n    ${set.type}\n${set.interval ? '    flags interval\n' : ''}  }\n`;
 }
 
-/** Returns a script that replaces the whole table. */
-function wholeScript(next: Ruleset): string {
+/** The lines of `Ruleset.fixed` that are neither rules nor comments. */
+const declaration = /^(?: {2}\w| {4}(?:type|hook) ).*$/gm;
+
+/** The name of an empty chain that identifies the table's sets and hooks, which the kernel cannot change in place. */
+function shapeChain({ sets, fixed }: Ruleset): string {
+  const shape = [[...sets].map(([name, set]) => declareSet(name, set)), fixed.match(declaration)];
+  return `shape_${createHash('sha256').update(JSON.stringify(shape)).digest('hex').slice(0, 12)}`;
+}
+
+/**
+ * Returns a script that replaces all rules and elements. It keeps a table of the same shape, because a packet that
+ * passes while hooks are replaced can miss both the old and the new rules, and its connection is then refused.
+ */
+function wholeScript(next: Ruleset, chainsInKernel: readonly string[]): string {
   const { table } = next;
-  const lines = [`add table ${table}`, `delete table ${table}`, `table ${table} {`];
+  const shape = shapeChain(next);
+  const isKept = chainsInKernel.includes(shape);
+  const lines = isKept
+    ? [`flush table ${table}`, ...[...next.sets].map(([name, { kind }]) => `flush ${kind} ${table} ${name}`)]
+    : [`add table ${table}`, `delete table ${table}`];
+  for (const name of isKept ? chainsInKernel : [])
+    if (name !== shape && !next.chains.has(name) && !next.fixed.includes(`chain ${name} {`))
+      lines.push(`delete chain ${table} ${name}`);
+  lines.push(`table ${table} {`, `  chain ${shape} {`, '  }');
   for (const [name, set] of next.sets) lines.push(declareSet(name, set));
   for (const [name, rules] of next.chains)
     lines.push(`  chain ${name} {`, ...rules.map((rule) => `    ${rule}`), '  }');
@@ -99,18 +120,28 @@ function deltaScript(previous: Ruleset, next: Ruleset): string {
 
 /**
  * Returns the `nft -f FILE` script that changes the rules from one program to the next. It is empty if only the
- * generation differs. Without a previous program, or if the base chains differ, it replaces the whole table. That is
+ * generation differs. Without a previous program, or if the base chains differ, it replaces all rules. That is
  * still one transaction, and conntrack keeps open connections translated.
  */
 export function diffPrograms(previous: BalancerProgram | undefined, next: BalancerProgram): string {
   return diffRulesets(previous && buildRuleset(previous), buildRuleset(next));
 }
 
-/** Like `diffPrograms`, for a caller that keeps the previous ruleset. */
-export function diffRulesets(previous: Ruleset | undefined, next: Ruleset): string {
-  return previous?.table === next.table && previous.fixed === next.fixed
-    ? deltaScript(previous, next)
-    : wholeScript(next);
+/** Whether a script needs only the differences between the two rulesets. */
+export function isDelta(previous: Ruleset | undefined, next: Ruleset): previous is Ruleset {
+  return previous?.table === next.table && previous.fixed === next.fixed;
+}
+
+/**
+ * Like `diffPrograms`, for a caller that keeps the previous ruleset. `chainsInKernel` names the chains that the table has
+ * now, and matters only if the script is no delta.
+ */
+export function diffRulesets(
+  previous: Ruleset | undefined,
+  next: Ruleset,
+  chainsInKernel: readonly string[] = [],
+): string {
+  return isDelta(previous, next) ? deltaScript(previous, next) : wholeScript(next, chainsInKernel);
 }
 
 /** Removes the table of this tag; does nothing when there is none. */

@@ -122,8 +122,8 @@ export class FlowTable {
   }
 
   /**
-   * Call once the balancer's table reflects the result of `use`. `isNew` means that the table was recreated, and has no
-   * devices.
+   * Call once the balancer's table reflects the result of `use`. `isNew` means that the table may have been recreated,
+   * without devices.
    */
   async follow(isNew: boolean): Promise<void> {
     if (this.#use === undefined) return;

@@ -2,7 +2,7 @@
  * The nftables table and sysctls for IPv6 networks. They are separate, so that a node without such networks needs no
  * IPv6 support.
  */
-import { buildIpv6Ruleset, diffRulesets, tableName, type Ipv6Program, type Ruleset } from '#libs/balancer';
+import { buildIpv6Ruleset, tableName, type Ipv6Program, type Ruleset } from '#libs/balancer';
 import { runCommand } from './command.js';
 import type { NftScripts } from './nft-scripts.js';
 import type { RoutingGuard } from './routing-guard.js';
@@ -36,7 +36,7 @@ export class Ipv6Table {
       await this.#routing.prepare('ipv6');
       await applyIpv6Sysctls(this.#options.stateDir);
     }
-    const script = diffRulesets(before, ruleset);
+    const script = await this.#nft.between(before, ruleset);
     if (script !== '') await this.#nft.run(script);
     this.#ruleset = ruleset;
   }

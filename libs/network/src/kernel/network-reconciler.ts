@@ -1,6 +1,6 @@
 /** Makes the kernel match the node's desired network, and repairs changes that others make to it. */
 import { setImmediate as othersHaveTheirTurn } from 'node:timers/promises';
-import { buildRuleset, diffRulesets, readGeneration, removalScript, tableName } from '#libs/balancer';
+import { buildRuleset, readGeneration, removalScript, tableName } from '#libs/balancer';
 import type { BalancerProgram, Ruleset } from '#libs/balancer';
 import { containerTable, describeError, EnxameError, type NetworkItem } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
@@ -393,7 +393,7 @@ export class NetworkReconciler {
     await othersHaveTheirTurn();
     const ruleset = buildRuleset(balancer);
     await othersHaveTheirTurn();
-    const script = diffRulesets(this.#balancer?.ruleset, ruleset);
+    const script = await this.#nft.between(this.#balancer?.ruleset, ruleset);
     await this.#relayGuard.applyWith(script, relayed, fresh);
     await this.#flows.follow(this.#balancer?.ruleset.fixed !== ruleset.fixed);
     await this.#underlayGuard.reconcile(program, balancer, { address, linked, fresh });

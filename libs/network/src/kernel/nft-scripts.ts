@@ -1,17 +1,41 @@
 /** Runs nft scripts, each as one kernel transaction. */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { diffRulesets, isDelta, type Ruleset } from '#libs/balancer';
 import { mustRun } from './command.js';
 import { NftShell } from './nft-shell.js';
+
+async function chainsOf(table: string): Promise<string[]> {
+  const listing = await mustRun('nft', ['-j', '-t', 'list', 'chains']);
+  const { nftables } = JSON.parse(listing) as {
+    nftables: { chain?: { family: string; table: string; name: string } }[];
+  };
+  return nftables.flatMap(({ chain }) =>
+    chain && `${chain.family} ${chain.table}` === table ? chain.name : [],
+  );
+}
 
 export class NftScripts {
   readonly #shell = new NftShell();
   readonly #stateDir: string;
   readonly #file: string;
+  #hasFailed = false;
 
   constructor(stateDir: string) {
     this.#stateDir = stateDir;
     this.#file = join(stateDir, 'balancer.nft');
+  }
+
+  /** Returns the script from one ruleset to the next. After a failure it recreates the table, which may be damaged. */
+  async between(before: Ruleset | undefined, next: Ruleset): Promise<string> {
+    const chains = isDelta(before, next) || this.#hasFailed ? [] : await chainsOf(next.table).catch(() => []);
+    return diffRulesets(before, next, chains);
+  }
+
+  async run(script: string): Promise<void> {
+    this.#hasFailed = true;
+    await this.#load(script);
+    this.#hasFailed = false;
   }
 
   /**
@@ -19,7 +43,7 @@ export class NftScripts {
    * endpoints in the balancer. `cat` supplies the pipe, because nft cannot open the socket pair that Node gives a child
    * as stdin.
    */
-  async run(script: string): Promise<void> {
+  async #load(script: string): Promise<void> {
     try {
       await mkdir(this.#stateDir, { recursive: true });
       await writeFile(this.#file, script);

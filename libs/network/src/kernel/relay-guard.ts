@@ -1,5 +1,5 @@
 /** Maintains the table that filters IPv6 clients of private ports. It exists only while there are such ports. */
-import { buildRelayRuleset, diffRulesets, relayTable, type Ruleset } from '#libs/balancer';
+import { buildRelayRuleset, relayTable, type Ruleset } from '#libs/balancer';
 import type { ServicePort } from '../contract.js';
 import { runCommand } from './command.js';
 import { isRelayed } from './ipv6-ports.js';
@@ -24,7 +24,7 @@ export class RelayGuard {
     const limits = ports.filter((port) => (port.allowedClients ?? port.addresses) && isRelayed(port));
     const before = fresh ? undefined : this.#ruleset;
     const ruleset = limits.length === 0 ? undefined : buildRelayRuleset(this.#tag, limits);
-    const script = balancerScript + (ruleset === undefined ? '' : diffRulesets(before, ruleset));
+    const script = balancerScript + (ruleset === undefined ? '' : await this.#nft.between(before, ruleset));
     if (script !== '') await this.#nft.run(script);
     if (ruleset === undefined && (fresh || before !== undefined)) await this.remove();
     this.#ruleset = ruleset;

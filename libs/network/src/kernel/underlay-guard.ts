@@ -2,13 +2,7 @@
  * Blocks overlay packets from non-members when nodes reach each other over IPv6. With IPv4, the balancer's table does
  * this.
  */
-import {
-  buildUnderlayRuleset,
-  diffRulesets,
-  underlayTable,
-  type BalancerProgram,
-  type Ruleset,
-} from '#libs/balancer';
+import { buildUnderlayRuleset, underlayTable, type BalancerProgram, type Ruleset } from '#libs/balancer';
 import type { NetworkProgram } from '../contract.js';
 import { isIpv6 } from '../ipv6.js';
 import { runCommand } from './command.js';
@@ -46,7 +40,7 @@ export class UnderlayGuard {
       ...(encrypted === undefined ? {} : { encrypted }),
       peers: others.map(({ id, address }) => ({ address, isLinked: state.linked.has(id) })),
     });
-    const script = diffRulesets(before, ruleset);
+    const script = await this.#nft.between(before, ruleset);
     if (script !== '') await this.#nft.run(script);
     this.#ruleset = ruleset;
   }
