@@ -205,6 +205,28 @@ describe('a greeting', () => {
       expect([answer, count]).to.deep.equal([works, requests]);
     });
 
+  for (const [what, rest, works] of [
+    ['hangs after its headers', '\r\n', null],
+    ['hangs in its body', 'Content-Length: 9\r\n\r\nhalf', null],
+    ['hangs between chunks', 'Transfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n', null],
+    ['has sent its length', 'Content-Length: 5\r\n\r\nwhole', true],
+    ['has sent its last chunk', 'Transfer-Encoding: chunked\r\n\r\n5\r\nwhole\r\n0\r\n\r\n', true],
+    ['is long', `\r\n${'x'.repeat(3_000)}`, true],
+    ['streams events', 'Content-Type: text/event-stream\r\n\r\n', true],
+  ] as const)
+    it(`answers ${works} for a page that ${what}`, async () => {
+      const server = httpServer(({ socket }) => socket.write(`HTTP/1.1 200 OK\r\n${rest}`));
+      const [port, waitMs] = [await listening(server), works ? 5_000 : 200];
+      const answer = await speaks('root', {
+        host: '127.0.0.1',
+        port,
+        waitMs,
+        signal: AbortSignal.timeout(20_000),
+      });
+      server.close();
+      expect(answer).to.equal(works);
+    });
+
   it('asks a site as its visitors do, and a back end as its callers do', async () => {
     const seen: string[] = [];
     const server = httpServer(({ headers, url }, response) =>

@@ -141,7 +141,7 @@ async function rootStatus(to: Address, site: string): Promise<number | null | un
     const answer = await exchange(
       { ...to, waitMs: to.requestMs ?? to.waitMs },
       `GET ${path} HTTP/1.1\r\nHost: ${host}\r\n${headers}\r\n`,
-      (text) => text.includes('\r\n\r\n'),
+      isSettled,
     );
     if (typeof answer !== 'object') return answer && null;
     status = Number(/^HTTP\/1\.. (\d{3})/.exec(answer.text)?.[1] ?? 502);
@@ -149,6 +149,16 @@ async function rootStatus(to: Address, site: string): Promise<number | null | un
     if (next && pages.size <= redirectsMax) pages.set(next.host + next.path, next);
   }
   return status;
+}
+
+/** A page may send its headers and then hang, so a success counts once it has ended. An event stream never does. */
+function isSettled(response: string): boolean {
+  const [head = '', body] = response.split(/(?<=\r\n)\r\n(.*)/s);
+  if (body === undefined) return false;
+  if (!head.startsWith(' 200', 'HTTP/1.1'.length) || /\ncontent-type: *text\/event-stream/i.test(head))
+    return true;
+  const [, length] = /\ncontent-length: *(\d+)/i.exec(head) ?? [];
+  return length === undefined ? /(^|\r\n)0\r\n\r\n$/.test(body) : body.length >= Number(length);
 }
 
 /** Undefined unless it stays on the site, with or without `www`. Either way, only the same task is ever asked. */

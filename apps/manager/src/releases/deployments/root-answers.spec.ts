@@ -112,6 +112,12 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(await stateAfter(15, 'deploy web:1,site')).to.equal('succeeded');
     });
 
+  it('waits for the node of a new site, and fails if that never answers', async () => {
+    expect(await stateAfter(30, 'deploy web:away,site')).to.equal('running');
+    expect(await stateAfter(50)).to.equal('failed');
+    expect(latest().reason).to.include('no node of service shop_web says whether it answers');
+  });
+
   it('only warns of a first release on a published port', async () => {
     expect(await stateAfter(15, deploy('500'))).to.equal('succeeded');
     expect(stage.run('warnings')).to.include('GET / gets a 5xx status');

@@ -193,7 +193,7 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
   const hasWorked = hasAnswered(input.view, service);
   // Nothing declares a published port's protocol or host, and a proxy rightly answers an unknown host with 503.
   const isNewSite = isRouted(input.view, service) && !wasReleased(input.view, service);
-  const isFault = hasWorked || (isNewSite && (answer === 'error' || answer === 'silent'));
+  const isFault = hasWorked || (isNewSite && answer !== 'closed');
   if (rolloutRules(service).failureAction === 'continue' || !isFault) return undefined;
   // A new leader cannot ask until the nodes have connected to it.
   if (answer === 'unasked')
