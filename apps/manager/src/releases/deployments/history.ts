@@ -198,7 +198,8 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
     to ??
     failed?.restores ??
     latest.restores ??
-    (isBrokenSince(view, latest) ? latest : lastOtherSuccess(view, history, latest))?.number;
+    (isBrokenSince(view, latest) ? latest : lastOtherSuccess(view, history, latest))?.number ??
+    (isChangedSince(view, latest) ? latest.number : undefined);
   const target = history.find((row) => row.number === number);
   if (target?.state === 'succeeded') return target;
   const hint = `See "enxame stack history ${stack}"`;
@@ -224,6 +225,14 @@ function isBrokenSince(view: ClusterView, { state, content }: Readonly<Deploymen
     })
   );
 }
+
+/** True if the deployment succeeded, and one of its services has since been changed or removed by other means. */
+const isChangedSince = (view: ClusterView, { state, content }: Readonly<Deployment>): boolean =>
+  state === 'succeeded' &&
+  content.services.some(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    return !runsOnce(view, spec) && (live === undefined || !isSameSpec(view, live.spec, spec));
+  });
 
 export function noDeployment(stack: string): EnxameError {
   return new EnxameError(
