@@ -232,3 +232,16 @@ describe('status findings for services', () => {
     it(`gives the findings for ${what}`, () => expect(shown(service, health)).to.deep.equal(lines));
   }
 });
+
+describe('the advice for a job that has failed', () => {
+  for (const [name, command] of [
+    ['shop_migrate', 'docker service update --force shop_migrate'],
+    ['shop_web-pre-start', 'enxame deploy -p shop'],
+  ] as const)
+    it(`is "${command}" for ${name}`, () => {
+      const health = { name, completed: 0, abandoned: 1, isCrashLooping: false, tasks: [task({})] };
+      const services = [{ name, stack: 'shop', isJob: true, running: 0, wanted: 1, health }];
+      const [finding] = serviceStates({ services } as unknown as ClusterFacts);
+      expect(finding!.commands!.at(-1)).to.include(command);
+    });
+});
