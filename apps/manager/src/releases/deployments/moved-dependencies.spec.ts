@@ -83,6 +83,27 @@ describe("a release that changes a back end's address", () => {
       expect(stage.world.view.serviceByName('shop_web') === undefined).to.equal(tag !== 'bad');
     });
 
+  for (const [title, api, site, waiter] of [
+    ['network', 'network=b', 'network=b,arg=http://api', 'shop_web'],
+    ['port', 'network=a', 'network=a,arg=http://api:81', 'shop_web'],
+    ['image only', 'network=a', 'network=a,arg=http://api', 'shop_api'],
+  ])
+    it(`is undone with ${waiter} last, if it changes the ${title} and renames the caller`, () => {
+      const stage = new Stage();
+      for (const line of [
+        'deploy network=a api:1,network=a web:1,network=a,arg=http://api',
+        'run 30',
+        `deploy network=a network=b api:2,${api} site:2,${site} prune=service:web`,
+        'run 60',
+        'undo',
+        'run 60',
+      ])
+        stage.run(line);
+      const { kind, state, steps } = historyOf(stage.world.view, 'shop').at(-1)!;
+      const waiting = steps.filter(({ after }) => after?.length).map(({ name }) => name);
+      expect([kind, state, ...waiting]).to.deep.equal(['undo', 'succeeded', waiter]);
+    });
+
   it('warns of another port, also beside a move that is bridged', () => {
     const stage = new Stage();
     stage.run('deploy network=a api:1,network=a web:1,network=a,arg=http://api');

@@ -108,6 +108,14 @@ export function withUndoOrder(
     (first, second) => needs.get(second.name)!.has(first.name) && hasMoved(changeOf(first), changeOf(second)),
     true,
   );
+  // So would a pruned caller, which `needsPruned` puts first. It may have been renamed to a service that now goes.
+  const renamed = versions.flatMap(({ spec }) => (specs.has(spec.Name) ? [] : spec));
+  order((backEnd, caller) => {
+    const [change, { after: next }] = [changeOf(backEnd), changeOf(caller)];
+    if (!missing.has(caller) || !next || !change.after) return false;
+    const isUsed = needs.get(caller.name)!.has(backEnd.name) || calls(view, next, change.after);
+    return isUsed && [next, ...renamed].some((before) => hasMoved(change, { before, after: next }));
+  }, true);
   // A caller follows a back end that starts again, and leaves one before that stops.
   const isLeft = (caller: Step, backEnd: Step): boolean => {
     const { before, after: next } = changeOf(backEnd);
