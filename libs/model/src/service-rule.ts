@@ -14,6 +14,7 @@ export interface RuleInput {
   spec: ServiceSpec;
   /** The stored service. Absent for a new one. */
   before?: Readonly<Service>;
+  isRollback?: boolean;
 }
 
 /** An error refuses the spec, and a string is a warning. */

@@ -9,7 +9,7 @@ export { loopLifeMsOf } from './rollouts/earlier-crashes.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { isWorker, takesRequests } from './takes-requests.js';
-export { isWriter } from './task-data.js';
+export { fixedVolumesOf, hasWritableData, isWriter } from './task-data.js';
 export { canonical, TemplateComparison, withDigest } from './template.js';
 export { beginTerm } from './term.js';
 export { dependenciesOf, dependencyRule, findDependency, jobsBefore } from './dependencies/label.js';

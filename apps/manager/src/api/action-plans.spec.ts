@@ -192,6 +192,25 @@ describe("the plans that the dashboard's dialogs show", function () {
     const differences = [{ field: 'port 80:80/tcp', change: 'added' as const, after: 'ingress' }];
     expect(consequenceNotes(view(), { ...undo, changes: [{ name, differences }] })).to.deep.equal([]);
 
+    const Mounts = [{ Type: 'volume' as const, Source: 'data', Target: '/data' }];
+    const startFirst = { Order: 'start-first' as const };
+    const isDown = async (more: Partial<ServiceSpec>): Promise<boolean> => {
+      const live = await running(1, { UpdateConfig: startFirst, ...more });
+      const steps = [{ ...undo.steps[0], name: live.Name }];
+      const changes = [{ ...undo.changes[0], name: live.Name }];
+      const content = { services: [{ spec: withImage(live, 'web:0') }] };
+      return consequenceNotes(view(), { steps, changes, content } as NewDeployment)
+        .join()
+        .includes('is down');
+    };
+    const TaskTemplate = { ContainerSpec: { Image: 'web:1', Mounts } };
+    expect([
+      await isDown({}),
+      await isDown({ RollbackConfig: { Order: 'stop-first' } }),
+      await isDown({ TaskTemplate }),
+      await isDown({ TaskTemplate, RollbackConfig: startFirst }),
+    ]).to.deep.equal([false, true, true, false]);
+
     // The task stays if the undo only adds the digest of the image that it runs.
     const { id, status } = view().tasksOfService(view().serviceByName(name)!.id)[0]!;
     const container = { image: { id: 'one', digest: 'sha256:1' } };

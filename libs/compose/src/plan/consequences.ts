@@ -15,6 +15,8 @@ export interface ServiceChange {
   /** How many tasks should run now. It is 0 for a scheduled service. */
   tasks: number;
   isRecreated: boolean;
+  /** An undo has no canary or blue-green steps. */
+  goesBack?: boolean;
 }
 
 export function consequencesOf({ live, spec, action, differences }: ServicePlan): string[] {
@@ -145,7 +147,8 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   if (isRecreated) return 'is down until its new tasks have started';
   const replacesTasks = differences.some(replacesAllTasks);
   const { Order: order, Parallelism: atOnce = 0 } = after.UpdateConfig ?? { Parallelism: 1 };
-  if (serviceLabels.rollout.strategy.isSetOn(after) || (atOnce > 0 && atOnce < count)) return undefined;
+  const hasSteps = !change.goesBack && serviceLabels.rollout.strategy.isSetOn(after);
+  if (hasSteps || (atOnce > 0 && atOnce < count)) return undefined;
   const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';
   const isSingleWriter =
     settingsOf(after).volumes.isExclusive && mountedDataOf(after).some(({ isWritable }) => isWritable);

@@ -35,7 +35,14 @@ export { comparisonOf, countRequests, requestCounts } from './request-counts.js'
 export { isRescue, rollbackAction, undoAction, undoesProven } from './record.js';
 export { restoredSpec, withNewFields, withNewGuards } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
-export { refutation, rolloutCheck, specCreation, specUpdate, type SpecChange } from './spec-update.js';
+export {
+  inheritsStartFirst,
+  refutation,
+  rolloutCheck,
+  specCreation,
+  specUpdate,
+  type SpecChange,
+} from './spec-update.js';
 export { isOnTrial, isRolloutActive } from './status.js';
 export { judge } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';

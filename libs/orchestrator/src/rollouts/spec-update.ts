@@ -176,10 +176,6 @@ function recordFields(
     return appended(service, { ...check, kind: 'retry', from: latest.from, to });
   }
   const { reason, failedTask, isAutomatic } = rollback;
-  // Swarm's rollbacks default to stop-first, which takes down a service that its updates keep up.
-  const startsFirst =
-    !spec.RollbackConfig?.Order &&
-    [service.spec, spec].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
   const replacing: Partial<Rollout> = {
     stage: 'replacing',
     replacingSinceMs: atMs,
@@ -195,12 +191,17 @@ function recordFields(
       cause: reason,
       failedTask,
       undoes: latest.id,
-      ...(startsFirst && { order: 'start-first' }),
+      ...(inheritsStartFirst(service.spec, spec) && { order: 'start-first' }),
       ...(!isJob(spec) && replacing),
     },
     { state: 'rolled-back', reason, failedTask },
   );
 }
+
+/** Swarm's rollbacks default to stop-first, which takes down a service that its updates keep up. */
+export const inheritsStartFirst = (present: ServiceSpec, target: ServiceSpec): boolean =>
+  !target.RollbackConfig?.Order &&
+  [present, target].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
 
 /**
  * Chooses the rollback target, Docker's `PreviousSpec`. It is normally the spec being replaced. If that version is

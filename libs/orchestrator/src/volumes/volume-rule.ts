@@ -15,7 +15,7 @@ import {
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { isHalted } from '../job.js';
-import { fixedVolumesOf } from '../task-data.js';
+import { fixedVolumesOf, hasWritableData } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
 import {
   allowsOverlap,
@@ -34,9 +34,10 @@ const isStopped = (spec: ServiceSpec): boolean =>
   !serviceLabels.scale.range.isSetOn(spec) &&
   !serviceLabels.cron.schedule.isSetOn(spec);
 
-export function* volumeRule({ view, spec, before }: RuleInput): Objections {
+export function* volumeRule(input: RuleInput): Objections {
+  const { view, spec, before } = input;
   yield* trialWarning({ view, spec, before });
-  yield* overlapWarning({ view, spec, before });
+  yield* overlapWarning(input);
   yield* departureWarning({ view, spec, before });
   yield* replicasWarning({ view, spec, before });
   const stored = before?.spec;
@@ -132,7 +133,7 @@ function* replicasWarning({ spec, before }: RuleInput): Objections {
 }
 
 /** Start-first sounds harmless, but two writers destroy most databases. */
-function* overlapWarning({ view, spec, before }: RuleInput): Objections {
+function* overlapWarning({ view, spec, before, isRollback }: RuleInput): Objections {
   const { isExclusive } = serviceLabels.volumes;
   if (!allowsOverlap(spec) || isExclusive.isSetOn(spec) || isJob(spec)) return;
   // A canary or blue-green rollout gets `trialWarning`, and is refused with a named volume unless the user chose this.
@@ -141,8 +142,13 @@ function* overlapWarning({ view, spec, before }: RuleInput): Objections {
     before !== undefined &&
     !isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(before.spec.TaskTemplate));
   const isNewOrder = before === undefined || !allowsOverlap(before.spec);
+  const order = isRollback ? spec.RollbackConfig?.Order : 'start-first';
+  if (order === 'stop-first') return;
+  const replicas = spec.Mode?.Replicated?.Replicas ?? 1;
+  if (!order && isUpdate && replicas === 1 && hasWritableData(spec.TaskTemplate))
+    yield 'going back stops the old task first, because it writes to a mount. To let the two tasks share that, set the rollback order start-first too';
   // Several replicas share their named volumes anyway.
-  const warnsOfNamed = (isUpdate || isNewOrder) && (spec.Mode?.Replicated?.Replicas ?? 1) <= 1;
+  const warnsOfNamed = order === 'start-first' && (isUpdate || isNewOrder) && replicas <= 1;
   const shared = [
     ...[...fixedVolumesOf(spec.TaskTemplate)].flatMap(([name, isWritable]) =>
       warnsOfNamed && isWritable ? `volume ${name}` : [],

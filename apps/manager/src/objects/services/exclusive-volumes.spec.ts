@@ -74,3 +74,31 @@ describe('a second writer in a deployment', () => {
       expect(stage.run('warnings').includes('declares it exclusive')).to.equal(isWarned);
     });
 });
+
+describe('a second replica', () => {
+  for (const [first, next, isRefused] of [
+    ['volume,exclusive', 'volume,exclusive,replicas=2', true],
+    ['volume,exclusive', 'volume,exclusive,range=1..3', true],
+    ['volume,exclusive', 'volume,replicas=2', false],
+    ['volume,exclusive', 'volume,exclusive,spread,replicas=2', false],
+    ['volume,exclusive,replicas=2', 'volume,exclusive,replicas=3', false],
+    ['exclusive', 'exclusive,replicas=2', false],
+  ] as const)
+    it(`is ${isRefused ? 'refused' : 'allowed'} for ${next} after ${first}`, () => {
+      const stage = staged(`deploy web:1,${first}`, 'run 20');
+      expect(stage.run(`deploy web:1,${next}`).includes('which is exclusive')).to.equal(isRefused);
+    });
+});
+
+describe('a rollback of a start-first service with a volume', () => {
+  it('warns that the old task stops first, and not of two writers', () => {
+    const stage = staged(
+      'deploy web:1,volume,start-first',
+      'run 20',
+      'deploy web:2,volume,start-first',
+      'run 20',
+    );
+    stage.run('undo');
+    expect(stage.run('warnings')).to.include('stops the old task first').and.not.include('at the same time');
+  });
+});

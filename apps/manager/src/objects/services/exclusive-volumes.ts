@@ -7,6 +7,7 @@ import {
   isJob,
   isTerminal,
   isWanted,
+  serviceLabels,
   settingsOf,
   type ClusterView,
   type Objections,
@@ -15,7 +16,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { isHalted, isScheduled, jobsBefore } from '#libs/orchestrator';
+import { fixedVolumesOf, isHalted, isScheduled, jobsBefore, pinsVolumes } from '#libs/orchestrator';
 
 /** Host paths and remote volumes count as volumes here. A job works beside its database on purpose. */
 export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
@@ -90,6 +91,18 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
         )
       : `${fact}. If ${spec.Name} starts before then, both write to it, which corrupts a database`;
   }
+}
+
+/** The replicas of a service that pins its volumes all run on one node. Any other may give each its own directory. */
+export function* secondReplicaRule({ spec, before }: RuleInput): Objections {
+  if (before === undefined || replicasMaxOf(before.spec) !== 1 || replicasMaxOf(spec) <= 1) return;
+  if (isJob(spec) || !isExclusive(spec) || !pinsVolumes(spec)) return;
+  for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate))
+    if (isWritable)
+      yield new EnxameError(
+        'failed-precondition',
+        `a second replica would write to volume ${volume}, which is exclusive. Keep one replica, or set ${serviceLabels.volumes.isExclusive.name}=false if sharing is safe`,
+      );
 }
 
 /** A service that was stopped for a repair with `enxame run --write` must not start beside it. */

@@ -7,13 +7,19 @@ import {
   takeoverConsequences,
   takesOver,
 } from '#libs/compose/changes';
-import { isWanted, type ClusterView, type ServiceSpec } from '#libs/model';
-import { isScheduled, runsImageOf } from '#libs/orchestrator';
+import { isWanted, type ClusterView, type ServiceSpec, type UpdateConfig } from '#libs/model';
+import { hasWritableData, inheritsStartFirst, isScheduled, runsImageOf } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
 import { withOldNetworks } from './kept-networks.js';
 import { hasMoved } from './moved-dependencies.js';
+
+/** How an undo replaces the tasks. Only the rollback settings themselves let two of them write to a mount. */
+function rollbackConfigOf(present: ServiceSpec, target: ServiceSpec): UpdateConfig {
+  const startsFirst = inheritsStartFirst(present, target) && !hasWritableData(target.TaskTemplate);
+  return { Parallelism: 1, ...target.RollbackConfig, ...(startsFirst && { Order: 'start-first' }) };
+}
 
 export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
   const all = steps
@@ -36,7 +42,8 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
     const differences = changes.find((each) => each.name === name)?.differences ?? [];
     const own = consequencesOfChange({
       before: live.spec,
-      after,
+      after: { ...after, UpdateConfig: rollbackConfigOf(live.spec, after) },
+      goesBack: true,
       differences: differences.filter(({ field }) => field !== 'image' || !keepsImage),
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',

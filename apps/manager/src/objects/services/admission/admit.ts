@@ -15,7 +15,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { requireInScope, type Access } from '../../../api/routing/access.js';
-import { repairRule } from '../exclusive-volumes.js';
+import { repairRule, secondReplicaRule } from '../exclusive-volumes.js';
 import { withOrderOf } from '../reference-order.js';
 import { checkServiceSpec } from '../service-rules.js';
 import { completed, modeOf } from './defaults.js';
@@ -51,7 +51,7 @@ export function admit(
     if (isRollback) requireNetworks(view, spec);
     checkServiceSpec(view, spec, before?.id);
     if (before === undefined) requireFreeName(view, spec.Name);
-    const verdict = applyRules({ view, spec, before }, { isRollback });
+    const verdict = applyRules({ view, spec, before, isRollback });
     if (access.policy && before && isOnlyScaled(before.spec, spec))
       verdict.warnings.push(...access.policy.storedWarnings(view, before.spec));
     return { spec, settings: settingsOf(spec), ...verdict };
@@ -110,13 +110,13 @@ function requireFreeName(view: ClusterView, name: string): void {
 }
 
 /** Applies the lists in `rules.ts`. */
-export function applyRules(input: RuleInput, { isRollback = false } = {}): Verdict {
+export function applyRules(input: RuleInput): Verdict {
   const refusals = new Map<string, EnxameError>();
   const warnings = new Set<string>();
   for (const rule of [...specRules, ...claimRules]) {
     for (const objection of rule(input)) {
       if (typeof objection === 'string') warnings.add(objection);
-      else if ((isRollback && specRules.includes(rule)) || isStoredFault(input, rule, objection))
+      else if ((input.isRollback && specRules.includes(rule)) || isStoredFault(input, rule, objection))
         warnings.add(objection.message);
       else refusals.set(objection.message, objection);
     }
@@ -129,8 +129,8 @@ function isStoredFault(
   rule: ServiceRule,
   { message }: EnxameError,
 ): boolean {
-  // Beside a repair, the scaling itself is the fault.
-  if (before === undefined || rule === repairRule) return false;
+  // For these two rules, the scaling itself is the fault.
+  if (before === undefined || rule === repairRule || rule === secondReplicaRule) return false;
   if (isOnlyScaled(before.spec, spec)) return true;
   return [...rule({ view, spec: before.spec, before })].some(
     (each) => isEnxameError(each) && each.message === message,

@@ -8,7 +8,7 @@ import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#l
 import { placementLabelRule } from '#libs/scheduler';
 import { scaleRouteRule } from '../../../scheduling/autoscaling/label-rules.js';
 import { certificateRule } from '../../../traffic/certificates/own-certificate.js';
-import { lingeringWriterRule, repairRule } from '../exclusive-volumes.js';
+import { lingeringWriterRule, repairRule, secondReplicaRule } from '../exclusive-volumes.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import {
@@ -50,6 +50,7 @@ export const specRules: readonly ServiceRule[] = [
   placementLabelRule,
   ambiguousNameRule,
   watchedVersionRule,
+  secondReplicaRule,
 ];
 
 /**

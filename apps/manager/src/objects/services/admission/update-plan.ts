@@ -118,8 +118,11 @@ export function downtimeOf(view: ClusterView, next: Readonly<Service>): string |
   if (runsAlready(view, next)) return undefined;
   const running = runningTasks(view, next);
   const { order, parallelism } = rolloutRules(next);
+  // A rollback that only inherits start-first from the updates does not let two tasks write to a mount.
+  const isInherited = next.rollouts?.at(-1)?.order !== undefined;
   const isSingleWriter =
-    settingsOf(next.spec).volumes.isExclusive && running.some((task) => isWriter(view, task));
+    (isInherited || settingsOf(next.spec).volumes.isExclusive) &&
+    running.some((task) => isWriter(view, task));
   if (running.length === 0 || parallelism < running.length || strategyOf(next) !== undefined)
     return undefined;
   if (order === 'start-first' && !isSingleWriter)
