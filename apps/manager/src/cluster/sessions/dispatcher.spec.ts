@@ -14,6 +14,7 @@ import fc from 'fast-check';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { keyOf, splitKey, type ItemKey } from './assignment-items.js';
+import { pathsStayMs } from './closed-entries.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
 import type { ItemKind } from './item-kinds.js';
 import { keptMsMax } from './last-endpoints.js';
@@ -146,11 +147,15 @@ const roundMs = 4;
 const settleMsMax = 10_000;
 
 /** Resolves when every node has the items that it needs. On timeout, fails with the first difference. */
-async function settled(store: MemoryStore, followers: readonly Follower[]): Promise<void> {
+async function settled(
+  store: MemoryStore,
+  followers: readonly Follower[],
+  tick = (): void => undefined,
+): Promise<void> {
   const deadline = performance.now() + settleMsMax;
   const isSettled = (): boolean =>
     followers.every(({ nodeId, items }) => isDeepStrictEqual(items, expectedOf(store, nodeId)));
-  while (!isSettled() && performance.now() < deadline) await delay(1);
+  for (; !isSettled() && performance.now() < deadline; tick()) await delay(1);
   for (const { nodeId, items } of followers) expect(items, nodeId).to.deep.equal(expectedOf(store, nodeId));
 }
 
@@ -185,7 +190,7 @@ describe('the dispatcher', () => {
     const steps = fc.array(fc.tuple(verb, number, number, number), { maxLength: 120, size: 'max' });
     await fc.assert(
       fc.asyncProperty(steps, async (drawn) => {
-        const { store, lead } = await newCluster(drawn.length % 2 === 0 ? 6 : 1_000);
+        const { store, lead, time } = await newCluster(drawn.length % 2 === 0 ? 6 : 1_000);
         let leader = await lead();
         const followers = nodes.map((id, index) => new Follower(leader, id as NodeId, index % 3 !== 0));
         const exists = ({ nodeId }: Follower): boolean => store.view().nodes.get(nodeId) !== undefined;
@@ -228,7 +233,10 @@ describe('the dispatcher', () => {
           const there = followers.filter(exists);
           for (const follower of there) if (!follower.isConnected) follower.connect();
           for (const follower of there) follower.drain();
-          await settled(store, there);
+          await settled(store, there, () => {
+            time.nowMs += pathsStayMs.max;
+            leader.checkGates();
+          });
         } finally {
           leader.stop();
         }

@@ -29,6 +29,7 @@ import {
   type ItemKey,
   type ShownDesiredState,
 } from './assignment-items.js';
+import { ClosedEntries } from './closed-entries.js';
 import { swarmItemKinds, type ItemKind } from './item-kinds.js';
 import { LastEndpoints } from './last-endpoints.js';
 import { Neighbours } from './neighbours.js';
@@ -132,6 +133,7 @@ export class Dispatcher {
    */
   readonly #busyTasks = new Map<NodeId, ReadonlySet<string>>();
   #routed = new RoutedServices();
+  #closedEntries = new ClosedEntries();
   #lastEndpoints = this.#newLastEndpoints();
   #sources: Sources;
   #generation = 0;
@@ -162,6 +164,7 @@ export class Dispatcher {
   async start(term: number, lost: AbortSignal): Promise<void> {
     this.#generation = firstGeneration(term);
     this.#routed = new RoutedServices();
+    this.#closedEntries = new ClosedEntries();
     this.#lastEndpoints = this.#newLastEndpoints();
     this.#sources = this.#newSources();
     this.#kinds = [...swarmItemKinds, ...this.#featureKinds].map((of) => ({
@@ -211,12 +214,14 @@ export class Dispatcher {
     const item = service
       ? balanceItem(view, service, kept)
       : of.build(view, id, of.reaches && this.#lastEndpoints.keptOf(id as ServiceId));
-    const follow = (serviceId: ServiceId, balance: AssignmentItem | undefined): void =>
-      needs.service(
-        serviceId,
-        balance?.kind === 'balance' ? balance : undefined,
+    const follow = (serviceId: ServiceId, found: AssignmentItem | undefined): void => {
+      const [balance, isRouted] = [
+        found?.kind === 'balance' ? found : undefined,
         this.#routed.has(serviceId),
-      );
+      ];
+      const networks = this.#closedEntries.follow(serviceId, balance, isRouted, this.#clock.nowMs());
+      needs.service(serviceId, balance, isRouted, networks);
+    };
     if (kind === 'balance') follow(id as ServiceId, item);
     if (of.reaches !== undefined)
       for (const serviceId of this.#routed.set(`${kind}:${id}`, item === undefined ? [] : of.reaches(item)))
@@ -312,7 +317,12 @@ export class Dispatcher {
   /** Called when node states have changed or time has passed. */
   checkGates(): void {
     const balance = this.#kinds.find(({ of }) => of.kind === 'balance');
-    for (const serviceId of this.#lastEndpoints.services()) {
+    const view = this.#store.view();
+    const unused = this.#closedEntries.takeUnused(this.#clock.nowMs(), (id) => {
+      const task = view.tasks.get(id);
+      return task !== undefined && (mustLeaveFirst(task) || this.#requestsTo(id, view) !== undefined);
+    });
+    for (const serviceId of [...this.#lastEndpoints.services(), ...unused]) {
       balance?.rebuild(serviceId);
       this.#schedule();
     }

@@ -4,7 +4,6 @@
  * identically to all members. The rest go to individual nodes. Updated incrementally with each change.
  */
 import {
-  publishedPortsOf,
   type AssignmentKind,
   type Attachment,
   type BalanceItem,
@@ -19,6 +18,7 @@ import {
 } from '#libs/model';
 import { isTold, isUnconfined, splitKey, type ItemKey } from './assignment-items.js';
 import { Audience } from './audience.js';
+import { hasIngressPort } from './closed-entries.js';
 import type { ItemKind } from './item-kinds.js';
 import type { Neighbours } from './neighbours.js';
 import { NodeGroups } from './node-groups.js';
@@ -292,13 +292,21 @@ export class NodeNeeds {
 
   /**
    * `item` is the service's current load balancing item, or undefined if it has none. `isRouted` means that gateways
-   * connect to its tasks, so it is reachable from every node, like a service with a published port.
+   * connect to its tasks, so it is reachable from every node, like a service with a published port. So it is
+   * while it has `kept` networks, which are those of `ClosedEntries`.
    */
-  service(id: ServiceId, item: BalanceItem | undefined, isRouted = false): void {
+  service(
+    id: ServiceId,
+    item: BalanceItem | undefined,
+    isRouted = false,
+    kept: readonly NetworkId[] = [],
+  ): void {
     const key: ItemKey = `balance:${id}`;
     const before = this.#reachOf(id);
-    const after = item === undefined ? { ...nowhere, isPublished: isRouted } : reachOf(item, isRouted);
-    if (item === undefined && !isRouted) this.#reaches.delete(id);
+    const own = item === undefined ? { ...nowhere, isPublished: isRouted } : reachOf(item, isRouted);
+    const after =
+      kept.length === 0 ? own : { ...own, entries: new Set([...own.entries, ...kept]), isPublished: true };
+    if (item === undefined && !after.isPublished) this.#reaches.delete(id);
     else this.#reaches.set(id, after);
     for (const network of before.networks) {
       if (after.networks.has(network)) continue;
@@ -413,7 +421,7 @@ function groupsOf({ serviceId, networks }: Readonly<Task>, isOnHost: boolean): s
 
 function reachOf(item: BalanceItem, isRouted: boolean): Reach {
   const { endpoint, endpoints, inactive = [], aliases } = item;
-  const isPublished = isRouted || publishedPortsOf(item).some(({ PublishMode }) => PublishMode !== 'host');
+  const isPublished = isRouted || hasIngressPort(item);
   const networks = new Set(endpoint.virtualIps.map(({ networkId }) => networkId));
   // A service without tasks or a virtual IP keeps its names: a lookup may wake it, and must not find another stack's service instead.
   for (const id of Object.keys(aliases)) networks.add(id as NetworkId);

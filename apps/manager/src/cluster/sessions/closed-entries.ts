@@ -1,0 +1,38 @@
+/**
+ * Every node has a path to the tasks of a service with a route or a published port. When the service loses those, or is
+ * removed, that path has to stay for the requests that are under way, and until each gateway has applied the change.
+ */
+import { publishedPortsOf, type BalanceItem, type NetworkId, type ServiceId, type TaskId } from '#libs/model';
+
+export const pathsStayMs = { min: 10_000, max: 15 * 60_000 };
+
+type Reached = Pick<BalanceItem['endpoints'][number], 'taskId' | 'networks'>;
+
+export const hasIngressPort = (item: BalanceItem): boolean =>
+  publishedPortsOf(item).some(({ PublishMode }) => PublishMode !== 'host');
+
+export class ClosedEntries {
+  readonly #open = new Map<ServiceId, BalanceItem>();
+  readonly #closed = new Map<ServiceId, { atMs: number; tasks: readonly Reached[] }>();
+
+  /** Call with each change. Returns the networks that every node must keep for the service. */
+  follow(id: ServiceId, item: BalanceItem | undefined, isRouted: boolean, nowMs: number): NetworkId[] {
+    const last = this.#open.get(id);
+    if (item !== undefined && (isRouted || hasIngressPort(item))) this.#open.set(id, item);
+    else if (last !== undefined) {
+      this.#open.delete(id);
+      this.#closed.set(id, { atMs: nowMs, tasks: [...last.endpoints, ...(last.inactive ?? [])] });
+    }
+    return (this.#closed.get(id)?.tasks ?? []).flatMap(({ networks }) => networks[0]?.networkId ?? []);
+  }
+
+  /** Forgets and returns the services whose paths can go. */
+  takeUnused(nowMs: number, isInUse: (taskId: TaskId) => boolean): ServiceId[] {
+    const unused = [...this.#closed].flatMap(([id, { atMs, tasks }]) => {
+      const stayMs = pathsStayMs[tasks.some(({ taskId }) => isInUse(taskId)) ? 'max' : 'min'];
+      return Math.abs(nowMs - atMs) >= stayMs ? id : [];
+    });
+    for (const id of unused) this.#closed.delete(id);
+    return unused;
+  }
+}
