@@ -25,10 +25,23 @@ export function hasOtherAddress({ before: present, after: next }: SpecChange, ca
 export const cutOffLine = ({ Name }: ServiceSpec): string => `may not reach ${Name} until both have changed`;
 
 export function cutOffLines(caller: SpecChange, all: readonly SpecChange[]): string[] {
+  if (caller.before === undefined) return renamedCallerLines(caller.after, all);
   const [old, next] = [caller.before, caller.after].map((spec) => JSON.stringify(spec && urlsOf(spec)));
   return (old === next ? [] : all)
     .filter((each) => each !== caller && hasOtherAddress(each, caller))
     .map(({ after }) => cutOffLine(after!));
+}
+
+/** A renamed caller serves until it is pruned, and keeps the old address. */
+function renamedCallerLines(after: ServiceSpec | undefined, all: readonly SpecChange[]): string[] {
+  const pruned = all.flatMap((each) => (each.after === undefined && each.before) || []);
+  return pruned.flatMap((before) =>
+    all
+      .filter(
+        (each) => hasOtherAddress(each, { before, after }) && addressesOf(each.before!, before).length > 0,
+      )
+      .map((each) => `its predecessor ${before.Name} ${cutOffLine(each.after!)}`),
+  );
 }
 
 /** A job works beside its database on purpose, but a service with exclusive volumes has asked for one writer. */

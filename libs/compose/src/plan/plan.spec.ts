@@ -203,6 +203,18 @@ describe('the consequences of a plan', () => {
     };
     expect(linesOf(moved).join()).to.match(/^may not reach \w+_api until both have changed$/);
     expect(linesOf(respelled)).to.deep.equal([]);
+
+    const afterRename = (next: typeof old): string[] => {
+      const [before, after] = [old, next].map((services) => services!.map(({ spec }) => spec));
+      const created = { after: { ...after![0]!, Name: 'site' } };
+      return cutOffLines(created, [
+        created,
+        { before: before![0] },
+        { before: before![1], after: after![1] },
+      ]);
+    };
+    expect(afterRename(moved).join()).to.match(/^its predecessor \w+_web may not reach \w+_api until/);
+    expect(afterRename(respelled)).to.deep.equal([]);
   });
 
   it("include a hook that writes to its service's exclusive volume", () => {

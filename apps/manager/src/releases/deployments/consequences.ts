@@ -3,6 +3,7 @@ import {
   addressesOf,
   consequencesOfChange,
   cutOffLine,
+  cutOffLines,
   hasOtherAddress,
   takeoverConsequences,
   takesOver,
@@ -34,7 +35,8 @@ export function consequenceNotes(view: ClusterView, { steps, content, changes }:
     if (kind !== 'service' || action === 'keep' || action === 'remove' || !after) return [];
     const sentence = (text: string): string =>
       `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`;
-    if (live === undefined) return takeoverConsequences({ after }, all).map(sentence);
+    if (live === undefined)
+      return [...cutOffLines({ after }, all), ...takeoverConsequences({ after }, all)].map(sentence);
     const tasks = view.tasksOfService(live.id).filter(isWanted);
     const slots = new Set(tasks.map((task) => task.slot || task.nodeId));
     // A task stays if the undo only names, by its digest, the image that it runs.
