@@ -10,7 +10,7 @@ describe("networks on Debian's kernel", function () {
     [
       'encrypts what goes between nodes, and has a flow table',
       `$NODE node_modules/mocha/bin/mocha.js --no-config --exit ${kernelSpecs} | grep -E 'passing|pending|Error'`,
-      /^ *20 passing \(\w+\)$/,
+      /^ *21 passing \(\w+\)$/,
     ],
     [
       'holds connections to a sleeping service, with modules that load on demand',

@@ -171,6 +171,23 @@ describe('the flow table of the kernel', function () {
     await talk(held, 'five');
   });
 
+  it('keeps its table across a restart of the agent, and offloads again', async () => {
+    const [first] = nodes as [TestNode];
+    await first.end();
+    const list = ['netns', 'exec', first.namespace, 'nft', '-a', 'list', 'table', 'ip', `enxame_${tag}`];
+    const heading = async (): Promise<string | undefined> => (await mustRun('ip', list)).split('\n')[0];
+    const before = await heading();
+    nodes[0] = await world.restart('n1', first.options);
+    await nodes[0].send({ verb: 'apply', program: { ...programFor(1), generation: 3 } });
+    expect(await heading()).to.equal(before);
+    const held = call(1);
+    await eventually('the flow table', async () => {
+      await talk(held, 'more');
+      return (await offloaded(first)) > 0 || undefined;
+    });
+    held.kill();
+  });
+
   it('offloads nothing while the machine has foreign rules', async () => {
     const [, second] = nodes as [TestNode, TestNode];
     const held = call(2);
