@@ -1,7 +1,7 @@
 /** The plan's warnings for a back end whose callers will go on using an address that is gone. */
 import type { Plan, ServicePlan, Stack } from '#libs/compose';
-import { addressesOf } from '#libs/compose/changes';
-import { addressesInFile, hostNamesOf, type ServiceSpec } from '#libs/model';
+import { addressesOf, fixedHostsIn, staleAddressLine } from '#libs/compose/changes';
+import { hostNamesOf, type ServiceSpec } from '#libs/model';
 
 type Change = { before?: ServiceSpec | undefined; after?: ServiceSpec };
 
@@ -45,9 +45,7 @@ export function staleAddressLines(
     const names = losesAddresses || leavesItsNetwork ? hostNamesOf(spec) : taken;
     if (names.length === 0 || running === undefined || caller.Name === spec.Name) return [];
     const name = fixedHostsOf(stack, caller).find((host) => names.includes(host));
-    return name === undefined
-      ? []
-      : `the name ${name} gets another address. If ${caller.Name} looks it up only once, as nginx does without a resolver, it fails until "docker service update --force ${caller.Name}"`;
+    return name === undefined ? [] : staleAddressLine(name, caller);
   });
 }
 
@@ -59,6 +57,5 @@ function fixedHostsOf({ payloads }: Stack, { TaskTemplate }: ServiceSpec): strin
         kind === 'config' &&
         TaskTemplate.ContainerSpec?.Configs?.some(({ ConfigName }) => ConfigName === spec.Name),
     )
-    .map(({ spec }) => Buffer.from(spec.Data, 'base64').toString('latin1'))
-    .flatMap((text) => (/\bresolvers?\s/.test(text) ? [] : addressesInFile(text).map(({ host }) => host)));
+    .flatMap(({ spec }) => fixedHostsIn(spec.Data));
 }

@@ -17,8 +17,10 @@ export {
   cutOffLine,
   cutOffLines,
   exclusiveVolumeOf,
+  fixedHostsIn,
   hasOtherAddress,
   jobWriterLines,
+  staleAddressLine,
 } from './other-services.js';
 export { differences, type Difference } from './differences.js';
 export {

@@ -1,5 +1,13 @@
 /** What a change means for the services that it calls, or whose volumes it shares. Pure. */
-import { hostNamesOf, isJob, settingsOf, urlsOf, type NamedUrl, type ServiceSpec } from '#libs/model';
+import {
+  addressesInFile,
+  hostNamesOf,
+  isJob,
+  settingsOf,
+  urlsOf,
+  type NamedUrl,
+  type ServiceSpec,
+} from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import type { SpecChange } from './sites.js';
@@ -43,6 +51,15 @@ function renamedCallerLines(after: ServiceSpec | undefined, all: readonly SpecCh
       .map((each) => `its predecessor ${before.Name} ${cutOffLine(each.after!)}`),
   );
 }
+
+/** The hosts that a proxy's config looks up only at its start, because it sets no resolver. */
+export function fixedHostsIn(base64: string): string[] {
+  const text = Buffer.from(base64, 'base64').toString('latin1');
+  return /\bresolvers?\s/.test(text) ? [] : addressesInFile(text).map(({ host }) => host);
+}
+
+export const staleAddressLine = (host: string, { Name }: ServiceSpec): string =>
+  `the name ${host} gets another address. If ${Name} looks it up only once, as nginx does without a resolver, it fails until "docker service update --force ${Name}"`;
 
 /** A job works beside its database on purpose, but a service with exclusive volumes has asked for one writer. */
 export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string | undefined {

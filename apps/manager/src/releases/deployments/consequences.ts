@@ -4,11 +4,13 @@ import {
   consequencesOfChange,
   cutOffLine,
   cutOffLines,
+  fixedHostsIn,
   hasOtherAddress,
+  staleAddressLine,
   takeoverConsequences,
   takesOver,
 } from '#libs/compose/changes';
-import { isWanted, type ClusterView, type ServiceSpec, type UpdateConfig } from '#libs/model';
+import { hostNamesOf, isWanted, type ClusterView, type ServiceSpec, type UpdateConfig } from '#libs/model';
 import { hasWritableData, inheritsStartFirst, isScheduled, runsImageOf } from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
@@ -22,7 +24,29 @@ function rollbackConfigOf(present: ServiceSpec, target: ServiceSpec): UpdateConf
   return { Parallelism: 1, ...target.RollbackConfig, ...(startsFirst && { Order: 'start-first' }) };
 }
 
-export function consequenceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
+export const consequenceNotes = (view: ClusterView, undo: NewDeployment): string[] => [
+  ...serviceNotes(view, undo),
+  ...staleAddressNotes(view, undo),
+];
+
+/** A back end's name gets another address if the service is created again, or has no virtual address on either side. */
+function staleAddressNotes(view: ClusterView, { steps, content }: NewDeployment): string[] {
+  const moved = content.services.flatMap(({ spec }) => {
+    const live = view.serviceByName(spec.Name)?.spec;
+    const isChanged = steps.some(({ name, action }) => name === spec.Name && action !== 'keep');
+    const moves = !live || [live, spec].some(({ EndpointSpec }) => EndpointSpec?.Mode === 'dnsrr');
+    return isChanged && moves ? hostNamesOf(spec) : [];
+  });
+  return (moved.length === 0 ? [] : content.services).flatMap(({ spec: caller }) => {
+    if (view.serviceByName(caller.Name) === undefined) return [];
+    const host = (caller.TaskTemplate.ContainerSpec?.Configs ?? [])
+      .flatMap(({ ConfigID = '' }) => fixedHostsIn(view.configs.get(ConfigID)?.spec.Data ?? ''))
+      .find((each) => moved.includes(each) && !hostNamesOf(caller).includes(each));
+    return host === undefined ? [] : `In this undo, ${staleAddressLine(host, caller)}.`;
+  });
+}
+
+function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
   const all = steps
     .filter(({ kind }) => kind === 'service')
     .map(({ name }) => ({

@@ -104,6 +104,18 @@ describe("a release that changes a back end's address", () => {
       expect([kind, state, ...waiting]).to.deep.equal(['undo', 'succeeded', waiter]);
     });
 
+  it("warns a proxy in an undo's plan if its back end is created again", () => {
+    const notesAfter = (release: string): string => {
+      const stage = new Stage();
+      for (const line of ['deploy api:1 proxy:1,proxies=api', 'run 30', release, 'run 30']) stage.run(line);
+      const before = stage.world.view;
+      stage.run('undo');
+      return consequenceNotes(before, historyOf(stage.world.view, 'shop').at(-1)!).join();
+    };
+    expect(notesAfter('deploy proxy:1,proxies=api prune=service:api')).to.contain('--force shop_proxy');
+    expect(notesAfter('deploy api:2 proxy:1,proxies=api')).to.not.contain('--force');
+  });
+
   it('warns of another port, also beside a move that is bridged', () => {
     const stage = new Stage();
     stage.run('deploy network=a api:1,network=a web:1,network=a,arg=http://api');

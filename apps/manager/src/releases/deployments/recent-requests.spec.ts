@@ -41,3 +41,23 @@ describe("the gateway's own redirects", () => {
     expect(requests.of(view, site, nowMs).recent[0]).to.include({ requests: 5, errors: 5 });
   });
 });
+
+describe('errors from before an undo', () => {
+  for (const [undo, count] of [
+    [['undo'], 1],
+    [['undo data=yes', 'data stop', 'run 3', 'data done'], 0],
+  ] as const)
+    it(`${count > 0 ? 'count' : 'do not count'} after "${undo[0]}"`, () => {
+      const stage = new Stage();
+      const deploy = (tag: string): string => `deploy db:${tag},volume web:1,site`;
+      for (const line of [deploy('1'), 'run 15', `${deploy('2')} snapshot=yes`, 'data done', 'run 15'])
+        stage.run(line);
+      const { world } = stage;
+      const [site, requests] = [() => world.view.serviceByName('shop_web')!, new RecentRequests(0)];
+      const routes = { site: { requests: 2, errors: 2 } };
+      const report = { services: { [site().id]: { open: 0, held: 0, revisions: {}, routes } } };
+      requests.add(world.view, 'n1' as NodeId, report as unknown as TrafficReport, world.nowMs);
+      for (const line of [...undo, 'run 3']) stage.run(line);
+      expect(requests.of(world.view, site(), world.nowMs).recent).to.have.length(count);
+    });
+});

@@ -126,9 +126,14 @@ export class RecentRequests {
       changingSinceMs(view, service),
       failingSinceMs(known?.recent ?? [], nowMs, errorsMin),
     );
+    // Errors from before a restore were on other data. Only a batch with errors has its deployment's number.
+    const { number: restore = 0 } =
+      historyOf(view, service.spec.Labels?.[stackLabel] ?? '').findLast(({ data }) =>
+        data?.volumes.some(({ swapId }) => swapId !== undefined),
+      ) ?? {};
     const listed = (list: 'recent' | 'current' | 'older'): Batch[] =>
       known?.revisionId === service.revisionId && !isBackOnOtherSites(view, service, known.sites)
-        ? known[list].filter(({ atMs }) => atMs > fromMs)
+        ? known[list].filter(({ atMs, deployment = restore }) => atMs > fromMs && deployment >= restore)
         : [];
     return {
       recent: listed('recent'),
