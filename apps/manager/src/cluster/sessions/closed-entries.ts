@@ -26,6 +26,10 @@ export class ClosedEntries {
     return (this.#closed.get(id)?.tasks ?? []).flatMap(({ networks }) => networks[0]?.networkId ?? []);
   }
 
+  has(id: ServiceId): boolean {
+    return this.#closed.has(id);
+  }
+
   /** Forgets and returns the services whose paths can go. */
   takeUnused(nowMs: number, isInUse: (taskId: TaskId) => boolean): ServiceId[] {
     const unused = [...this.#closed].flatMap(([id, { atMs, tasks }]) => {

@@ -443,8 +443,9 @@ describe('the dispatcher', () => {
     afterEach(() => leader.stop());
 
     /** The task's grace period is 2 minutes. */
-    async function setUp(taskNode = 'n0') {
-      const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
+    async function setUp(taskNode = 'n0', isRouted = (_id: string) => true) {
+      const reaches: ItemKind['reaches'] = ({ id }) => (isRouted(id) ? ['web' as never] : []);
+      const routes: ItemKind = { ...notes, audience: () => true, reaches };
       const { store, lead, time, awayAgents } = await newCluster(1_000, [routes], 3_000);
       leader = await lead();
       const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
@@ -534,6 +535,15 @@ describe('the dispatcher', () => {
       expect(keepsRunningAfter(40_000), 'while its killed agent is expected back').to.equal(true);
       awayAgents.clear();
       expect(keepsRunningAfter(0)).to.equal(false);
+    });
+
+    it('waits for a disconnected gateway that has yet to learn that the route is gone', async () => {
+      let routed = 't0';
+      const { replace, loseFar, keepsRunningAfter } = await setUp('n0', (id) => id === routed);
+      await loseFar('disconnected');
+      routed = '';
+      await replace();
+      expect([9_000, 9_000, 60_000, 9_000].map(keepsRunningAfter).join()).to.match(/^true,true,.*false$/);
     });
 
     it("does not hold a failover up for the agent of the task's own node", async () => {

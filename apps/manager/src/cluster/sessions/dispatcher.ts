@@ -18,7 +18,7 @@ import {
   type Task,
   type TaskId,
 } from '#libs/model';
-import { isFailingOverFrom, stopsForHandover } from '#libs/orchestrator';
+import { isFailingOverFrom, isWriter, stopsForHandover } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import {
@@ -360,8 +360,11 @@ export class Dispatcher {
     if (node?.status.state !== 'disconnected' && !this.#isAgentAway(nodeId)) return false;
     if (this.#hasEndpoints(task)) return true;
     // The service has no other endpoint, so waiting prolongs its outage. Wait only for a gateway, which can hold
-    // requests.
-    return node?.description.gateway !== undefined && task !== undefined && this.#routed.has(task.serviceId);
+    // requests, or learn that another service has the route now. That one may be waiting for a writer's data.
+    if (node?.description.gateway === undefined || task === undefined) return false;
+    return (
+      this.#routed.has(task.serviceId) || (this.#closedEntries.has(task.serviceId) && !isWriter(view, task))
+    );
   }
 
   #hasEndpoints(task: Readonly<Task> | undefined): boolean {
