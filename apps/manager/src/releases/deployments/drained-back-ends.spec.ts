@@ -4,27 +4,17 @@ import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
 
-describe('a back end whose callers keep their connections while its old task drains', () => {
-  for (const [tag, expected] of [
-    ['2', 'succeeded'],
-    ['errors', 'failed'],
-  ])
-    it(`has ${expected} with the image ${tag}, once the new task has had requests`, () => {
-      const timing = { prepareMs: () => 500, startMs: () => 500, stopMs: () => 15_000, lifeMs: () => 3_000 };
-      const stage = new Stage(new World(timing));
-      const oldTaskRuns = (): boolean =>
-        [...stage.world.view.tasks.all()].some(
-          ({ desiredState, status }) => desiredState === 'shutdown' && status.state === 'running',
-        );
-      stage.visitors = new Visitors(3, (_web, api) => (api === 'errors' && !oldTaskRuns() ? 'error' : 'ok'));
-      const web = 'web:1,site,arg=http://api:8080';
-      for (const line of [
-        `deploy api:1,start-first ${web}`,
-        'run 30',
-        `deploy api:${tag},start-first ${web}`,
-        'run 60',
-      ])
-        stage.run(line);
-      expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal(expected);
-    });
+describe("an undo of a visited site's back end", () => {
+  it('succeeds only once the undone version has stopped answering', () => {
+    const timing = { prepareMs: () => 0, startMs: () => 0, stopMs: () => 20_000, lifeMs: () => 0 };
+    const stage = new Stage(new World(timing));
+    stage.visitors = new Visitors(5, () => 'ok');
+    const deploy = (tag: string): string => `deploy api:${tag},start-first web:1,site,arg=http://api`;
+    for (const line of [deploy('1'), 'run 30', deploy('2'), 'run 60', 'undo']) stage.run(line);
+    const stateAfter = (seconds: number): string => {
+      stage.run(`run ${seconds}`);
+      return historyOf(stage.world.view, 'shop').at(-1)!.state;
+    };
+    expect([stateAfter(18), stateAfter(20)]).to.deep.equal(['running', 'succeeded']);
+  });
 });

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { World } from '../../cluster/leader/testing/world.js';
 import { consequenceNotes } from './consequences.js';
 import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
@@ -210,5 +211,26 @@ describe("a change of a writer's mode that fails after an undo", () => {
     for (let count = 0; count < 20 && stage.world.view.serviceByName('shop_api')!.spec.Mode!.Global; count++)
       for (const line of ['run 2', 'crash api']) stage.run(line);
     expect(stage.world.view.serviceByName('shop_api')!.spec.Mode).to.have.keys('Replicated');
+  });
+});
+
+describe('a network that is pruned', () => {
+  it('stays until the tasks of a pruned service have stopped', () => {
+    const timing = { prepareMs: () => 0, startMs: () => 0, stopMs: () => 8_000, lifeMs: () => 0 };
+    const stage = new Stage(new World(timing));
+    for (const line of ['deploy network=a old:1,network=a', 'run 30']) stage.run(line);
+    const { world } = stage;
+    const [{ id: networkId }, { id }] = [
+      world.view.networkByName('shop_a')!,
+      world.view.serviceByName('shop_old')!,
+    ];
+    const fields = { networks: [{ networkId, address: '10.0.1.7' }] };
+    world.commit([{ op: 'patch', table: 'tasks', id: world.view.tasksOfService(id)[0]!.id, fields }]);
+    world.checkers.push((_before, view) => {
+      if (view.tasksOfService(id).some(({ status }) => status.state === 'running'))
+        expect(view.networks.get(networkId)).to.not.equal(undefined);
+    });
+    for (const line of ['deploy new:1 prune=service:old prune=network:a', 'run 30']) stage.run(line);
+    expect(world.view.networks.get(networkId)).to.equal(undefined);
   });
 });

@@ -255,7 +255,7 @@ export function uncountedRequests(
       hasDrainedSince(view, steps, sinceMs - lateMs));
   const isVisited = (service: Readonly<Service>): boolean =>
     isSite(service) && countAfter(service, nowMs - waitsMs.usual) > 0;
-  if (!isUndo && hasDrainingBackEnd(view, steps, nowMs) && servicesOf(view, steps).some(isVisited))
+  if (hasDrainingBackEnd(view, steps, nowMs) && servicesOf(view, steps).some(isVisited))
     return { reason: 'old tasks still answer', waitMs: Infinity, isBeforeWait: true };
   const awaitsAnswer = (service: Readonly<Service>): boolean => {
     const { waiting, recent } = requests.of(view, service, nowMs);

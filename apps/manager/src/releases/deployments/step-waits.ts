@@ -63,8 +63,9 @@ export function awaitedBy(
   // What an undo removes may be the cause of the trouble, so that does not wait.
   if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
     return ['the gateway'];
-  if (step.kind === 'network' && step.stage === 'prune' && steps.some(({ keepsNetworks }) => keepsNetworks))
-    return [drainWait];
+  const isUsed = (): boolean =>
+    steps.some(({ keepsNetworks }) => keepsNetworks) || hasStoppingMember(view, step, steps);
+  if (step.kind === 'network' && step.stage === 'prune' && isUsed()) return [drainWait];
   if (awaitsEarlierRun(view, step)) return [jobWait];
   if (awaitsStandby(view, deployment, step)) return [standbyWait];
   if (step.goesLast && steps.some(isBeforeLast)) return ['the other services'];
@@ -148,11 +149,26 @@ function portGiver(
   );
 }
 
+const isStopping = (view: ClusterView, task: Readonly<Task>): boolean =>
+  !isWanted(task) &&
+  task.status.state === 'running' &&
+  view.nodes.get(task.nodeId ?? '')?.status.state === 'ready';
+
+/** Removing a network cuts off the tasks that still finish their requests on it. */
+const hasStoppingMember = (view: ClusterView, network: Step, steps: readonly Step[]): boolean =>
+  steps.some(({ objectId = '' }) =>
+    view
+      .tasksOfService(objectId as ServiceId)
+      .some(
+        (task) =>
+          isStopping(view, task) && task.networks.some(({ networkId }) => networkId === network.objectId),
+      ),
+  );
+
 /** A task that is stopping still finishes its requests, and needs its dependencies for them, also the indirect ones. */
 function isStoppingUser(view: ClusterView, task: Readonly<Task>, needed: string): boolean {
   const revision = view.revisions.get(task.revisionId);
-  if (!revision || isWanted(task) || task.status.state !== 'running') return false;
-  if (view.nodes.get(task.nodeId ?? '')?.status.state !== 'ready') return false;
+  if (!revision || !isStopping(view, task)) return false;
   const specs = new Set<ServiceSpec>([
     { Name: revision.serviceName, Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate },
   ]);
