@@ -18,7 +18,7 @@ import { isStoppedForData } from './volumes/task-volumes.js';
 /** After this time a task leaves a drained node even if its successor has not started. SwarmKit waits equally long. */
 export const movePatienceMs = 60_000;
 /**
- * How long to wait for the gateway of a node that is down. A node whose agent was killed is declared down after 10 s or
+ * How long to wait for a node that is down. A node whose agent was killed is declared down after 10 s or
  * more, so the agent gets about a minute in all to come back.
  */
 const downGatewayPatienceMs = 50_000;
@@ -38,23 +38,25 @@ export function planHandovers(board: ServiceBoard): void {
       const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
       if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
       if (staysForTrial(board, incoming, task) || !mayStop(board, slot, incoming, task)) continue;
-      if (isLast && isGatewayAway(board, task)) board.waitsForOtherService = true;
+      if (isLast && isEntryAway(board, task)) board.waitsForOtherService = true;
       else board.desire(task, 'shutdown');
     }
   }
 }
 
 /**
- * True if this is the only running task of a service with an HTTP route, and a gateway's node is briefly disconnected.
- * That gateway cannot be told to hold requests, so it would keep sending them to the stopped task.
+ * True if this is a service's only running task, and a node through which its clients enter is briefly disconnected.
+ * That node's gateway or published port would keep sending them to the stopped task.
  */
-export function isGatewayAway(board: ServiceBoard, task: Readonly<Task>): boolean {
-  const labels = Object.keys(board.service.spec.Labels ?? {});
-  if (!labels.some((name) => /^(enxame|traefik)\.http\b/i.test(name))) return false;
+export function isEntryAway(board: ServiceBoard, task: Readonly<Task>): boolean {
+  const { Labels = {}, EndpointSpec } = board.service.spec;
+  const isRouted = Object.keys(Labels).some((name) => /^(enxame|traefik)\.http\b/i.test(name));
+  const isPublished = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode !== 'host') === true;
+  if (!isRouted && !isPublished) return false;
   if (board.tasks().some((other) => other.id !== task.id && isLive(other) && board.isRunning(other)))
     return false;
   return [...board.input.view.nodes.all()].some(
-    (node) => node.description.gateway !== undefined && isExpectedBack(board, node),
+    (node) => (isPublished || node.description.gateway !== undefined) && isExpectedBack(board, node),
   );
 }
 
@@ -73,7 +75,7 @@ function staysForTrial(board: ServiceBoard, incoming: Readonly<Task>, outgoing: 
 
 function isExpectedBack(board: ServiceBoard, { status, updatedAtMs }: Readonly<Node>): boolean {
   if (status.state !== 'down') return status.state === 'disconnected' || status.state === 'unknown';
-  // Any other message means that the node announced its shutdown, so its gateway has stopped too.
+  // Any other message means that the node announced its shutdown, so it forwards nothing any more.
   if (status.message !== heartbeatFailure) return false;
   const { nowMs } = board.input;
   const endMs = updatedAtMs + downGatewayPatienceMs;

@@ -7,7 +7,7 @@
  * then stops is none of these.
  */
 import { answeredKey, isWanted, waitingForPorts, type Rollout, type ServedBy, type Task } from '#libs/model';
-import { isGatewayAway } from '../handover.js';
+import { isEntryAway } from '../handover.js';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
 import { endedByItself, hasEnded, isLost } from '../task-predicates.js';
@@ -345,7 +345,7 @@ function isOverdue(
   if (!mayAwaitLock(board, task, closed) || isOnTrial(board.service)) return true;
   const earlier = board.slotFor(task).tasks.filter((other) => !board.isCurrent(other));
   const left = earlier.filter((other) => !hasEnded(other) && !isLost(board.input.view, other));
-  for (const other of left) if (!isGatewayAway(board, other)) board.desire(other, 'shutdown');
+  for (const other of left) if (!isEntryAway(board, other)) board.desire(other, 'shutdown');
   const goneAtMs = Math.max(...earlier.map((other) => ownTime(board.input, other, other.updatedAtMs)));
   return left.length === 0 && isPast(board, goneAtMs + followMs);
 }

@@ -308,6 +308,8 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
     spec.Labels = { ...spec.Labels, [key]: value.replaceAll('_', ' ') };
     if (value === '') delete spec.Labels[key];
   }
+  const port = option('port');
+  if (port !== undefined) spec.EndpointSpec = { Ports: [{ TargetPort: 80, PublishedPort: Number(port) }] };
   const memory = option('memory');
   if (memory !== undefined)
     spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) * 2 ** 20 } };
