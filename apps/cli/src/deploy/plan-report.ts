@@ -118,7 +118,7 @@ function consequencesIn({ stack, plan, prunes, fit }: Report): Map<ServicePlan['
   const all = [...changes, ...(prunes ? plan.departed.map((before) => ({ before })) : [])];
   return new Map(
     plan.services.map((each, index) => {
-      const own = consequencesOf(each);
+      const own = consequencesOf(each, plan.data);
       const stopsFirst = fit?.services.find(({ name }) => name === each.spec.Name)?.stopsFirst;
       if (stopsFirst && !own.some((text) => text.startsWith('is down')))
         own.push('is down while its only task is replaced, because no node has room for a second one');

@@ -4,6 +4,7 @@
  */
 import { isJob, scaleRangeOf, serviceLabels, settingsOf, withinRange, type ServiceSpec } from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
+import type { DataPlan } from './data.js';
 import type { Difference } from './differences.js';
 import { labelConsequences } from './label-consequences.js';
 import type { ServicePlan } from './service-plan.js';
@@ -17,9 +18,14 @@ export interface ServiceChange {
   isRecreated: boolean;
   /** An undo has no canary or blue-green steps. */
   goesBack?: boolean;
+  /** Also for an image's `VOLUME`, which no spec shows. */
+  hasAnonymousVolumes?: boolean;
 }
 
-export function consequencesOf({ live, spec, action, differences }: ServicePlan): string[] {
+export function consequencesOf(
+  { live, spec, action, differences }: ServicePlan,
+  data: readonly DataPlan[] = [],
+): string[] {
   if (live === undefined) return [];
   const tasks = live.ServiceStatus?.DesiredTasks ?? live.Spec.Mode?.Replicated?.Replicas ?? 0;
   return consequencesOfChange({
@@ -31,6 +37,7 @@ export function consequencesOf({ live, spec, action, differences }: ServicePlan)
     ),
     tasks: live.isScheduled ? 0 : tasks,
     isRecreated: action === 'recreate',
+    hasAnonymousVolumes: data.some(({ name }) => name === `${spec.Name}:VOLUME`),
   });
 }
 
@@ -151,7 +158,8 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   if (hasSteps || (atOnce > 0 && atOnce < count)) return undefined;
   const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';
   const isSingleWriter =
-    settingsOf(after).volumes.isExclusive && mountedDataOf(after).some(({ isWritable }) => isWritable);
+    settingsOf(after).volumes.isExclusive &&
+    (change.hasAnonymousVolumes || mountedDataOf(after).some(({ isWritable }) => isWritable));
   if (order === 'start-first' && !isSingleWriter) {
     return replacesTasks && hostPortsOf(after).length > 0
       ? `is down while ${which}, unless another node has its host port free`

@@ -190,7 +190,7 @@ describe('the consequences of a plan', () => {
     it(`are ${expected.length} for ${JSON.stringify(before)} to ${JSON.stringify(after)}`, () => {
       const [old, next] = [before, after].map((keys) => stackOf(withWeb(keys, 'volumes: {data: }')));
       const plan = planStack(next!, deployed(old!), imagesOf(next!));
-      expect(plan.services.flatMap(consequencesOf)).to.deep.equal(expected);
+      expect(plan.services.flatMap((each) => consequencesOf(each))).to.deep.equal(expected);
     });
 
   it('include a caller that looks for its back end on another port', () => {
@@ -316,9 +316,9 @@ describe('the consequences of a plan', () => {
     const [old, next] = ['ports: [80:80]', 'ports: [81:80]'].map((keys, index) =>
       stackOf(withWeb(`${keys}\ndeploy: {placement: {max_replicas_per_node: ${index + 2}}}`)),
     );
-    expect(planStack(next!, deployed(old!), imagesOf(next!)).services.flatMap(consequencesOf)).to.deep.equal([
-      'no longer publishes 80/tcp',
-    ]);
+    expect(
+      planStack(next!, deployed(old!), imagesOf(next!)).services.flatMap((each) => consequencesOf(each)),
+    ).to.deep.equal(['no longer publishes 80/tcp']);
   });
 
   it('include the tasks that a global service loses to a new constraint', () => {
@@ -327,9 +327,9 @@ describe('the consequences of a plan', () => {
     );
     const cluster = deployed(old!);
     cluster.services[0]!.ServiceStatus = { DesiredTasks: 3 };
-    expect(planStack(next!, cluster, imagesOf(next!)).services.flatMap(consequencesOf)).to.deep.equal([
-      'stops on the nodes that do not meet its new constraints',
-    ]);
+    expect(
+      planStack(next!, cluster, imagesOf(next!)).services.flatMap((each) => consequencesOf(each)),
+    ).to.deep.equal(['stops on the nodes that do not meet its new constraints']);
   });
 });
 

@@ -6,12 +6,19 @@ import {
   cutOffLines,
   fixedHostsIn,
   hasOtherAddress,
+  removalConsequences,
   staleAddressLine,
   takeoverConsequences,
   takesOver,
 } from '#libs/compose/changes';
 import { hostNamesOf, isWanted, type ClusterView, type ServiceSpec, type UpdateConfig } from '#libs/model';
-import { hasWritableData, inheritsStartFirst, isScheduled, runsImageOf } from '#libs/orchestrator';
+import {
+  hasWritableData,
+  inheritsStartFirst,
+  isScheduled,
+  runsImageOf,
+  usesAnonymousVolumes,
+} from '#libs/orchestrator';
 import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
@@ -19,7 +26,7 @@ import { withOldNetworks } from './kept-networks.js';
 import { hasMoved } from './moved-dependencies.js';
 
 /** How an undo replaces the tasks. Only the rollback settings themselves let two of them write to a mount. */
-function rollbackConfigOf(present: ServiceSpec, target: ServiceSpec): UpdateConfig {
+export function rollbackConfigOf(present: ServiceSpec, target: ServiceSpec): UpdateConfig {
   const startsFirst = inheritsStartFirst(present, target) && !hasWritableData(target.TaskTemplate);
   return { Parallelism: 1, ...target.RollbackConfig, ...(startsFirst && { Order: 'start-first' }) };
 }
@@ -56,9 +63,10 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
   return steps.flatMap(({ kind, name, action, after: awaited = [] }) => {
     const live = view.serviceByName(name);
     const after = content.services.find(({ spec }) => spec.Name === name)?.spec;
-    if (kind !== 'service' || action === 'keep' || action === 'remove' || !after) return [];
+    if (kind !== 'service' || action === 'keep') return [];
     const sentence = (text: string): string =>
       `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`;
+    if (action === 'remove' || !after) return live ? removalConsequences(live.spec, all).map(sentence) : [];
     if (live === undefined)
       return [...cutOffLines({ after }, all), ...takeoverConsequences({ after }, all)].map(sentence);
     const tasks = view.tasksOfService(live.id).filter(isWanted);
@@ -70,6 +78,7 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
       before: live.spec,
       after: { ...after, UpdateConfig: rollbackConfigOf(live.spec, after) },
       goesBack: true,
+      hasAnonymousVolumes: usesAnonymousVolumes(view, live.id),
       differences: differences.filter(({ field }) => field !== 'image' || !keepsImage),
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',

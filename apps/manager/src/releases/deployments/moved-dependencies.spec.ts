@@ -214,6 +214,20 @@ describe("a change of a writer's mode that fails after an undo", () => {
   });
 });
 
+describe("an undo's plan", () => {
+  for (const [first, next, note] of [
+    ['web:1,site', 'web:1,site blog:1,site=blog', 'Service shop_blog no longer answers at blog.example.com'],
+    ['web:1,exclusive', 'web:2,exclusive', 'Service shop_web is down while its only task is replaced'],
+  ] as const)
+    it(`says "${note}"`, () => {
+      const stage = new Stage();
+      for (const line of [`deploy ${first}`, 'run 30', `deploy ${next}`, 'run 30']) stage.run(line);
+      const before = stage.world.view;
+      stage.run('undo');
+      expect(consequenceNotes(before, historyOf(stage.world.view, 'shop').at(-1)!).join()).to.contain(note);
+    });
+});
+
 describe('a network that is pruned', () => {
   it('stays until the tasks of a pruned service have stopped', () => {
     const timing = { prepareMs: () => 0, startMs: () => 0, stopMs: () => 8_000, lifeMs: () => 0 };

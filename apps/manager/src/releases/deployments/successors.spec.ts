@@ -104,6 +104,18 @@ describe('a deployment that stops a service before its successor starts', () => 
     expect(notes().join()).to.include('Service shop_web does not fit: 0 of 1 tasks');
   });
 
+  for (const [limit, isDown] of [
+    [',spread', true],
+    ['', false],
+  ] as const)
+    it(`${isDown ? 'warns' : 'does not warn'} in an undo's plan if a second task has ${isDown ? 'no ' : ''}room`, async () => {
+      for (const tag of [1, 2]) await stateAfter(20, `deploy web:${tag},start-first,on=n1${limit}`);
+      const { view, nowMs, newId } = stage.world;
+      const context = { view, nowMs, newId, access: rootAccess() };
+      const notes = misfitNotes(context, planUndo(context, 'shop', {}).record);
+      expect(notes.join().includes('no node has room')).to.equal(isDown);
+    });
+
   it('leaves a job that never started out of the warnings of an undo', async () => {
     await stateAfter(15, 'deploy web:1');
     expect(await stateAfter(80, 'deploy hook:done,job,huge web:2')).to.equal('failed');

@@ -8,6 +8,7 @@ import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator
 import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { fitOf } from '../../objects/services/admission/dry-run.js';
 import type { FitInput } from '../../scheduling/placement/check-fit.js';
+import { rollbackConfigOf } from './consequences.js';
 import type { DeployedService, Deployment } from './deployment-table.js';
 import { successorsOf } from './handover-order.js';
 import { ownersOf } from './job-holds.js';
@@ -117,17 +118,23 @@ export function requireRoom(input: FitInput, undo: Plan): void {
     );
 }
 
-/** For the same plan. The old tasks of these services stay. */
+/** For the same plan. The old tasks of a service that does not fit stay. */
 export function misfitNotes(input: FitInput, { steps, content }: Plan): string[] {
   const changed = changedServices(steps);
   const specs = content.services.flatMap(({ spec }) =>
-    changed.includes(spec.Name) && !isScheduled(input.view, { spec }) ? spec : [],
+    changed.includes(spec.Name) && !isScheduled(input.view, { spec })
+      ? { ...spec, UpdateConfig: rollbackConfigOf(input.view.serviceByName(spec.Name)?.spec ?? spec, spec) }
+      : [],
   );
   const removed = changed.filter((name) => !specs.some(({ Name }) => Name === name));
-  return (fitOf(input, specs, removed)?.services ?? []).flatMap(({ name, placed, wanted, reason }) =>
-    placed < wanted
-      ? `Service ${name} does not fit: ${placed} of ${wanted} tasks can be placed: ${reason}`
-      : [],
+  return (fitOf(input, specs, removed)?.services ?? []).flatMap(
+    ({ name, placed, wanted, reason, stopsFirst }) => {
+      if (placed < wanted)
+        return `Service ${name} does not fit: ${placed} of ${wanted} tasks can be placed: ${reason}`;
+      return stopsFirst
+        ? `Service ${name} is down while its only task is replaced, because no node has room for a second one.`
+        : [];
+    },
   );
 }
 

@@ -55,7 +55,6 @@ export function serviceOf(text: string): ServiceRequestDto {
           : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
       ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
-      ...(has('spread') && { Placement: { MaxReplicas: 1 } }),
       ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
     },
     EndpointSpec: { Ports: values('port').map((port) => ({ TargetPort: 80, PublishedPort: Number(port) })) },
@@ -78,6 +77,7 @@ export function serviceOf(text: string): ServiceRequestDto {
       },
     }),
   };
+  if (has('spread')) spec.TaskTemplate.Placement = { ...spec.TaskTemplate.Placement, MaxReplicas: 1 };
   if (has('checked')) spec.TaskTemplate.ContainerSpec!.Healthcheck = { Test: ['CMD', 'true'] };
   if (has('hostname')) spec.TaskTemplate.ContainerSpec!.Hostname = values('hostname')[0]!;
   if (has('arg')) spec.TaskTemplate.ContainerSpec!.Args = values('arg');
