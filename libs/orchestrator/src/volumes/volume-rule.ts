@@ -146,7 +146,7 @@ function* overlapWarning({ view, spec, before, isRollback }: RuleInput): Objecti
   if (order === 'stop-first') return;
   const replicas = spec.Mode?.Replicated?.Replicas ?? 1;
   if (!order && isUpdate && replicas === 1 && hasWritableData(spec.TaskTemplate))
-    yield 'going back stops the old task first, because it writes to a mount. To let the two tasks share that, set the rollback order start-first too';
+    yield 'going back stops the old task first, because it writes to a mount. Only if sharing that is safe, set the rollback order start-first too';
   // Several replicas share their named volumes anyway.
   const warnsOfNamed = order === 'start-first' && (isUpdate || isNewOrder) && replicas <= 1;
   const shared = [

@@ -1,7 +1,7 @@
 /**
  * The admission rules that features add for services. A refusal becomes a warning if the stored spec has the same
  * fault, or if the update only scales, restarts or resubmits the service. So a new rule never locks anybody out of a
- * service that already runs.
+ * service that already runs. The two rules against a second writer are exceptions: they also refuse scaling.
  */
 import { labelErrors, type ServiceRule } from '#libs/model';
 import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#libs/orchestrator';
