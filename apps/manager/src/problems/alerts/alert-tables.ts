@@ -60,6 +60,11 @@ export interface OpenAlert extends ObjectMeta {
    * problem has caused. Absent before 0.7.0.
    */
   sentRanks?: Record<string, number>;
+  /**
+   * The severity rank that each destination's last message named. It moves to `sentRanks` only once it has lasted,
+   * which may be under another leader.
+   */
+  namedRanks?: Record<string, number>;
   /** Since when the problem has been absent. Stored, so that leader changes cannot postpone the recovery message. */
   goneAtMs?: number | undefined;
 }

@@ -112,6 +112,18 @@ describe('planning alerts', () => {
     expect([...story.pass(50, degraded), ...story.pass(300, down)]).to.deep.equal(['60 ops problem web']);
   });
 
+  it('sends no "worse" alert for such a severity under a new leader, but does for a higher one', () => {
+    for (const [reported, later] of [
+      [down, []],
+      [degraded, ['130 ops worse web']],
+    ] as const) {
+      const story = new Story();
+      expect([...story.pass(50, paused), ...story.pass(20, reported)]).to.deep.equal(['60 ops problem web']);
+      story.planner = new AlertPlanner();
+      expect(story.pass(300, down)).to.deep.equal(later);
+    }
+  });
+
   it("tells a stack's destinations that its service is down, even if the cause already has an alert", () => {
     const story = new Story({ shop: { stacks: ['shop'] }, wiki: { stacks: ['wiki'] } });
     const [shop, wiki] = ['shop_db', 'wiki_db'].map((name) =>

@@ -143,6 +143,7 @@ class Pass {
     const sinceMs = stored?.sinceMs ?? seenAtMs;
     const subject = subjectOf(cause);
     const [sentAtMs, sentRanks] = [{ ...stored?.sentAtMs }, { ...stored?.sentRanks }];
+    const namedRanks = { ...stored?.namedRanks };
     for (const destination of this.#destinations) {
       const { id, name, stacks, afterMs } = destination;
       if (cause.object.type === 'destination' && cause.object.name === name) continue;
@@ -158,7 +159,7 @@ class Pass {
         const sent = sentRanks[id] ?? (stored?.subject.message === subject.message ? rankOf(worst) : 0);
         // A rank counts as sent if the problem had reached it by the last message, and has held it since. The sent rank
         // drops once the problem has improved, so that a relapse is reported again.
-        const known = Math.max(sent, Math.min(rank, trend.lowestSince(lastMs)));
+        const known = Math.max(sent, Math.min(rank, namedRanks[id] ?? 0, trend.lowestSeenSince(lastMs)));
         sentRanks[id] = Math.min(known, trend.highestSince(nowMs - recoveryWaitMs(destination)));
       }
       const outages = this.#newOutages(destination, affected, { trends, sentRanks });
@@ -192,6 +193,7 @@ class Pass {
         atMs: nowMs,
       });
       sentAtMs[id] = nowMs;
+      namedRanks[id] = rankOf(worst);
       for (const each of affected) if (rankOf(each) === downRank) sentRanks[`${id}/${each.key}`] = downRank;
       sentRanks[id] = Math.max(rank, lastMs === undefined ? 0 : sentRanks[id]!);
     }
@@ -202,10 +204,15 @@ class Pass {
     const wasSent = !isDeepStrictEqual(sentAtMs, { ...stored?.sentAtMs });
     if (stored && (hasChanged || stored.goneAtMs !== undefined))
       this.changes.push(
-        openAlerts.patch(stored, { ...(wasSent && { subject }), sentAtMs, sentRanks, goneAtMs: undefined }),
+        openAlerts.patch(stored, {
+          ...(wasSent && { subject, namedRanks }),
+          sentAtMs,
+          sentRanks,
+          goneAtMs: undefined,
+        }),
       );
     else if (!stored && (wasSent || nowMs - sinceMs >= storedAfterMs))
-      this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs, sentRanks }));
+      this.changes.push(openAlerts.put({ id: cause.key, subject, sinceMs, sentAtMs, sentRanks, namedRanks }));
   }
 
   /**

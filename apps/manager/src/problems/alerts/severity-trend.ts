@@ -8,8 +8,10 @@ export const rankOf = ({ severity }: Pick<Problem, 'severity'>): number =>
 export class SeverityTrend {
   /** For each rank from 1: whether the problem is at least that severe, and since when that has been so. */
   readonly #steps: { isReached: boolean; sinceMs: number }[] = [];
+  #beganAtMs: number | undefined;
 
   note(rank: number, nowMs: number): void {
+    this.#beganAtMs ??= nowMs;
     for (const index of severities.keys())
       if (this.#steps[index]?.isReached !== rank > index)
         this.#steps[index] = { isReached: rank > index, sinceMs: nowMs };
@@ -18,6 +20,11 @@ export class SeverityTrend {
   /** The highest rank that has held without a break since that time. */
   lowestSince(atMs: number): number {
     return this.#steps.filter(({ isReached, sinceMs }) => isReached && sinceMs <= atMs).length;
+  }
+
+  /** Like `lowestSince`, but a rank that has held since the trend began may have held before. */
+  lowestSeenSince(atMs: number): number {
+    return this.lowestSince(Math.max(atMs, this.#beganAtMs ?? atMs));
   }
 
   /** The highest rank that the problem may have had since that time. */
