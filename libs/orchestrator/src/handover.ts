@@ -4,7 +4,7 @@
  * successor is prepared (image pulled and container created), so that a version that cannot even be prepared causes no
  * downtime. The old task is also stopped if the successor cannot be placed but would fit in the old task's place.
  */
-import { heartbeatFailure, type Node, type Task } from '#libs/model';
+import { heartbeatFailure, type ClusterView, type Node, type Task } from '#libs/model';
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
 import { isOnFirstTrial } from './rollouts/first-tasks.js';
@@ -45,18 +45,29 @@ export function planHandovers(board: ServiceBoard): void {
 }
 
 /**
- * True if this is a service's only running task, and a node through which its clients enter is briefly disconnected.
- * That node's gateway or published port would keep sending them to the stopped task.
+ * True if this is a service's only running task, and a node that may send clients to it is briefly disconnected. That
+ * node's gateway, published port or virtual IP would keep sending them to the stopped task.
  */
 export function isEntryAway(board: ServiceBoard, task: Readonly<Task>): boolean {
   const { Labels = {}, EndpointSpec } = board.service.spec;
   const isRouted = Object.keys(Labels).some((name) => /^(enxame|traefik)\.http\b/i.test(name));
   const isPublished = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode !== 'host') === true;
-  if (!isRouted && !isPublished) return false;
   if (board.tasks().some((other) => other.id !== task.id && isLive(other) && board.isRunning(other)))
     return false;
-  return [...board.input.view.nodes.all()].some(
-    (node) => (isPublished || node.description.gateway !== undefined) && isExpectedBack(board, node),
+  const { view } = board.input;
+  const sendsClients = (node: Readonly<Node>): boolean =>
+    isPublished || (isRouted && node.description.gateway !== undefined) || hasCaller(view, node, task);
+  return [...view.nodes.all()].some(
+    (node) => node.status.state !== 'ready' && sendsClients(node) && isExpectedBack(board, node),
+  );
+}
+
+function hasCaller(view: ClusterView, { id }: Readonly<Node>, task: Readonly<Task>): boolean {
+  const others = view
+    .tasksOfNode(id)
+    .filter((other) => other.serviceId !== task.serviceId && other.status.state === 'running');
+  return [...others.flatMap(({ networks }) => networks), ...view.attachmentsOfNode(id)].some((peer) =>
+    task.networks.some(({ networkId }) => networkId === peer.networkId),
   );
 }
 

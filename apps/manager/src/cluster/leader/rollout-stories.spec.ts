@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import type { Mount, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
+import type { Mount, NetworkId, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
 import {
   dataWarningOf,
   recordsFeature,
@@ -61,6 +61,15 @@ class Stage {
     switch (name) {
       case 'nodes':
         for (const node of words) this.world.addNode(node);
+        break;
+      case 'network':
+        this.world.commit([
+          {
+            op: 'put',
+            table: 'networks',
+            object: { id: first as NetworkId, spec: { Name: first }, blocks: {} },
+          },
+        ]);
         break;
       case 'create':
         this.world.createService(specOf(undefined, first, options));
@@ -310,6 +319,8 @@ function specOf(base: ServiceSpec | undefined, name: string, options: Options): 
   }
   const port = option('port');
   if (port !== undefined) spec.EndpointSpec = { Ports: [{ TargetPort: 80, PublishedPort: Number(port) }] };
+  const networks = options.get('network');
+  if (networks !== undefined) spec.TaskTemplate.Networks = networks.map((Target) => ({ Target }));
   const memory = option('memory');
   if (memory !== undefined)
     spec.TaskTemplate.Resources = { Reservations: { MemoryBytes: Number(memory) * 2 ** 20 } };
