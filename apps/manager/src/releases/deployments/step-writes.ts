@@ -394,7 +394,7 @@ export function stopIfGivenUp(
   if (mayBeNeeded && isServing)
     return {
       ...step,
-      text: `${step.text}; it is running and stays, because the stack may need it now. To remove it, run: docker service rm ${step.name}`,
+      text: `${step.text}; it is running and stays until an undo, because the stack may need it now. To remove it, run: docker service rm ${step.name}`,
     };
   // A transaction changes a service only once, so the next one stops it.
   if (releaseTakenPorts(transaction, service)) return { ...step, isNew };
