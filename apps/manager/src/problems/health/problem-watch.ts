@@ -60,6 +60,7 @@ import { endingCertificates } from './observations/ending-certificates.js';
 import { FailingRequests } from './observations/failing-requests.js';
 import { pausedTasks } from './observations/paused-tasks.js';
 import { ScalingTroubles } from './observations/scaling-troubles.js';
+import { secondWriters } from './observations/second-writers.js';
 import { routeAndVolumeFacts, type RouteAndVolumeFacts } from './route-and-volume-facts.js';
 import { ServiceSurvey } from './service-survey.js';
 import type { ObservationsDto } from './status.dto.js';
@@ -97,7 +98,7 @@ interface Term {
 
 @Injectable()
 export class ProblemWatch extends LeaderLoop {
-  readonly #sources: ProblemSource[] = [endingCertificates];
+  readonly #sources: ProblemSource[] = [endingCertificates, secondWriters];
   readonly #listeners = new Set<(problems: readonly Problem[]) => void>();
   #term: Term | undefined;
 
