@@ -38,6 +38,7 @@ export function planHandovers(board: ServiceBoard): void {
       const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
       if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
       if (staysForTrial(board, incoming, task) || !mayStop(board, slot, incoming, task)) continue;
+      if (isLast && awaitsLostReplica(board, slot, task)) continue;
       if (isLast && isEntryAway(board, task)) board.waitsForOtherService = true;
       else board.desire(task, 'shutdown');
     }
@@ -45,21 +46,41 @@ export function planHandovers(board: ServiceBoard): void {
 }
 
 /**
- * True if this is a service's only running task, and a node that may send clients to it is briefly disconnected. That
- * node's gateway, published port or virtual IP would keep sending them to the stopped task.
+ * True if this is a service's only task that is known to run, and a node that may send clients to it is briefly
+ * disconnected. That node's gateway, published port or virtual IP would keep sending them to the stopped task. A replica
+ * on such a node cannot stand in for it, because the node may be dead.
  */
 export function isEntryAway(board: ServiceBoard, task: Readonly<Task>): boolean {
   const { Labels = {}, EndpointSpec } = board.service.spec;
   const isRouted = Object.keys(Labels).some((name) => /^(enxame|traefik)\.http\b/i.test(name));
   const isPublished = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode !== 'host') === true;
-  if (board.tasks().some((other) => other.id !== task.id && isLive(other) && board.isRunning(other)))
-    return false;
   const { view } = board.input;
+  const others = othersRunning(board, task);
+  if (others.some(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state === 'ready')) return false;
+  if (others.length > 0) return true;
   const sendsClients = (node: Readonly<Node>): boolean =>
     isPublished || (isRouted && node.description.gateway !== undefined) || hasCaller(view, node, task);
   return [...view.nodes.all()].some(
     (node) => node.status.state !== 'ready' && sendsClients(node) && isExpectedBack(board, node),
   );
+}
+
+const othersRunning = (board: ServiceBoard, task: Readonly<Task>): Readonly<Task>[] =>
+  board.tasks().filter((other) => other.id !== task.id && isLive(other) && board.isRunning(other));
+
+/** True if this is a service's only running task, and a replica that lost its node is about to run again. */
+function awaitsLostReplica(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {
+  if (othersRunning(board, task).length > 0) return false;
+  const endMs = board
+    .tasks()
+    .filter((other) => other.cause === 'drain' && isLive(other) && !isUnplaceable(other))
+    .filter((other) => !slot.tasks.includes(other))
+    .reduce(
+      (last, other) => Math.max(last, ownTime(board.input, other, other.createdAtMs) + movePatienceMs),
+      0,
+    );
+  if (endMs > board.input.nowMs) board.wakeAt(endMs);
+  return endMs > board.input.nowMs;
 }
 
 function hasCaller(view: ClusterView, { id }: Readonly<Node>, task: Readonly<Task>): boolean {
