@@ -10,6 +10,7 @@ import { lostGuards, lostPortGuards } from './label-consequences.js';
 import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange } from './sites.js';
 
 export { mountedDataOf, replicasMaxOf, writes };
+export { hasRoute } from '../convert/update-order.js';
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export {
@@ -138,8 +139,12 @@ export function removalConsequences(removed: ServiceSpec, all: readonly SpecChan
       ({ host }) => !staying.some((each) => hostNamesOf(each).includes(host)),
     ),
   );
+  const closed = publishedPortsOf(removed).filter(
+    (port) => !staying.some((each) => publishedPortsOf(each).includes(port)),
+  );
   return [
     ...lostSites(removed, all),
+    ...(closed.length > 0 ? [`no longer publishes ${closed.join(', ')}`] : []),
     ...callers.map(({ Name }) => `is still named in a URL of ${Name}, whose requests to it will fail`),
   ];
 }

@@ -19,6 +19,7 @@ import {
   runsImageOf,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
+import { absentNodeRule } from '../../objects/services/admission/absent-node-rule.js';
 import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
@@ -100,7 +101,10 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
           withOldNetworks(view, { content }, each.after!) === undefined,
       )
       .map((each) => cutOffLine(each.after!));
-    return [...own, ...cuts, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence);
+    return [
+      ...[...own, ...cuts, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence),
+      ...Array.from(absentNodeRule({ view, spec: after, before: live }), (text) => `${text}.`),
+    ];
   });
 }
 

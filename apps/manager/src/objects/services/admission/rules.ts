@@ -20,6 +20,7 @@ import {
   standbyRule,
 } from '../../../data/standbys/standby-rule.js';
 import { backupRule } from '../../../data/volume-backups/backup-rule.js';
+import { absentNodeRule } from './absent-node-rule.js';
 import { deploymentClaimRule, heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
 import { ambiguousNameRule } from './name-rule.js';
@@ -50,6 +51,7 @@ export const specRules: readonly ServiceRule[] = [
   placementLabelRule,
   ambiguousNameRule,
   watchedVersionRule,
+  absentNodeRule,
   secondReplicaRule,
 ];
 
