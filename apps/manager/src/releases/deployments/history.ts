@@ -213,8 +213,9 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
     : new EnxameError('failed-precondition', `deployment ${number} of ${stack} did not succeed. ${hint}`);
 }
 
-/** True if the deployment succeeded, and a later change by other means has left one of its services down. */
-function isBrokenSince(view: ClusterView, { state, content }: Readonly<Deployment>): boolean {
+/** True if the deployment succeeded, and a later change by other means has left one of its services down, or removed them all. */
+function isBrokenSince(view: ClusterView, { stack, state, content }: Readonly<Deployment>): boolean {
+  if (state === 'succeeded' && content.services.length > 0 && isRemoved(view, stack)) return true;
   return (
     state === 'succeeded' &&
     content.services.some(({ spec }) => {

@@ -134,6 +134,7 @@ export function planUndo(
   notes.push(...failingTargetNotes(before, target), ...since.flatMap(unrecordedStateNotes));
   const networkIds = restoreNetworks(transaction, stack, content, notes);
   restorePayloads(transaction, stack, content, notes);
+  if (request.cause === undefined) requirePayloads(transaction.view, content);
   const hasPrepared = transaction.changes.length > 0;
   const { view } = transaction;
 
@@ -290,7 +291,7 @@ function skippedReleaseNotes(view: ClusterView, latest: Readonly<Deployment> | u
   if (latest?.state !== 'succeeded' || latest.kind === 'undo') return [];
   const changed = latest.content.services.flatMap(({ spec }) => {
     const live = view.serviceByName(spec.Name);
-    return live && !runsOnce(view, spec) && !isSameSpec(view, live.spec, spec) ? spec.Name : [];
+    return !runsOnce(view, spec) && !(live && isSameSpec(view, live.spec, spec)) ? spec.Name : [];
   });
   return changed.length === 0
     ? []
@@ -400,7 +401,10 @@ function restorePayloads(
     const [old, present] = [view[table].get(id), view[`${kind}ByName`](name)];
     if (present?.id === id) continue;
     if (old === undefined) {
-      notes.push(`The earlier content of ${kind} ${name} was removed by hand, and cannot be restored.`);
+      const rest = present ? ' Its services get the present content instead.' : '';
+      notes.push(
+        `The earlier content of ${kind} ${name} was removed by hand, and cannot be restored.${rest}`,
+      );
       continue;
     }
     if (present !== undefined && !isPartOf(stack, present.spec)) throw taken(kind, name);
@@ -412,6 +416,21 @@ function restorePayloads(
     );
     notes.push(`The ${kind} ${name} gets its earlier content.`);
   }
+}
+
+/** `docker stack rm` deletes the content of a stack's secrets and configs, and the history has only their names. */
+function requirePayloads(view: ClusterView, { payloads, services }: StackContent): void {
+  const used = services.flatMap(({ spec, hasCompleted, isUnproven }) => {
+    const { Secrets = [], Configs = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+    return hasCompleted || isUnproven || runsOnce(view, spec)
+      ? []
+      : [...Secrets.map(({ SecretName }) => SecretName), ...Configs.map(({ ConfigName }) => ConfigName)];
+  });
+  const lost = payloads.filter(({ kind, name }) => used.includes(name) && !view[`${kind}ByName`](name));
+  if (lost.length > 0)
+    throw refusal(
+      `an undo cannot bring back what was removed by hand: ${lost.map(({ kind, name }) => `${kind} ${name}`).join(', ')}. Deploy the Compose file again instead`,
+    );
 }
 
 function taken(kind: string, name: string): EnxameError {

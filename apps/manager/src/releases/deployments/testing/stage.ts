@@ -340,6 +340,10 @@ export class Stage {
       }
       case 'remove':
         return this.#commit(planRemoval(context, service()));
+      case 'remove-secret':
+        return this.#commit([
+          { op: 'delete', table: 'secrets', id: view.secretByName(`${stack}_${first}`)!.id },
+        ]);
       case 'undo-service': {
         const { changes, refusals } = planRestore(context, service(), undoTarget(view, service()));
         if (refusals.length > 0) throw refusals[0];
