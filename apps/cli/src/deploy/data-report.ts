@@ -18,7 +18,7 @@ function describe({ kind, state, nodes, isPerNode, hasFirstFiles, isUnchecked }:
   const where = nodes.length === 0 ? '' : ` on ${nodes.join(', ')}`;
   if (state === 'unmounted')
     return kind === 'anonymous'
-      ? 'no longer mounted; the data of an anonymous volume is lost'
+      ? '! no longer mounted; the data of an anonymous volume is lost'
       : `no longer mounted; its data stays${where || ' where it is'}`;
   if (state === 'missing') return `missing${where}; its tasks wait, see "enxame status"`;
   if (state === 'node-removed') return `was${where}, which is no longer in the cluster; see "enxame status"`;

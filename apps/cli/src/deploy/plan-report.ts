@@ -69,14 +69,15 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
             ({ payload, live }) => `  ${live ? 'update' : 'create'} ${payload.kind} ${payload.title}`,
           ),
         ];
-  const leftovers = plan.leftovers.map(({ kind, name, takeover, isBackedUp }) =>
-    prunes
-      ? `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}${isBackedUp ? '; its backups end' : ''}`
-      : `  ${kind} ${name} is no longer in the project; --prune removes it`,
-  );
   const wanted = plan.services.map(({ spec }) => ({ after: spec }));
-  for (const spec of prunes ? plan.departed : [])
-    leftovers.push(...removalConsequences(spec, wanted).map((text) => `      ! ${spec.Name} ${text}`));
+  const leftovers = plan.leftovers.flatMap(({ kind, name, takeover, isBackedUp }) => {
+    if (!prunes) return `  ${kind} ${name} is no longer in the project; --prune removes it`;
+    const spec = plan.departed.find(({ Name }) => kind === 'service' && Name === name);
+    return [
+      `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}${isBackedUp ? '; its backups end' : ''}`,
+      ...(spec ? removalConsequences(spec, wanted) : []).map((text) => `      ! ${name} ${text}`),
+    ];
+  });
   const misfits = (fit?.services ?? [])
     .filter(({ fits }) => !fits)
     .flatMap(({ name, placed, wanted, reason, details }) => [

@@ -159,14 +159,14 @@ function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment)
   ];
 }
 
-export function undoPlanLines({ target, steps, notes, stops }: UndoPlan): string[] {
+export function undoPlanLines({ target, steps, notes, consequences = [], stops }: UndoPlan): string[] {
   const { stack, number, startedAt, author, message } = target;
   const changing = steps.filter(({ action }) => action !== 'keep');
   const lines = columns(changing.map((step) => [titleOf(stack, step), actionOf(step, notes)]));
   return [
     `${stack}: back to deployment ${number} of ${shownTime(startedAt)} UTC by ${author}${message ? ` (${message})` : ''}`,
     ...changing.flatMap(({ changes }, index) => [lines[index]!, ...changes.map(changeLine)]),
-    ...notes,
+    ...notes.map((note) => (consequences.includes(note) ? `! ${note}` : note)),
     ...(stops.length === 0
       ? []
       : [

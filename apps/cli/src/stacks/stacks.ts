@@ -3,6 +3,7 @@ import { ApiError, type ApiClient } from '#libs/api-client';
 import { apiClient } from '../api.js';
 import { Terminal } from '../deploy/terminal.js';
 import { askWhetherToGoOn, offer } from '../machines/prompts.js';
+import { printable } from '../output.js';
 import { printJson } from '../print-json.js';
 import { retryDuringOutage, retryDuringRestart } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
@@ -50,12 +51,20 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
   }
   while (watch && deployment.state === 'running') deployment = await nextVersion(api, deployment, Infinity);
   if (json) printJson(deployment);
-  else console.log(statusLines(deployment).join('\n'));
+  else console.log([...statusLines(deployment), ...(await causeLines(api, deployment))].join('\n'));
   // An automatic undo means that the deployment that the user requested has failed.
   if (!['running', 'waiting', 'succeeded'].includes(deployment.state) || deployment.causedBy !== undefined)
     process.exitCode = 1;
   if (deployment.trouble || (deployment.state === 'waiting' && deployment.reason !== undefined))
     process.exitCode = 1;
+}
+
+/** An automatic undo may have succeeded, so its own lines do not explain the exit code. */
+async function causeLines(api: ApiClient, { stack, causedBy }: Deployment): Promise<string[]> {
+  if (causedBy === undefined) return [];
+  const { items } = await api.call('listDeployments', { params: { stack } });
+  const reason = items.find(({ number }) => number === causedBy)?.reason;
+  return reason === undefined ? [] : ['', printable(`Deployment ${causedBy} failed: ${reason}`)];
 }
 
 export async function showHistory(stack: string, { json }: Output): Promise<void> {

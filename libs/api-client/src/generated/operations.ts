@@ -1511,6 +1511,8 @@ export interface StackUndoPlan {
   /** The images that a node or a public registry must have */
   images?: Array<NeededImage>;
   notes: Array<string>;
+  /** The notes about downtime, lost routes and the like */
+  consequences?: Array<string>;
   steps: Array<DeploymentStep>;
 }
 

@@ -194,6 +194,7 @@ export class DeploymentsController {
       withData,
       leaderNowMs,
     });
+    const consequences = [...consequenceNotes(view, record), ...misfitNotes(context, record)];
     return {
       target: presentSummary(target),
       basedOn: record.number - 1,
@@ -205,7 +206,8 @@ export class DeploymentsController {
       ),
       stops: record.data?.stops ?? [],
       images: neededImages(view, record),
-      notes: [...consequenceNotes(view, record), ...misfitNotes(context, record), ...record.notes],
+      notes: [...consequences, ...record.notes],
+      consequences,
       steps: presentSteps(access, record),
     };
   }

@@ -291,6 +291,8 @@ export class StackUndoPlanDto {
   @Field([NeededImageDto], { optional, description: 'The images that a node or a public registry must have' })
   images?: NeededImageDto[];
   @Field(['string']) notes!: string[];
+  @Field(['string'], { optional, description: 'The notes about downtime, lost routes and the like' })
+  consequences?: string[];
   @Field([DeploymentStepDto]) steps!: DeploymentStepDto[];
 }
 
