@@ -75,7 +75,7 @@ export function writeWithOldNetworks(
   return attempt<ServiceWrite | undefined>(transaction, write, () => undefined);
 }
 
-/** The index of the step that may leave its old networks now, or -1. Callers that are pruned must have exited first. */
+/** The index of the step that may leave its old networks now, or -1. Callers that are pruned or replaced must have exited first. */
 export function nextToLeave(view: ClusterView, steps: readonly Step[]): number {
   const index = steps.findLastIndex(({ keepsNetworks }) => keepsNetworks);
   const live = view.services.get(steps[index]?.objectId ?? '');
@@ -84,8 +84,8 @@ export function nextToLeave(view: ClusterView, steps: readonly Step[]): number {
     const caller = stage === 'prune' && state === 'queued' ? view.services.get(objectId) : undefined;
     return caller !== undefined && uses(view, caller.spec, live.spec);
   });
-  const pruned = steps.filter(({ stage }) => stage === 'prune');
-  return hasPrunedCaller || hasStoppingUser(view, steps[index]!, pruned) ? -1 : index;
+  const others = steps.filter((_, at) => at !== index);
+  return hasPrunedCaller || hasStoppingUser(view, steps[index]!, others) ? -1 : index;
 }
 
 export function leaveOldNetworks(
