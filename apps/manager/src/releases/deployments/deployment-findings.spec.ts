@@ -23,3 +23,21 @@ describe('the status of an undo with data', () => {
     expect(after('cancel', 'quietly 20')).to.deep.equal([]);
   });
 });
+
+describe('the advice after an undo has failed', () => {
+  it('skips a release that an earlier undo took back', () => {
+    const stage = new Stage();
+    for (const line of [
+      'deploy web:1',
+      'deploy web:2',
+      'deploy web:3',
+      'undo',
+      'remove web',
+      'spoil 2 bad',
+      'undo',
+    ])
+      for (const each of [line, 'run 90']) stage.run(each);
+    const commands = deploymentFindings(stage.world.view, stage.world.nowMs).flatMap((each) => each.commands);
+    expect(commands.at(-1)).to.include('enxame stack undo shop --to 1 ');
+  });
+});

@@ -143,9 +143,12 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
       : [],
   );
   foundDead.push(...history.filter((each) => hasFailedLater(view, each)));
+  const lastSuccess = history.findLast(({ state }) => state === 'succeeded')?.number ?? 0;
   const other = history.findLast(
     (each) =>
       each.state === 'succeeded' &&
+      // Somebody had a reason to undo a later release.
+      originOf(history, each.number) <= originOf(history, lastSuccess) &&
       !isFailedVersion(each) &&
       !foundDead.some(
         ({ number, content }) => number >= each.number && isSameContent(view, content, each.content),
