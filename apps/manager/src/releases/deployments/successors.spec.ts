@@ -64,6 +64,17 @@ describe('a deployment that stops a service before its successor starts', () => 
         );
       });
 
+  it("keeps a volume's owner while its node is down, so that it serves again with the node", async () => {
+    await stateAfter(15, 'deploy web:1,volume');
+    const { id } = stage.world.view.serviceByName('shop_web')!;
+    const { nodeId } = stage.world.view.tasksOfService(id)[0]!;
+    await stateAfter(5, `cut-off ${nodeId}`);
+    expect(await stateAfter(20, 'deploy site:1,volume prune=service:web:first')).to.equal('failed');
+    expect(latest().reason).to.include('because shop_web would stop for it');
+    await stateAfter(10, `revive ${nodeId}`);
+    expect(stage.run('show')).to.match(/^web: demo:1 running$/m);
+  });
+
   for (const tag of ['local', 'silent'])
     it(`goes on if the image is ${tag}`, async () => {
       await stateAfter(15, 'deploy web:1,port=81');

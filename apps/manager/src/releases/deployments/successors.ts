@@ -3,7 +3,15 @@
  * an exclusive volume stop a service first, so a deployment makes sure of both before it changes any service.
  */
 import { publishedPortsOf, takesOver } from '#libs/compose/changes';
-import { describeError, EnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
+import {
+  describeError,
+  EnxameError,
+  isTerminal,
+  isWanted,
+  type ClusterView,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { fitOf } from '../../objects/services/admission/dry-run.js';
@@ -157,6 +165,10 @@ function fitsOf(input: FitInput, plan: Plan) {
 const losesPort = ({ before, after }: Record<'before' | 'after', ServiceSpec | undefined>): boolean =>
   publishedPortsOf(before).some((port) => !publishedPortsOf(after).includes(port));
 
+/** A task that waits for its node would serve again by itself, unlike one that a deployment has removed. */
+const servesOrMoves = (task: Readonly<Task>): boolean =>
+  runs(task) || (task.cause === 'drain' && isWanted(task) && !isTerminal(task.status.state));
+
 /** The running services that stop before this one starts, or before it can be updated. */
 function stoppedFor(view: ClusterView, deployment: Plan, spec: ServiceSpec): string[] {
   const { steps, content, data } = deployment;
@@ -185,6 +197,6 @@ function stoppedFor(view: ClusterView, deployment: Plan, spec: ServiceSpec): str
     ...ownersOf(view, deployment, step, steps).map((owner) => owner.step),
   ].flatMap(({ name }) => {
     const live = view.serviceByName(name);
-    return live && view.tasksOfService(live.id).some(runs) ? name : [];
+    return live && view.tasksOfService(live.id).some(servesOrMoves) ? name : [];
   });
 }
