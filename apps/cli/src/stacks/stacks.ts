@@ -72,7 +72,9 @@ export async function showHistory(stack: string, { json }: Output): Promise<void
   const history = await api.call('listDeployments', { params: { stack } });
   if (json) return printJson(history);
   if (history.items.length === 0)
-    throw new UserError(`stack ${stack} has no deployments. "enxame stack ls" lists the stacks`);
+    throw new UserError(
+      `stack ${stack} has no deployments, or its history was removed with it. "enxame stack ls" lists the stacks`,
+    );
   console.log(historyLines(history.items).join('\n'));
 }
 

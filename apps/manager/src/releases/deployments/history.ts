@@ -238,6 +238,6 @@ const isChangedSince = (view: ClusterView, { state, content }: Readonly<Deployme
 export function noDeployment(stack: string): EnxameError {
   return new EnxameError(
     'not-found',
-    `stack ${stack} has no deployments. "enxame stack ls" lists the stacks`,
+    `stack ${stack} has no deployments, or its history was removed with it. "enxame stack ls" lists the stacks`,
   );
 }
