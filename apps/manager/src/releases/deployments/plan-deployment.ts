@@ -26,6 +26,7 @@ import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { planHolds } from './holds.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { withLeftDataWarning } from './left-data.js';
 import { leaveOldNetworks, nextToLeave } from './kept-networks.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, lostNodeNotes, skippedOutage, skippedServices } from './left-out-services.js';
@@ -235,7 +236,10 @@ export function planDeployment(
   }
   if (outcome.state === 'succeeded')
     outcome.steps = steps.map((step) =>
-      withFailedRuns(input.view, withErrorWarning(input, withDisplacedWarning(input.view, step))),
+      withFailedRuns(
+        input.view,
+        withErrorWarning(input, withLeftDataWarning(input.view, withDisplacedWarning(input.view, step))),
+      ),
     );
   const goesOnWaiting = outcome.state === 'waiting' && deployment.state === 'waiting';
   const reason = goesOnWaiting ? troubleWhileWaiting(input, steps, deployment.reason) : undefined;
