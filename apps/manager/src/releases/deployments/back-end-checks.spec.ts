@@ -87,6 +87,24 @@ describe("the check of a deployment's back end", () => {
     expect(await greetings()).to.deep.equal([]);
   });
 
+  for (const hasCrashed of [false, true])
+    it(`${hasCrashed ? 'does not ask' : 'asks'} the first task of a rollback from a version that ${hasCrashed ? 'crashes' : 'runs'}`, async () => {
+      release('api:V,site,replicas=2,start-first,rollback web:0');
+      stage.run('run 3');
+      const { view } = stage.world;
+      const service = view.serviceByName('shop_api')!;
+      const tasks = view.tasksOfService(service.id).filter(isWanted);
+      // After a migration, the old tasks fail and are replaced at once.
+      for (const { id, revisionId } of tasks)
+        if (revisionId !== service.revisionId)
+          stage.world.commit([{ op: 'patch', table: 'tasks', id, fields: { desiredState: 'shutdown' } }]);
+      if (hasCrashed)
+        stage.world.failTask(tasks.find(({ revisionId }) => revisionId === service.revisionId)!);
+      else stage.run('cancel');
+      stage.run('run 0.1');
+      expect(await greetings()).to.deep.equal(hasCrashed ? [] : ['ready:80:shop.example.com/']);
+    });
+
   it('has a new task wait for the port that its callers will use, if its predecessor has another', async () => {
     release(`${api} web:V,site,arg=http://api:808V`);
     const { view } = stage.world;

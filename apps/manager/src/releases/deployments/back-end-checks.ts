@@ -18,7 +18,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isRescue, latestRollout, rolloutRules, stableVersion } from '#libs/orchestrator';
+import { endedByItself, isRescue, latestRollout, rolloutRules, stableVersion } from '#libs/orchestrator';
 import { routedTargets } from '../../traffic/entry-ports.js';
 import { routesIn } from '../../traffic/gateway/cluster-routes.js';
 import { deployments, historyOf, isOpen, isRolloutUrgent, type Deployment } from './deployment-table.js';
@@ -63,6 +63,8 @@ export class BackEndChecks {
     if (check === undefined) return [];
     const { ports, current, older } = check;
     if (task.cause === 'create' && older.length === 0) return [];
+    // After a migration the returning version may fail `GET /` for good, and still serves more than one that crashes.
+    if (current.length === 0 && leavesCrashingVersion(view, service)) return [];
     const mayFail = check.mayFail && task.revisionId === service.revisionId;
     // A health check may pass while every page fails, so it spares neither kind.
     const kind = mayFail ? 'root' : 'ready';
@@ -129,6 +131,14 @@ export class BackEndChecks {
     if (answer !== undefined) this.#answers.set(revision, answer.speaks);
     return this.#answers.get(revision);
   }
+}
+
+function leavesCrashingVersion(view: ClusterView, service: Readonly<Service>): boolean {
+  const left = latestRollout(view, service).from?.revisionId;
+  return (
+    isRescue(service) &&
+    view.tasksOfService(service.id).some((task) => task.revisionId === left && endedByItself(task))
+  );
 }
 
 interface Check {
