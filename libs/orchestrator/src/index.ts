@@ -19,6 +19,7 @@ export {
   endedByItself,
   hasLostLease,
   isDisplaced,
+  isUnplaceable,
   mayBeRunning,
   mayRunUnseen,
   wasInterrupted,

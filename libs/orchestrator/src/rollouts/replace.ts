@@ -85,10 +85,15 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
     for (const slot of dirty) beginSlot(board, slot, { ...rules, order });
     return;
   }
-  const busy = board.tasks().filter((task) => isBusy(board, task, rules));
+  const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
+  // A replica without a node must not keep the others on the version that a rollback leaves.
+  const goesBack = latestOf(board.service).kind === 'rollback';
+  const counted = board
+    .tasks()
+    .filter((task) => !(goesBack && isUnplaceable(task) && !serves(board.slotFor(task))));
+  const busy = counted.filter((task) => isBusy(board, task, rules));
   // Slots without a running task go first, because replacing them costs nothing and may fix them. Next come slots whose
   // replacement has already begun.
-  const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
   const isBegun = (slot: Slot) =>
     slot.tasks.some((task) => task.cause === 'update' && isUnderWay(board, task));
   const ordered = [
@@ -99,7 +104,7 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
     rules.order === 'stop-first' &&
     board.sortedSlots().filter(serves).length === 1 &&
     board.tasks().some((task) => isStartingReplica(board, task));
-  const successors = board.tasks().filter((task) => takesTurn(board, task));
+  const successors = counted.filter((task) => takesTurn(board, task));
   // Replicas that the update adds are enough for a trial, and cost no old task.
   const hasAdded = board
     .tasks()

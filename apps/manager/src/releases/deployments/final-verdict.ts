@@ -20,6 +20,7 @@ import {
   hasLostLease,
   isDisplaced,
   isScheduled,
+  isUnplaceable,
   isWorker,
   latestRollout,
   mayRunUnseen,
@@ -85,6 +86,18 @@ export function isStoppedByHand(
     live !== undefined &&
     replicasMaxOf(live.spec) === 0 &&
     content.services.some(({ spec }) => spec.Name === name && replicasMaxOf(spec) > 0)
+  );
+}
+
+/** True if some replicas run the current version, and all the others wait for a node. */
+export function lacksOnlyRoom(view: ClusterView, service: Readonly<Service>): boolean {
+  const wanted = view.tasksOfService(service.id).filter(isWanted);
+  const running = wanted.filter(({ status }) => status.state === 'running');
+  return (
+    running.length > 0 &&
+    wanted.some(isUnplaceable) &&
+    running.every(currentIn(view, service)) &&
+    wanted.every((task) => running.includes(task) || isUnplaceable(task))
   );
 }
 

@@ -17,6 +17,7 @@ import { planAutomaticRollback, rollbackTarget } from '../../objects/services/se
 import { hasCompletedBefore, historyOf, type Deployment, type Step } from './deployment-table.js';
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
+import { lacksOnlyRoom } from './final-verdict.js';
 import { halt } from './step-writes.js';
 import { withoutTakenPorts } from './taken-ports.js';
 import type { Transaction } from './transaction.js';
@@ -41,6 +42,7 @@ export function endPausedUpdate(
   const isPaused = stage === 'paused';
   const continues = service.spec.RollbackConfig?.FailureAction === 'continue';
   if (id !== step.rolloutId || !(isPaused || (isUndo && !step.isNew && !continues))) return undefined;
+  if (isUndo && !isPaused && lacksOnlyRoom(view, service)) return undefined;
   const proven = isUndo ? servedBefore(view, service) : stableVersion(view, service)?.revisionId;
   if (isUndo && (proven === undefined || isDataRestored(view, deployment.stack))) return undefined;
   // After a rollback that paused, the version that failed here is the last one that worked.

@@ -42,7 +42,7 @@ import {
   type Deployment,
   type Step,
 } from './deployment-table.js';
-import { doubtAbout, replicasOf } from './final-verdict.js';
+import { doubtAbout, lacksOnlyRoom, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { keptNetworksWarning, writeWithOldNetworks } from './kept-networks.js';
@@ -555,6 +555,8 @@ function withdrawUndo(
   const proven = servedBefore(view, service);
   if (!step.hasWritten || !isOpen || proven === undefined || isDataRestored(view, stack)) return step;
   const isCancelled = step.state === 'cancelled';
+  if (!isCancelled && lacksOnlyRoom(view, service))
+    return { ...step, text: `${step.text}; the replicas that run have gone back, and stay so` };
   const target = rollbackTarget(view, service);
   const { changes, refusals } = isCancelled
     ? planRestore(context, service, { ...target, action: 'cancelled' })
