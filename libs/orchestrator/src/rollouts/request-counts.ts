@@ -7,6 +7,7 @@ import {
   addTraffic,
   emptyTraffic,
   FeatureTable,
+  isWanted,
   managersWithout,
   type Change,
   type ClusterView,
@@ -48,7 +49,11 @@ export function countRequests(
   if (rollout === undefined) return [];
   const counts = countsOf(view, service);
   const keepsUnanswered = managersWithout(view, 'unanswered-requests').length === 0;
+  // A version that was rolled back may still fail the requests that it had when it began to drain.
+  const judged = new Set<string | undefined>([rollout.revisionId, service.previousRevisionId]);
+  for (const task of view.tasksOfService(id)) if (isWanted(task)) judged.add(task.revisionId);
   for (const [revisionId, traffic] of reports.flatMap((report) => Object.entries(report))) {
+    if (!judged.has(revisionId)) continue;
     const side = revisionId === rollout.revisionId ? 'new' : 'old';
     const { requests, errors, latency } = traffic;
     counts[side] = added(counts[side], keepsUnanswered ? traffic : { requests, errors, latency });

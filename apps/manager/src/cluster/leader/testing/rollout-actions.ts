@@ -1,5 +1,5 @@
 /** Simulates the actions of gateways and users on a rollout. */
-import { emptyHistogram, type RevisionId, type RevisionTraffic, type ServiceId } from '#libs/model';
+import { emptyHistogram, type RevisionTraffic, type ServiceId } from '#libs/model';
 import { countRequests } from '#libs/orchestrator';
 import { promotion } from '../../../releases/rollouts/rollout-commands.js';
 import type { World } from './world.js';
@@ -16,7 +16,10 @@ export function reportRequests(world: World, id: ServiceId, sides: { old: Reques
     latency.counts[0] = side.requests;
     return { ...side, latency };
   };
-  const report = { ['old' as RevisionId]: traffic(sides.old), [service.revisionId]: traffic(sides.new) };
+  const report = {
+    [service.previousRevisionId!]: traffic(sides.old),
+    [service.revisionId]: traffic(sides.new),
+  };
   world.commit(countRequests(world.view, service, [report]));
   world.settle();
 }
