@@ -72,6 +72,9 @@ export function dataPlacementOf(view: ClusterView, task: Readonly<Task>): DataPl
   return new DataPlanner(view).dataOf(task);
 }
 
+/** Part of the error of a task that a deployment holds. */
+export const heldData = 'is being restored or migrated';
+
 export class DataPlanner {
   readonly #view: ClusterView;
   /** By volume: the homes chosen in this run. */
@@ -92,7 +95,7 @@ export class DataPlanner {
     if (hold !== undefined) {
       return {
         nodeIds: [],
-        waitsFor: `the data of stack ${hold.stack} is being restored or migrated`,
+        waitsFor: `the data of stack ${hold.stack} ${heldData}`,
         wayOut: 'The service starts when the deployment has reached it',
         endsByItself: true,
       };

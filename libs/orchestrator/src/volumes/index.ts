@@ -3,7 +3,7 @@ export * from './tables.js';
 export * from './task-volumes.js';
 export { volumeRule } from './volume-rule.js';
 export { carriesAnonymousVolumes, planReplicaNodes, usesAnonymousVolumes } from './anonymous-volumes.js';
-export { dataPlacementOf, DataPlanner } from './data-planner.js';
+export { dataPlacementOf, DataPlanner, heldData } from './data-planner.js';
 export { hostPathClaimsOf, planHostPaths, systemPaths } from './host-paths.js';
 export { isPerNode, needsSeveralNodes, pinsVolumes } from './pins.js';
 export { isLostVolume, lostVolumes, planFound } from './lost-volumes.js';

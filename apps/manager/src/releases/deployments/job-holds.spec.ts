@@ -1,5 +1,7 @@
+import { isWanted } from '#libs/model';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
+import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
 import { Stage } from './testing/stage.js';
 
 describe('a service whose hook writes to its exclusive volume', () => {
@@ -32,6 +34,18 @@ describe('a service whose hook writes to its exclusive volume', () => {
       stage.run(command);
       expect(turnsIn(60)).to.deep.equal(['shop_migrate', 'shop_web']);
     });
+
+  it("keeps its visitors' requests waiting until it is back after the hook has failed", () => {
+    const { id } = stage.world.view.serviceByName('shop_web')!;
+    stage.world.checkers.push((_before, view) => {
+      const serves = view
+        .tasksOfService(id)
+        .some((task) => isWanted(task) && task.status.state === 'running');
+      expect(serves || isBeingReplaced(view, id)).to.equal(true);
+    });
+    stage.run(`deploy migrate:crash,job,volume web:2,${owner}`);
+    expect(stage.run('run 40')).to.include('Deployment 2 of shop failed');
+  });
 
   it('waits for a hook that was changed by hand, although no label names it', () => {
     const web = 'volume,exclusive,after=app-pre-start';

@@ -13,6 +13,7 @@ import {
 } from '#libs/model';
 import {
   dataMountsOf,
+  heldData,
   holdOn,
   isHeldBy,
   lockHolding,
@@ -65,7 +66,8 @@ function canStart(view: ClusterView, task: Readonly<Task>): boolean {
   if (state !== 'pending') return task.nodeId === undefined || mayBalanceTo(view.nodes.get(task.nodeId));
   // An update stops a task before its successor has a node only if that makes room for the successor.
   if (!error || task.cause === 'update' || moveHolding(view, task) !== undefined) return true;
-  // The task can start if its volume's move has just ended and the scheduler has not reconsidered it yet.
+  // The task can start if its hold or its volume's move has just ended, and the scheduler has not reconsidered it yet.
+  if (error.includes(heldData)) return true;
   return [...volumeMoves.rows(view).all()].some(
     (move) =>
       move.version > task.version &&
