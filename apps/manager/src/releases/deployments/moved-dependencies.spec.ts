@@ -250,21 +250,29 @@ describe('a network that is pruned', () => {
 });
 
 describe('a back end that moves to another network', () => {
-  it("stays on the old one until its caller's old task has stopped, also in an undo", () => {
-    const timing = { prepareMs: () => 0, startMs: () => 0, stopMs: () => 20_000, lifeMs: () => 0 };
-    const stage = new Stage(new World(timing));
-    const deploy = (name: string): string =>
-      `deploy network=${name} api:1,network=${name} web:1,network=${name},arg=http://api,start-first`;
-    for (const line of [deploy('a'), 'run 30']) stage.run(line);
-    const { world } = stage;
-    world.checkers.push((_before, view) => {
-      const [api, web] = ['shop_api', 'shop_web'].map((name) => view.serviceByName(name)!);
-      const reached = api!.spec.TaskTemplate.Networks!.map(({ Target }) => Target);
-      for (const { status, revisionId } of view.tasksOfService(web!.id))
-        if (status.state === 'running')
-          expect(reached).to.include(view.revisions.get(revisionId)!.taskTemplate.Networks![0]!.Target);
+  for (const [then, state] of [
+    [['run 180'], 'succeeded'],
+    [['run 28', 'cancel', 'run 2'], 'cancelled'],
+  ] as const)
+    it(`stays within reach of its caller's stopping tasks, also in the undo of a deployment that has ${state === 'succeeded' ? state : 'been cancelled'}`, () => {
+      const timing = { prepareMs: () => 0, startMs: () => 0, stopMs: () => 20_000, lifeMs: () => 0 };
+      const stage = new Stage(new World(timing));
+      const deploy = (name: string): string =>
+        `deploy network=${name} api:1,network=${name} web:1,port=81,network=${name},arg=http://api,start-first`;
+      for (const line of [deploy('a'), 'run 30']) stage.run(line);
+      const { world } = stage;
+      world.checkers.push((_before, view) => {
+        const [api, web] = ['shop_api', 'shop_web'].map((name) => view.serviceByName(name)!);
+        const reached = api!.spec.TaskTemplate.Networks!.map(({ Target }) => Target);
+        for (const { status, revisionId } of view.tasksOfService(web!.id))
+          if (status.state === 'running')
+            expect(reached).to.include(view.revisions.get(revisionId)!.taskTemplate.Networks![0]!.Target);
+      });
+      for (const line of [deploy('b'), ...then, 'undo', 'run 180']) stage.run(line);
+      expect(historyOf(world.view, 'shop').map(({ state }) => state)).to.deep.equal([
+        'succeeded',
+        state,
+        'succeeded',
+      ]);
     });
-    for (const line of [deploy('b'), 'run 180', 'undo', 'run 180']) stage.run(line);
-    expect(historyOf(world.view, 'shop').map(({ state }) => state)).to.deep.equal(Array(3).fill('succeeded'));
-  });
 });

@@ -8,6 +8,7 @@ import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
 import { awaitsWriter, writerWait } from './job-holds.js';
 import { isBeforeLast } from './live-site.js';
+import { networksOf, sharesNetwork } from './moved-dependencies.js';
 import { calls } from './service-calls.js';
 import { awaitedPromotions, awaitsPromotedVersion } from './promotion-order.js';
 import { failureBeforePruning } from './route-outcome.js';
@@ -88,6 +89,7 @@ export function awaitedBy(
   if ((step.stage === 'prune' || stops()) && hasStoppingUser(view, step, steps)) return [drainWait];
   if (deployment.kind === 'undo' && step.after?.some(({ name }) => finishesRequestsTo(view, name, step.name)))
     return [drainWait];
+  if (strandsStoppingCaller(view, deployment, step, steps)) return [drainWait];
   const givesFirst = (): boolean =>
     deployment.kind === 'deploy' &&
     !step.inheritedPorts &&
@@ -189,6 +191,29 @@ export const hasStoppingUser = (view: ClusterView, { kind, name }: Step, steps: 
   steps.some(({ objectId = '' }) =>
     view.tasksOfService(objectId as ServiceId).some((task) => isStoppingUser(view, task, name)),
   );
+
+/** True if the step takes a service off the only network on which a stopping task still reaches it. */
+function strandsStoppingCaller(
+  view: ClusterView,
+  { content }: Readonly<Deployment>,
+  { name, action }: Step,
+  steps: readonly Step[],
+): boolean {
+  const live = action === 'update' ? view.serviceByName(name)?.spec : undefined;
+  const next = content.services.find(({ spec }) => spec.Name === name)?.spec;
+  if (live === undefined || next === undefined) return false;
+  if (networksOf(live).every(({ Target }) => networksOf(next).some((each) => each.Target === Target)))
+    return false;
+  return steps.some(({ objectId = '' }) => {
+    const caller = view.services.get(objectId);
+    if (caller === undefined || caller.spec.Name === name || isWorker(view, caller)) return false;
+    return view.tasksOfService(caller.id).some((task) => {
+      if (!isStoppingUser(view, task, name)) return false;
+      const own = { ...caller.spec, TaskTemplate: view.revisions.get(task.revisionId)!.taskTemplate };
+      return sharesNetwork(own, live) && !sharesNetwork(own, next);
+    });
+  });
+}
 
 /** An undo does not wait for a worker, which may take many minutes to stop. */
 function finishesRequestsTo(view: ClusterView, name: string, needed: string): boolean {
