@@ -17,3 +17,14 @@ describe('a deployment of a replica with an anonymous volume', () => {
       },
     );
 });
+
+describe("an undo that brings back a service while its volume's node is down", () => {
+  it('fails, but the service starts when the node is back', () => {
+    const stage = new Stage();
+    const lines = ['deploy web:1,volume', 'run 20', 'node n2', 'cut-off n1', 'remove web', 'run 5', 'undo'];
+    for (const line of lines) stage.run(line);
+    expect(stage.run('run 90')).to.match(/Deployment 2 .* failed: .*it starts when that node is back/);
+    for (const line of ['revive n1', 'run 20']) stage.run(line);
+    expect(stage.run('show')).to.match(/^web: demo:1 running$/m);
+  });
+});

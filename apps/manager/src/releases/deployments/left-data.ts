@@ -1,10 +1,29 @@
-/** A replica whose volumes are not pinned starts with empty ones if its node cannot take it. The result must say so. Pure. */
-import type { ClusterView, Task } from '#libs/model';
-import { dataWarningOf, mayRunUnseen } from '#libs/orchestrator';
+/** What becomes of a service whose data is on a node that cannot take its tasks. Pure. */
+import { isWanted, type ClusterView, type Service, type Task } from '#libs/model';
+import {
+  dataNodesOf,
+  dataWarningOf,
+  fixedVolumesOf,
+  isUnplaceable,
+  mayRunUnseen,
+  resolveNode,
+} from '#libs/orchestrator';
 import { runs } from './back-end-checks.js';
 import type { Step } from './deployment-table.js';
 import { servicesOf } from './route-outcome.js';
 
+/** True if no task has a node, and the node of one of the service's volumes is not connected. */
+export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
+  const tasks = view.tasksOfService(id).filter(isWanted);
+  const nodes = [...fixedVolumesOf(spec.TaskTemplate).keys()]
+    .flatMap((volume) => dataNodesOf(view, volume))
+    .flatMap((node) => resolveNode(view, node) ?? []);
+  return (
+    tasks.length > 0 && tasks.every(isUnplaceable) && nodes.some(({ status }) => status.state !== 'ready')
+  );
+}
+
+/** A replica whose volumes are not pinned starts elsewhere with empty ones. The result must say so. */
 export function withLeftDataWarning(view: ClusterView, step: Step): Step {
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   const tasks = service?.spec.Mode?.Replicated ? view.tasksOfService(service.id) : [];

@@ -42,6 +42,7 @@ import {
   type Deployment,
   type Step,
 } from './deployment-table.js';
+import { awaitsDataNode } from './left-data.js';
 import { doubtAbout, lacksOnlyRoom, replicasOf } from './final-verdict.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
@@ -489,8 +490,11 @@ export function withdraw(
   });
   if (service === undefined || step.isOverridden) return ended();
   if (kind === 'undo') {
-    if (state === 'failed') return withdrawUndo(transaction, deployment, service, ended());
     const { isNew: _isNew, ...staying } = ended();
+    // Stopping a service that the undo has brought back would keep it down after its node's return.
+    if (state === 'failed' && rollout?.kind === 'create' && awaitsDataNode(view, service))
+      return { ...staying, text: `${step.text}; it starts when that node is back` };
+    if (state === 'failed') return withdrawUndo(transaction, deployment, service, ended());
     return withdrawUndo(transaction, deployment, service, staying);
   }
   // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
