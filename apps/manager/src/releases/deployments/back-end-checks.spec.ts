@@ -105,6 +105,13 @@ describe("the check of a deployment's back end", () => {
       expect(await greetings()).to.deep.equal(hasCrashed ? [] : ['ready:80:shop.example.com/']);
     });
 
+  it('does not ask the tasks of an undo from a proven version that keeps crashing', async () => {
+    release('api:V,site,replicas=2,one-by-one web:0');
+    for (const line of ['run 40', 'crash api', 'run 4', 'crash api', 'run 4', 'undo', 'run 0.1'])
+      stage.run(line);
+    expect(await greetings()).to.deep.equal([]);
+  });
+
   it('has a new task wait for the port that its callers will use, if its predecessor has another', async () => {
     release(`${api} web:V,site,arg=http://api:808V`);
     const { view } = stage.world;

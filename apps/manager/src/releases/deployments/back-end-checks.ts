@@ -22,6 +22,7 @@ import { endedByItself, isRescue, latestRollout, rolloutRules, stableVersion } f
 import { routedTargets } from '../../traffic/entry-ports.js';
 import { routesIn } from '../../traffic/gateway/cluster-routes.js';
 import { deployments, historyOf, isOpen, isRolloutUrgent, type Deployment } from './deployment-table.js';
+import { keepsCrashing } from './live-site.js';
 import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
 
@@ -64,12 +65,14 @@ export class BackEndChecks {
     const { ports, current, older } = check;
     if (task.cause === 'create' && older.length === 0) return [];
     // After a migration the returning version may fail `GET /` for good, and still serves more than one that crashes.
-    if (current.length === 0 && leavesCrashingVersion(view, service)) return [];
+    const leavesCrashes = leavesCrashingVersion(view, service);
+    if (current.length === 0 && leavesCrashes) return [];
     const mayFail = check.mayFail && task.revisionId === service.revisionId;
     // A health check may pass while every page fails, so it spares neither kind.
     const kind = mayFail ? 'root' : 'ready';
     // The version that a rollback leaves is no standard.
-    const peers = older.length === 0 || (isRescue(service) && current.length > 0) ? current : older;
+    const peers =
+      older.length === 0 || ((leavesCrashes || isRescue(service)) && current.length > 0) ? current : older;
     const answers = await Promise.all(
       peers.map((peer) => this.#answersOf(view, peer, greetings(kind, ports))),
     );
@@ -134,11 +137,12 @@ export class BackEndChecks {
 }
 
 function leavesCrashingVersion(view: ClusterView, service: Readonly<Service>): boolean {
-  const left = latestRollout(view, service).from?.revisionId;
-  return (
-    isRescue(service) &&
-    view.tasksOfService(service.id).some((task) => task.revisionId === left && endedByItself(task))
-  );
+  const { kind, from, startedAtMs = 0 } = latestRollout(view, service);
+  const hasCrashed = (task: Readonly<Task>): boolean =>
+    task.revisionId === from?.revisionId && endedByItself(task);
+  if (kind !== 'rollback' || !view.tasksOfService(service.id).some(hasCrashed)) return false;
+  // One old crash says little about a version that is proven.
+  return isRescue(service) || keepsCrashing(view, service, 0, startedAtMs);
 }
 
 interface Check {
@@ -202,6 +206,7 @@ function checkOf(
   const mayFail =
     older.length > 0 &&
     !isRescue(service) &&
+    !leavesCrashingVersion(view, service) &&
     rolloutRules(service).failureAction !== 'continue' &&
     // The new version may need a migration that follows it.
     !deployment.steps.some((step) => step.isJob && step.action !== 'keep' && step.state !== 'done');

@@ -2,21 +2,21 @@
  * Decides whether the whole stack returns from an undo that has failed. A service that fails in its rollout returns by
  * itself, while all that it needs is still in place. Later, its dependencies may be undone or pruned. Pure.
  */
-import type { ClusterView } from '#libs/model';
 import { stableVersion } from '#libs/orchestrator';
 import { hasMadeWay, historyOf, type Deployment, type StackContent, type Step } from './deployment-table.js';
 import { withLateCompletions } from './one-off-services.js';
-import type { RequestInput } from './request-outcome.js';
+import { servesSomeRequests, type RequestInput } from './request-outcome.js';
 import { hasSuccess, shares, whyBroken, whyHanging } from './request-shares.js';
 import { isDataRestored } from './service-steps.js';
 import { contentOf, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
 import { originOf } from './undo-order.js';
 
 export function takesUndoBack(
-  view: ClusterView,
-  { stack, restores, causedBy, wayBack }: Readonly<Deployment>,
+  input: RequestInput,
+  { stack, restores, causedBy, wayBack, foundFailing }: Readonly<Deployment>,
   steps: readonly Step[],
 ): boolean {
+  const { view } = input;
   const history = historyOf(view, stack);
   // Whatever has failed, the visitors were better off before.
   if (wayBack !== undefined)
@@ -36,6 +36,9 @@ export function takesUndoBack(
     after.some(({ name, isRequired }) => isRequired && hasReturned(name));
   // A service that was removed to free its volume or port has no rollout that could bring it back.
   if (hasMadeWay(steps)) return true;
+  // The release that the undo left was failing too, so a version that serves some requests is no worse.
+  const serves = (): boolean => servicesOf(view, stack).some((service) => servesSomeRequests(input, service));
+  if (foundFailing !== undefined && !services.some(followedTooEarly) && serves()) return false;
   // If all services are done, their routes or requests have failed the undo.
   return services.every(({ state }) => state === 'done') || services.some(followedTooEarly);
 }

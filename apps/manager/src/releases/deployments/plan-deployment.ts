@@ -271,7 +271,7 @@ export function planDeployment(
       fields.notes = [...fields.notes!, `Nothing was undone, because ${whyNoUndo}.`];
   } else if (
     (fields.state === 'failed' &&
-      (deployment.onFailure === 'rollback' || takesUndoBack(input.view, deployment, steps))) ||
+      (deployment.onFailure === 'rollback' || takesUndoBack(input, deployment, steps))) ||
     (isUnsuccessful(fields) && undoesHandovers())
   )
     return {
