@@ -376,8 +376,10 @@ export function withErrorWarning({ view, nowMs, requests }: RequestInput, given:
     return warned(
       `${step.hasWritten ? 'every request to its new version' : 'its latest request'} got a 5xx status`,
     );
-  const rejected = total(recent, 'rejected');
-  return rejected >= 2 * countMin && !hasSuccess(recent) && hasSuccess(before)
+  // The recent requests include the successes of the old tasks that were replaced last.
+  const lastSuccess = recent.findIndex((batch) => hasSuccess([batch]));
+  const rejected = total(recent.slice(0, lastSuccess < 0 ? undefined : lastSuccess), 'rejected');
+  return rejected >= 2 * countMin && hasSuccess(before)
     ? warned(`its last ${rejected} requests got a 4xx status`)
     : step;
 }

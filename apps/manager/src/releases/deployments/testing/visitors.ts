@@ -13,7 +13,7 @@ import type { BackEndChecks } from '../back-end-checks.js';
 import { planFailingSites } from '../failing-sites.js';
 import { RecentRequests } from '../recent-requests.js';
 
-export type Answer = 'ok' | 'error' | 'none' | 'avoided' | 'abandoned';
+export type Answer = 'ok' | 'error' | 'none' | 'avoided' | 'abandoned' | 'not-found';
 
 export class Visitors {
   requests = new RecentRequests(-Infinity);
@@ -51,7 +51,9 @@ export class Visitors {
         for (const traffic of [route, (revisions[web.revisionId] ??= emptyTraffic())]) {
           traffic.requests++;
           const key = traffic === route ? 'rejected' : 'abandoned';
-          traffic[key] = (traffic[key] ?? 0) + Number(answer === 'abandoned');
+          traffic[key] =
+            (traffic[key] ?? 0) +
+            Number(answer === 'abandoned' || (answer === 'not-found' && traffic === route));
           traffic.errors += Number(answer === 'error');
           traffic.faults = traffic.errors;
         }
