@@ -4,7 +4,7 @@
  * successor is prepared (image pulled and container created), so that a version that cannot even be prepared causes no
  * downtime. The old task is also stopped if the successor cannot be placed but would fit in the old task's place.
  */
-import { heartbeatFailure, type ClusterView, type Node, type Task } from '#libs/model';
+import { heartbeatFailure, type ClusterView, type Node, type ServiceId, type Task } from '#libs/model';
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
 import { isOnFirstTrial } from './rollouts/first-tasks.js';
@@ -105,11 +105,22 @@ function staysForTrial(board: ServiceBoard, incoming: Readonly<Task>, outgoing: 
   );
 }
 
+/**
+ * True while a rollback's task waits for an old one to stop. Keeping that for a node that is down would make the clients
+ * of all other nodes stay on the version that somebody wants to leave.
+ */
+export function isRollbackWaiting(view: ClusterView, id: ServiceId): boolean {
+  const { kind, state } = view.services.get(id)?.rollouts?.at(-1) ?? {};
+  const waits = (task: Readonly<Task>): boolean => isLive(task) && task.desiredState === 'ready';
+  return kind === 'rollback' && state === 'running' && view.tasksOfService(id).some(waits);
+}
+
 function isExpectedBack(board: ServiceBoard, { status, updatedAtMs }: Readonly<Node>): boolean {
   if (status.state !== 'down') return status.state === 'disconnected' || status.state === 'unknown';
   // Any other message means that the node announced its shutdown, so it forwards nothing any more.
   if (status.message !== heartbeatFailure) return false;
-  const { nowMs } = board.input;
+  const { view, nowMs } = board.input;
+  if (isRollbackWaiting(view, board.service.id)) return false;
   const endMs = updatedAtMs + downGatewayPatienceMs;
   // A time in the future comes from an earlier leader's clock.
   if (updatedAtMs > nowMs || endMs <= nowMs) return false;

@@ -24,3 +24,4 @@ export {
   mayRunUnseen,
   wasInterrupted,
 } from './task-predicates.js';
+export { isRollbackWaiting } from './handover.js';

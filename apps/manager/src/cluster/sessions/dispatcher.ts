@@ -18,7 +18,7 @@ import {
   type Task,
   type TaskId,
 } from '#libs/model';
-import { isFailingOverFrom, isWriter, stopsForHandover } from '#libs/orchestrator';
+import { isFailingOverFrom, isRollbackWaiting, isWriter, stopsForHandover } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import {
@@ -358,6 +358,7 @@ export class Dispatcher {
     if (this.#isUnheard(nodeId) && this.#hasEndpoints(task)) return true;
     const node = view.nodes.get(nodeId);
     if (node?.status.state !== 'disconnected' && !this.#isAgentAway(nodeId)) return false;
+    if (node?.status.state === 'down' && task && isRollbackWaiting(view, task.serviceId)) return false;
     if (this.#hasEndpoints(task)) return true;
     // The service has no other endpoint, so waiting prolongs its outage. Wait only for a gateway, which can hold
     // requests, or learn that another service has the route now. That one may be waiting for a writer's data.
