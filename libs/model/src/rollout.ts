@@ -64,8 +64,11 @@ export interface Rollout {
   undoes?: string;
   /** Why a rollback was started, or a check that follows a crash. */
   cause?: string;
-  /** Set for a rollback if both versions update start-first and the spec names no order for rollbacks. */
-  order?: 'start-first';
+  /**
+   * Overrides a rollback's order: start-first if both versions update that way and the spec names no order for rollbacks,
+   * and stop-first if only the version that it leaves declares its data exclusive.
+   */
+  order?: 'start-first' | 'stop-first';
   startedAtMs: number;
   endedAtMs?: number;
   /**

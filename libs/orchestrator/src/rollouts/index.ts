@@ -37,6 +37,7 @@ export { restoredSpec, withNewFields, withNewGuards } from './restored-spec.js';
 export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
 export {
   inheritsStartFirst,
+  leavesSoleWriter,
   refutation,
   rolloutCheck,
   specCreation,

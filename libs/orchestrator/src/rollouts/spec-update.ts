@@ -4,6 +4,7 @@
 import {
   isJob,
   isWanted,
+  settingsOf,
   shownServiceSpec,
   type Change,
   type ClusterView,
@@ -13,8 +14,10 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { withReplicas } from '../scaling/replica-count.js';
+import { hasWritableData } from '../task-data.js';
 import { endedByItself } from '../task-predicates.js';
 import { canonical } from '../template.js';
+import { usesAnonymousVolumes } from '../volumes/anonymous-volumes.js';
 import { keepsHistory, recordSpecChange } from './history.js';
 import { archiveOldest } from './lookup.js';
 import { movesPorts } from './moved-ports.js';
@@ -192,11 +195,22 @@ function recordFields(
       failedTask,
       undoes: latest.id,
       ...(inheritsStartFirst(service.spec, spec) && { order: 'start-first' }),
+      ...(leavesSoleWriter(view, service, spec) && { order: 'stop-first' }),
       ...(!isJob(spec) && replacing),
     },
     { state: 'rolled-back', reason, failedTask },
   );
 }
+
+/** The running tasks were promised their volumes, whatever the earlier version says about sharing. */
+export const leavesSoleWriter = (
+  view: ClusterView,
+  { id, spec }: Readonly<Service>,
+  target: ServiceSpec,
+): boolean =>
+  settingsOf(spec).volumes.isExclusive &&
+  !settingsOf(target).volumes.isExclusive &&
+  (hasWritableData(spec.TaskTemplate) || usesAnonymousVolumes(view, id));
 
 /** Swarm's rollbacks default to stop-first, which takes down a service that its updates keep up. */
 export const inheritsStartFirst = (present: ServiceSpec, target: ServiceSpec): boolean =>

@@ -16,6 +16,7 @@ import {
   hasWritableData,
   inheritsStartFirst,
   isScheduled,
+  leavesSoleWriter,
   runsImageOf,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
@@ -27,8 +28,12 @@ import { withOldNetworks } from './kept-networks.js';
 import { hasMoved } from './moved-dependencies.js';
 
 /** How an undo replaces the tasks. Only the rollback settings themselves let two of them write to a mount. */
-export function rollbackConfigOf(present: ServiceSpec, target: ServiceSpec): UpdateConfig {
-  const startsFirst = inheritsStartFirst(present, target) && !hasWritableData(target.TaskTemplate);
+export function rollbackConfigOf(view: ClusterView, target: ServiceSpec): UpdateConfig {
+  const live = view.serviceByName(target.Name);
+  if (live && leavesSoleWriter(view, live, target))
+    return { Parallelism: 1, ...target.RollbackConfig, Order: 'stop-first' };
+  const startsFirst =
+    inheritsStartFirst(live?.spec ?? target, target) && !hasWritableData(target.TaskTemplate);
   return { Parallelism: 1, ...target.RollbackConfig, ...(startsFirst && { Order: 'start-first' }) };
 }
 
@@ -77,7 +82,7 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
     const differences = changes.find((each) => each.name === name)?.differences ?? [];
     const own = consequencesOfChange({
       before: live.spec,
-      after: { ...after, UpdateConfig: rollbackConfigOf(live.spec, after) },
+      after: { ...after, UpdateConfig: rollbackConfigOf(view, after) },
       goesBack: true,
       hasAnonymousVolumes: usesAnonymousVolumes(view, live.id),
       differences: differences.filter(({ field }) => field !== 'image' || !keepsImage),

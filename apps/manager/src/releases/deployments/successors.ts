@@ -131,7 +131,7 @@ export function misfitNotes(input: FitInput, { steps, content }: Plan): string[]
   const changed = changedServices(steps);
   const specs = content.services.flatMap(({ spec }) =>
     changed.includes(spec.Name) && !isScheduled(input.view, { spec })
-      ? { ...spec, UpdateConfig: rollbackConfigOf(input.view.serviceByName(spec.Name)?.spec ?? spec, spec) }
+      ? { ...spec, UpdateConfig: rollbackConfigOf(input.view, spec) }
       : [],
   );
   const removed = changed.filter((name) => !specs.some(({ Name }) => Name === name));

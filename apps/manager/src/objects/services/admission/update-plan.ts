@@ -119,7 +119,7 @@ export function downtimeOf(view: ClusterView, next: Readonly<Service>): string |
   const running = runningTasks(view, next);
   const { order, parallelism } = rolloutRules(next);
   // A rollback that only inherits start-first from the updates does not let two tasks write to a mount.
-  const isInherited = next.rollouts?.at(-1)?.order !== undefined;
+  const isInherited = next.rollouts?.at(-1)?.order === 'start-first';
   const isSingleWriter =
     (isInherited || settingsOf(next.spec).volumes.isExclusive) &&
     running.some((task) => isWriter(view, task));

@@ -64,6 +64,7 @@ export function serviceOf(text: string): ServiceRequestDto {
         ? { Global: {} }
         : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
     ...(has('start-first') && { UpdateConfig: { Order: 'start-first' } }),
+    ...(has('back-first') && { RollbackConfig: { Order: 'start-first' } }),
     ...(has('in-turn') && { UpdateConfig: { Order: 'stop-first', Parallelism: 1 } }),
     ...(has('one-by-one') && { UpdateConfig: { Order: 'start-first', Parallelism: 1 } }),
     ...(has('continue') && {
