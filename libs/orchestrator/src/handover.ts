@@ -25,6 +25,17 @@ const downGatewayPatienceMs = 50_000;
 
 export function planHandovers(board: ServiceBoard): void {
   const dependencies = new DependencyGate(board);
+  // Counted as tasks stop, because searching for another one in every slot takes quadratic time.
+  let connected: Set<Task['id']> | undefined;
+  const hasStandIn = (task: Readonly<Task>): boolean => {
+    connected ??= new Set(
+      board
+        .tasks()
+        .filter((each) => isLive(each) && board.isRunning(each) && isConnected(board.input.view, each))
+        .map(({ id }) => id),
+    );
+    return connected.size > Number(connected.has(task.id));
+  };
   for (const slot of board.sortedSlots()) {
     const live = slot.tasks.filter(isLive);
     if (live.length < 2 || rebalancingIn(slot) !== undefined) continue;
@@ -38,9 +49,15 @@ export function planHandovers(board: ServiceBoard): void {
       const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
       if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
       if (staysForTrial(board, incoming, task) || !mayStop(board, slot, incoming, task)) continue;
-      if (isLast && awaitsLostReplica(board, slot, task)) continue;
-      if (isLast && isEntryAway(board, task)) board.waitsForOtherService = true;
-      else board.desire(task, 'shutdown');
+      if (isLast && !hasStandIn(task)) {
+        if (awaitsLostReplica(board, slot, task)) continue;
+        if (isEntryAway(board, task)) {
+          board.waitsForOtherService = true;
+          continue;
+        }
+      }
+      board.desire(task, 'shutdown');
+      connected?.delete(task.id);
     }
   }
 }
@@ -55,9 +72,8 @@ export function isEntryAway(board: ServiceBoard, task: Readonly<Task>): boolean 
   const isRouted = Object.keys(Labels).some((name) => /^(enxame|traefik)\.http\b/i.test(name));
   const isPublished = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode !== 'host') === true;
   const { view } = board.input;
-  const others = othersRunning(board, task);
-  if (others.some(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state === 'ready')) return false;
-  if (others.length > 0) return true;
+  const others = board.tasks().filter((other) => runsBeside(board, other, task));
+  if (others.length > 0) return !others.some((other) => isConnected(view, other));
   const sendsClients = (node: Readonly<Node>): boolean =>
     isPublished || (isRouted && node.description.gateway !== undefined) || hasCaller(view, node, task);
   return [...view.nodes.all()].some(
@@ -65,12 +81,15 @@ export function isEntryAway(board: ServiceBoard, task: Readonly<Task>): boolean 
   );
 }
 
-const othersRunning = (board: ServiceBoard, task: Readonly<Task>): Readonly<Task>[] =>
-  board.tasks().filter((other) => other.id !== task.id && isLive(other) && board.isRunning(other));
+const runsBeside = (board: ServiceBoard, other: Readonly<Task>, task: Readonly<Task>): boolean =>
+  other.id !== task.id && isLive(other) && board.isRunning(other);
+
+const isConnected = (view: ClusterView, { nodeId }: Readonly<Task>): boolean =>
+  view.nodes.get(nodeId ?? '')?.status.state === 'ready';
 
 /** True if this is a service's only running task, and a replica that lost its node is about to run again. */
 function awaitsLostReplica(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {
-  if (othersRunning(board, task).length > 0) return false;
+  if (board.tasks().some((other) => runsBeside(board, other, task))) return false;
   const endMs = board
     .tasks()
     .filter((other) => other.cause === 'drain' && isLive(other) && !isUnplaceable(other))

@@ -494,8 +494,7 @@ export function withdraw(
     // Stopping a service that the undo has brought back would keep it down after its node's return.
     if (state === 'failed' && rollout?.kind === 'create' && awaitsDataNode(view, service))
       return { ...staying, text: `${step.text}; it starts when that node is back` };
-    if (state === 'failed') return withdrawUndo(transaction, deployment, service, ended());
-    return withdrawUndo(transaction, deployment, service, staying);
+    return withdrawUndo(transaction, deployment, service, state === 'failed' ? ended() : staying);
   }
   // A version that has no node yet (`no-node`) must be withdrawn too, or it would start as soon as a node accepts it.
   const isOpenJob = step.isJob && rollout?.to.revisionId === service.revisionId && mayRunAgain(view, service);

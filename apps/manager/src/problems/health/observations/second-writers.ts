@@ -13,8 +13,10 @@ export function secondWriters(view: ClusterView): Identified[] {
     .flatMap(({ id, spec }) =>
       [...fixedVolumesOf(spec.TaskTemplate).keys()].flatMap((volume) => {
         const byNode = new Map<unknown, Readonly<Task>[]>();
-        for (const task of writersOf(view, volume))
-          byNode.set(task.nodeId, [...(byNode.get(task.nodeId) ?? []), task]);
+        for (const task of writersOf(view, volume)) {
+          if (!byNode.has(task.nodeId)) byNode.set(task.nodeId, []);
+          byNode.get(task.nodeId)!.push(task);
+        }
         const tasks = [...byNode.values()].find(
           (all) => all.length > 1 && all.some(({ serviceId }) => serviceId === id),
         );
