@@ -246,7 +246,13 @@ describe('rollouts', function () {
       await nft('delete table inet cut');
     }
     await answers();
-    expect((await reaches('news', 'in-progress')).currentStep?.new.errors).to.equal(0);
+    // The task of the node that is back may have answered, while the step still waits for its successor.
+    const step = await eventually(
+      'the step',
+      60_000,
+      async () => (await reaches('news', 'in-progress')).currentStep,
+    );
+    expect(step.new.errors).to.equal(0);
   });
 
   it('wait when the new version hangs and no request has timed out yet', async () => {
