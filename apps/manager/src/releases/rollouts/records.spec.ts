@@ -128,6 +128,14 @@ describe('rollout records', () => {
       expect([image(), served('web'), served('second')]).to.deep.equal(['demo:1', 1, 0]);
     });
 
+    it('go back to a host name that another service has reserved too', () => {
+      send(specOf('demo:1', site('shop.example.com')), 30);
+      send(specOf('demo:1', { Name: 'second', ...site('shop.example.com') }), 30);
+      send(specOf('demo:slow', { Name: 'second', ...site('second.example.com') }), 1);
+      send(specOf('demo:lives8s', site('new.example.com')), 30);
+      expect(image()).to.equal('demo:1');
+    });
+
     it('hold the old secret', () => {
       const secret = { id: 'key' as SecretId, spec: { Name: 'key', Data: '' } };
       world.commit([{ op: 'put', table: 'secrets', object: secret }]);

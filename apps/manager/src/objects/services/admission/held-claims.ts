@@ -21,7 +21,9 @@ import { claimTime, readingOf, routeClaimChanges } from '../../../traffic/gatewa
 
 export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
   const ports = (spec.EndpointSpec?.Ports ?? []).filter(({ PublishedPort }) => PublishedPort);
-  const ownRoutes = new Set(before && routesOf(view, before.spec));
+  // Two services that had the same route both reserve it, and neither may keep the other from going back.
+  const own = [before?.spec ?? [], (before && heldSpecOf(before)) ?? []].flat();
+  const ownRoutes = new Set(own.flatMap((each) => routesOf(view, each)));
   const routes = new Set(routesOf(view, spec).filter((claim) => !ownRoutes.has(claim)));
   if (ports.length + routes.size === 0) return;
   for (const other of view.services.all()) {
