@@ -8,6 +8,7 @@ import { heartbeatFailure, type ClusterView, type Node, type ServiceId, type Tas
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
 import { isOnFirstTrial } from './rollouts/first-tasks.js';
+import { isStandIn } from './rollouts/stand-ins.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isPastRestartDelay } from './start-gates.js';
 import { isWriter } from './task-data.js';
@@ -154,7 +155,7 @@ function mayStop(
   outgoing: Readonly<Task>,
 ): boolean {
   const { view, nowMs, fitsInPlaceOf } = board.input;
-  if (board.isRunning(incoming) || !board.isRunning(outgoing)) return true;
+  if (board.isRunning(incoming) || !(board.isRunning(outgoing) || isStandIn(board, outgoing))) return true;
   const waits =
     incoming.startGate?.afterTask === outgoing.id ||
     (incoming.desiredState === 'ready' && board.isSingleWriter(incoming) && isWriter(view, outgoing));

@@ -8,6 +8,7 @@ import { isWanted, type Task } from '#libs/model';
 import { mayFinish } from './deployed-job.js';
 import { restartVerdict } from './restart-verdict.js';
 import { isOfRollout } from './rollouts/proof.js';
+import { needsStandIn } from './rollouts/stand-ins.js';
 import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { nodeAvailability } from './node-availability.js';
@@ -33,10 +34,20 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
   }
   // Add the successor to the plan before its predecessor's shutdown. A plan may be split into several transactions, and
   // in this order no work is repeated if only the first is applied.
-  if (!survivors.some((task) => board.mayStay(slot, task)) && mayRunHere(board, last)) {
-    replace(board, slot, last, survivors);
+  const successor = survivors.findLast((task) => board.mayStay(slot, task));
+  if (mayRunHere(board, last)) {
+    if (successor === undefined) replace(board, slot, last, survivors);
+    else if (survivors.length === 1 && needsStandIn(board, last, successor))
+      standIn(board, slot, last, successor);
   }
   for (const task of out) retire(board, task);
+}
+
+function standIn(board: ServiceBoard, slot: Slot, old: Readonly<Task>, successor: Readonly<Task>): void {
+  const { startGate } = successor;
+  const task = replace(board, slot, old, [], old.revisionId);
+  if (task !== undefined && startGate?.afterTask !== undefined)
+    board.patchTask(successor, { startGate: { ...startGate, afterTask: task.id } });
 }
 
 function retire(board: ServiceBoard, task: Readonly<Task>): void {
@@ -81,7 +92,8 @@ function replace(
   slot: Slot,
   last: Readonly<Task>,
   survivors: readonly Readonly<Task>[],
-): void {
+  revisionId = board.targetRevision(slot),
+): Readonly<Task> | undefined {
   const { nowMs } = board.input;
   // A job may have done half of its work, so its policy still decides.
   const lost = !hasEnded(last) || (hasLostLease(last) && !board.isJob);
@@ -92,7 +104,7 @@ function replace(
     // Replace a rollout's task that its machine interrupted, whatever the policy says, so that the update does not end
     // with an untested version.
     const isUnproven = isInterruptedRollout && isOfRollout(board, last);
-    if (verdict.kind === 'leave' && !isUnproven) return;
+    if (verdict.kind === 'leave' && !isUnproven) return undefined;
     if (verdict.kind === 'restart' && !neverStarted(last)) delayMs = verdict.delayMs;
   }
   // In a rollout or a move, the new successor waits for the same old task as the one that it replaces.
@@ -105,13 +117,13 @@ function replace(
           ...(notBeforeMs === undefined ? {} : { notBeforeMs }),
           ...(awaited === undefined ? {} : { afterTask: awaited.id }),
         };
-  board.create({
+  return board.create({
     slot: last.slot,
     ...(board.isGlobal && last.nodeId !== undefined ? { nodeId: last.nodeId } : {}),
     // Use the cause `drain` if the task went down with its machine. A rollout must judge that successor, and it ignores
     // tasks with the cause `restart`.
     cause: lost || isInterruptedRollout ? 'drain' : 'restart',
-    revisionId: board.targetRevision(slot),
+    revisionId,
     ...(startGate === undefined ? {} : { startGate }),
   });
 }

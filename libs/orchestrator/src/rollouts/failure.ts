@@ -4,6 +4,7 @@ import type { ServiceBoard } from '../service-board.js';
 import { givesUpUndo } from './failed-undo.js';
 import { refutationOf } from './lookup.js';
 import { amended, holdsEarlierPorts, latestOf, leavesProven, rolloutRules, type Failure } from './record.js';
+import { isStandIn } from './stand-ins.js';
 import { isOnTrial, taskFailure } from './status.js';
 
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
@@ -48,10 +49,14 @@ export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = f
  * Otherwise the paused version would be retried again and again, and would take over once it is prepared.
  */
 export function withdrawUnproven(board: ServiceBoard): void {
+  // A rollout that is only held would give a slot without a running task its next successor at once.
+  const isPaused = latestOf(board.service).stage === 'paused';
   for (const slot of board.sortedSlots()) {
     const wanted = slot.tasks.filter(isWanted);
     const unproven = wanted.filter((task) => board.isCurrent(task) && !board.isRunning(task));
-    const oldServes = wanted.some((task) => !board.isCurrent(task) && board.isRunning(task));
+    const oldServes = wanted.some(
+      (task) => !board.isCurrent(task) && (board.isRunning(task) || (isPaused && isStandIn(board, task))),
+    );
     const newServes = wanted.some((task) => board.isCurrent(task) && board.isRunning(task));
     if (oldServes && !newServes) for (const task of unproven) board.desire(task, 'shutdown');
   }

@@ -14,6 +14,7 @@ import { isStartingReplica, roomAmongServing } from './first-tasks.js';
 import { isOfRollout } from './proof.js';
 import { latestOf } from './record.js';
 import { mayHaveSlept } from './sleeping.js';
+import { isStandIn, mustFollow } from './stand-ins.js';
 import { hasRunFor, startedAtMsOf } from './uptime.js';
 import { isWakingStableVersion } from './wake.js';
 
@@ -137,14 +138,16 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
   const stopsFirst =
     order === 'stop-first' || (serving !== undefined && holdsExclusiveVolumes(board.service.spec, serving));
   const awaited = serving === undefined ? stopping : stopsFirst ? serving : undefined;
-  board.create({
+  const successor = board.create({
     slot: example.slot,
     ...(board.isGlobal && example.nodeId !== undefined ? { nodeId: example.nodeId } : {}),
     cause: 'update',
     revisionId: board.service.revisionId,
     ...(awaited === undefined ? {} : { startGate: { afterTask: awaited.id } }),
   });
-  for (const task of outgoing) {
-    if (task !== serving) board.desire(task, 'shutdown');
-  }
+  // Before a rollback the data may have been set back, and the version that it leaves must not start on that.
+  const mayRestart = !mustFollow(board, successor) && latestOf(board.service).kind !== 'rollback';
+  const kept =
+    serving ?? outgoing.findLast((task) => mayRestart && task.cause === 'restart' && isStandIn(board, task));
+  for (const task of outgoing) if (task !== kept) board.desire(task, 'shutdown');
 }

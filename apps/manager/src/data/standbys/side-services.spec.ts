@@ -226,7 +226,12 @@ describe('a database on n1 with an automatic failover', () => {
     await cluster.runFor(20_000);
     cluster.world.failTask(task!);
     await cluster.runFor(20_000);
-    expect(cluster.places).to.deep.equal(['n1', 'n1']);
+    const running = view()
+      .tasksOfService(id)
+      .filter(({ status }) => status.state === 'running');
+    expect(running.map(({ nodeId, revisionId }) => [nodeId, revisionId])).to.deep.equal([
+      ['n1', task!.revisionId],
+    ]);
   });
 
   it("gets its image back on the standby's node", async () => {
