@@ -44,6 +44,8 @@ export function planReaping(board: ServiceBoard): void {
     }
     const excess = Math.max(0, slot.tasks.length - limit);
     const witness = excess > 0 && limit > 2 ? witnessOfEarlierImage(board, slot) : undefined;
+    // Ordered by the log, because creation times may come from different clocks, and the latest crash must stay longest.
+    expendable.sort((a, b) => a.version - b.version);
     for (const task of expendable.filter((each) => each !== witness).slice(0, excess)) board.deleteTask(task);
   }
 }
