@@ -8,7 +8,7 @@ import { heartbeatFailure, type ClusterView, type Node, type ServiceId, type Tas
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
 import { isOnFirstTrial } from './rollouts/first-tasks.js';
-import { isStandIn } from './rollouts/stand-ins.js';
+import { standsInFor } from './rollouts/stand-ins.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isPastRestartDelay } from './start-gates.js';
 import { isWriter } from './task-data.js';
@@ -47,8 +47,13 @@ export function planHandovers(board: ServiceBoard): void {
     const outgoing = live.filter((task) => task.id !== incoming.id);
     for (const task of outgoing) {
       // While the successor waits for a dependency, stopping this task would leave the service without one.
-      const isLast = incoming.desiredState === 'ready' && board.isRunning(task) && !board.mustLeave(task);
-      if (isLast && dependencies.waitOf(slot, incoming) !== undefined) continue;
+      const isHeld = incoming.desiredState === 'ready';
+      const isLast = isHeld && board.isRunning(task) && !board.mustLeave(task);
+      if (
+        (isLast || (isHeld && standsInFor(board, task, incoming))) &&
+        dependencies.waitOf(slot, incoming) !== undefined
+      )
+        continue;
       if (staysForTrial(board, incoming, task) || !mayStop(board, slot, incoming, task)) continue;
       if (isLast && !hasStandIn(task)) {
         if (awaitsLostReplica(board, slot, task)) continue;
@@ -155,7 +160,8 @@ function mayStop(
   outgoing: Readonly<Task>,
 ): boolean {
   const { view, nowMs, fitsInPlaceOf } = board.input;
-  if (board.isRunning(incoming) || !(board.isRunning(outgoing) || isStandIn(board, outgoing))) return true;
+  const serves = board.isRunning(outgoing) || standsInFor(board, outgoing, incoming);
+  if (board.isRunning(incoming) || !serves) return true;
   const waits =
     incoming.startGate?.afterTask === outgoing.id ||
     (incoming.desiredState === 'ready' && board.isSingleWriter(incoming) && isWriter(view, outgoing));

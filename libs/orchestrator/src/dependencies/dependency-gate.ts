@@ -13,6 +13,7 @@ import {
 import { isScheduled } from '../cron/labels.js';
 import { isHalted } from '../job.js';
 import { isProven } from '../rollouts/record.js';
+import { isOfStableVersion } from '../rollouts/stand-ins.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
 import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
@@ -35,8 +36,8 @@ const verbs = { started: 'start', healthy: 'be healthy', completed: 'complete' }
 /** Create a new gate for each planner in each pass. */
 export class DependencyGate {
   readonly #board: ServiceBoard;
-  /** By whether the task is a restart. */
-  readonly #unmet = new Map<boolean, string | undefined>();
+  /** By whether the task is a restart, and whether its version is proven. */
+  readonly #unmet = new Map<string, string | undefined>();
   #running: Readonly<Task>[] | undefined;
 
   constructor(board: ServiceBoard) {
@@ -60,8 +61,10 @@ export class DependencyGate {
     if (!board.hasDependencies) return undefined;
     board.waitsForOtherService = true;
     const isRestart = task.cause === 'restart';
-    if (!this.#unmet.has(isRestart)) this.#unmet.set(isRestart, this.#firstUnmet(isRestart));
-    const text = this.#unmet.get(isRestart);
+    const hasProof = isProven(board.service) || isOfStableVersion(board, task);
+    const key = `${isRestart} ${hasProof}`;
+    if (!this.#unmet.has(key)) this.#unmet.set(key, this.#firstUnmet(isRestart, hasProof));
+    const text = this.#unmet.get(key);
     if (text === undefined) return undefined;
     this.#running ??= board
       .sortedSlots()
@@ -75,7 +78,7 @@ export class DependencyGate {
     return this.#running.some(keepsRunning) ? undefined : text;
   }
 
-  #firstUnmet(isRestart: boolean): string | undefined {
+  #firstUnmet(isRestart: boolean, hasProof: boolean): string | undefined {
     const { service, input } = this.#board;
     const writer = jobsBefore(input.view, service.spec).find((job) => this.#writesExclusiveData(job));
     if (writer !== undefined)
@@ -90,7 +93,7 @@ export class DependencyGate {
         isScheduled(input.view, other) ||
         isHalted(other) ||
         (isRestart && wantedReplicas(other) === 0);
-      if ((condition === 'completed' || mayNeverRun) && isProven(service)) continue;
+      if ((condition === 'completed' || mayNeverRun) && hasProof) continue;
       const goesBack = service.rollouts?.at(-1)?.kind === 'rollback';
       if (goesBack && other !== undefined && wantedReplicas(other) === 0) continue;
       const why = other === undefined ? 'it does not exist' : this.#whyUnmet(other, condition);

@@ -17,13 +17,19 @@ export function isStandIn(board: ServiceBoard, task: Readonly<Task>): boolean {
   );
 }
 
+/** False if `successor` follows another task: it would not wait for this one, and both might write the same data. */
+export function standsInFor(board: ServiceBoard, task: Readonly<Task>, successor: Readonly<Task>): boolean {
+  return (successor.startGate?.afterTask ?? task.id) === task.id && isStandIn(board, task);
+}
+
 /** True if the slot would stay empty for as long as `successor` takes, now that `old` is out. */
 export function needsStandIn(board: ServiceBoard, old: Readonly<Task>, successor: Readonly<Task>): boolean {
   if (!isOfStableVersion(board, old) || !board.isCurrent(successor) || board.isRunning(successor))
     return false;
   if (!mustFollow(board, successor)) return true;
-  // A successor that is prepared would stop the stand-in at once.
-  return successor.desiredState === 'ready' && taskStateOrder[successor.status.state] < taskStateOrder.ready;
+  if (successor.desiredState !== 'ready') return false;
+  // A successor that is prepared, and waits for nothing else, would stop the stand-in at once.
+  return successor.waitsFor !== undefined || taskStateOrder[successor.status.state] < taskStateOrder.ready;
 }
 
 /** True if the task may not run beside its predecessor. */
@@ -31,5 +37,5 @@ export function mustFollow(board: ServiceBoard, task: Readonly<Task>): boolean {
   return task.startGate?.afterTask !== undefined || board.isSingleWriter(task);
 }
 
-const isOfStableVersion = (board: ServiceBoard, task: Readonly<Task>): boolean =>
+export const isOfStableVersion = (board: ServiceBoard, task: Readonly<Task>): boolean =>
   !board.isJob && task.revisionId === board.service.stableRevisionId && !board.isCurrent(task);
