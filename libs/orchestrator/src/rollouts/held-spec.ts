@@ -14,11 +14,26 @@ export function heldSpecOf(service: Readonly<Service>): ServiceSpec | undefined 
     latest.kind !== 'rollback' &&
     service.previousRevisionId !== revisionId &&
     !isJob(service.spec);
-  const hasFailedLate =
-    (latest?.kind === 'check' || latest?.kind === 'retry') &&
-    service.stableRevisionId !== revisionId &&
-    service.stableRevisionId === service.previousRevisionId;
+  // A rollback that leaves a proven version may have to return to it.
+  const leavesStable =
+    latest?.state === 'running' &&
+    service.stableRevisionId === service.previousRevisionId &&
+    service.stableRevisionId !== revisionId;
+  if (updateStatus?.state === 'rollback_started' && leavesStable) return previousSpec;
   const isUnfinished =
-    updateStatus === undefined ? isNew || hasFailedLate : ['updating', 'paused'].includes(updateStatus.state);
+    updateStatus === undefined
+      ? isNew || isHeldAgain(service)
+      : ['updating', 'paused'].includes(updateStatus.state);
   return isUnfinished ? previousSpec : undefined;
+}
+
+/** True if a version is in doubt after its update has ended. Others may have taken what it released in between. */
+export function isHeldAgain(service: Readonly<Service>): boolean {
+  const kind = service.rollouts?.at(-1)?.kind;
+  return (
+    service.updateStatus === undefined &&
+    (kind === 'check' || kind === 'retry') &&
+    service.stableRevisionId !== service.revisionId &&
+    service.stableRevisionId === service.previousRevisionId
+  );
 }

@@ -7,7 +7,7 @@ export {
   specOfRevision,
   type HistoryEntry,
 } from './history.js';
-export { heldSpecOf } from './held-spec.js';
+export { heldSpecOf, isHeldAgain } from './held-spec.js';
 export {
   archiveAll,
   archivedRollouts,

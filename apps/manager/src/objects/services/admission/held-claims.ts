@@ -15,20 +15,24 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { heldSpecOf } from '#libs/orchestrator';
+import { heldSpecOf, isHeldAgain } from '#libs/orchestrator';
 import { reservationsIn, withheldSitesOf } from '../../../releases/deployments/deployment-table.js';
 import { claimTime, readingOf, routeClaimChanges } from '../../../traffic/gateway/cluster-routes.js';
 
+const portsOf = (specs: readonly ServiceSpec[]): PortConfig[] =>
+  specs.flatMap(({ EndpointSpec }) => EndpointSpec?.Ports ?? []).filter(({ PublishedPort }) => PublishedPort);
+
 export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
-  const ports = (spec.EndpointSpec?.Ports ?? []).filter(({ PublishedPort }) => PublishedPort);
-  // Two services that had the same route both reserve it, and neither may keep the other from going back.
-  const own = [before?.spec ?? [], (before && heldSpecOf(before)) ?? []].flat();
-  const ownRoutes = new Set(own.flatMap((each) => routesOf(view, each)));
-  const routes = new Set(routesOf(view, spec).filter((claim) => !ownRoutes.has(claim)));
-  if (ports.length + routes.size === 0) return;
+  if (portsOf([spec]).length + routesOf(view, spec).length === 0) return;
   for (const other of view.services.all()) {
     const held = heldSpecOf(other);
     if (held === undefined || other.id === before?.id || isSameStack(spec, other.spec)) continue;
+    // If both reserve the same, either may go back to it, except that one who had released it in between comes second.
+    const comesSecond = before !== undefined && isHeldAgain(before) && !isHeldAgain(other);
+    const own = [before?.spec ?? [], (before && !comesSecond && heldSpecOf(before)) || []].flat();
+    const ports = portsOf([spec]).filter((one) => !portsOf(own).some((two) => collide(one, two)));
+    const ownRoutes = new Set(own.flatMap((each) => routesOf(view, each)));
+    const routes = new Set(routesOf(view, spec).filter((claim) => !ownRoutes.has(claim)));
     const refusal = (what: string) =>
       new EnxameError(
         'conflict',
@@ -47,10 +51,6 @@ export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
 export function* deploymentClaimRule({ view, spec, before }: RuleInput): Objections {
   const all = reservationsIn(view);
   const own = all.find(({ stack }) => stack === spec.Labels?.[stackLabel]);
-  const portsOf = (specs: readonly ServiceSpec[]): PortConfig[] =>
-    specs
-      .flatMap(({ EndpointSpec }) => EndpointSpec?.Ports ?? [])
-      .filter(({ PublishedPort }) => PublishedPort);
   const granted = [before?.spec ?? [], (before && heldSpecOf(before)) ?? [], own?.specs ?? []].flat();
   for (const { stack, specs } of all.filter((each) => each !== own)) {
     // What a service has at present follows the usual rules for conflicts.
