@@ -1,4 +1,11 @@
-import { isEnxameError, wantedReplicas, type Service, type ServiceId, type ServiceSpec } from '#libs/model';
+import {
+  isEnxameError,
+  isWanted,
+  wantedReplicas,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
 import { findRollout, isOnTrial, latestRollout } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
@@ -198,11 +205,18 @@ function play(users: Users, random: SeededRandom, seed: number): void {
     stack.runFor(random.pick([0, 1, 3, 8, 25]));
   }
   users.heal();
-  stack.runUntil(400, () => !users.truth.outcomes.includes(undefined) && stack.latest?.state !== 'running');
+  const hasEnded = () => users.truth.outcomes.every((outcome) => outcome !== undefined);
+  stack.runUntil(400, () => hasEnded() && stack.latest?.state !== 'running');
   expect(stack.latest?.state, 'every deployment ends').to.not.equal('running');
-  expect(users.truth.outcomes, 'every rollout ends').to.not.include(undefined);
+  // An update by hand waits for as long as a service that it depends on is broken.
+  const waits = [...world.view.tasks.all()].some(
+    (task) => isWanted(task) && task.waitsFor?.startsWith('waiting for service'),
+  );
+  expect(waits || hasEnded(), 'every rollout ends').to.equal(true);
 
   stack.expectRecovery(() => users.changeLeader());
+  stack.runUntil(400, hasEnded);
+  expect(hasEnded(), 'every rollout ends once its dependencies work').to.equal(true);
   const outcomeOf = (rolloutId: string | undefined): string | undefined => {
     const stateOf = () => findRollout(world.view, rolloutId!)?.state;
     stack.runUntil(150, () => stateOf() !== 'running');
@@ -235,6 +249,14 @@ describe('rollouts and deployments in a seeded simulation with different clocks'
     it(`each end with one outcome, which matches the facts: SEED=${seed}`, () => {
       for (const outcome of simulate(seed)) seen.add(outcome);
     });
+
+  const rareCases = {
+    87: 'keep the latest crash, although an earlier leader gave later times to older tasks',
+    199: 'go back to a port that another service has reserved again after releasing it',
+    360: 'start one writer when an update meets a move that has not started',
+    412: 'keep the port of the stable version while a rollback leaves it',
+  };
+  for (const [seed, title] of Object.entries(rareCases)) it(title, () => void simulate(Number(seed)));
 
   it('reach every possible outcome', () => {
     const ofRollouts = ['succeeded', 'failed', 'rolled-back', 'superseded', 'untried'];

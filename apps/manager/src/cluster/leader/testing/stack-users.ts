@@ -165,7 +165,8 @@ export class StackUsers {
     if (kind === 'undo' && state === 'failed' && !isExcused) this.#checkWayBack(view, row);
     if (state !== 'succeeded') return;
     // A version that crashes does so every time, so nothing can have shown since that it is sound.
-    for (const spec of specs.filter((each) => !neverCrashes(each)))
+    const isInUse = (spec: ServiceSpec) => imageOf(view.serviceByName(spec.Name)!.spec) === imageOf(spec);
+    for (const spec of specs.filter((each) => !neverCrashes(each) && isInUse(each)))
       expect(this.#crashed.get(`${number} ${spec.Name}`), `a crash during ${title}`).to.not.equal(
         imageOf(spec),
       );
@@ -177,12 +178,17 @@ export class StackUsers {
       expect(running.length, `tasks of ${Name} after ${title}`).to.be.at.least(wantedReplicas(service)!);
     }
     this.#succeeded.set(number, imagesOf(row));
-    if (restores !== undefined) expect(imagesOf(row), title).to.deep.equal(this.#succeeded.get(restores));
+    // Taking a failed undo back is the only way to return to a deployment that did not succeed.
+    const takesUndoBack = historyOf(view, 'shop').some(
+      (each) => each.number === number - 1 && each.kind === 'undo' && each.state === 'failed',
+    );
+    if (restores !== undefined && (this.#succeeded.has(restores) || !takesUndoBack))
+      expect(imagesOf(row), title).to.deep.equal(this.#succeeded.get(restores));
     if (isExcused) return;
     for (const spec of specs.filter((each) => each.Mode?.Replicated && neverCrashes(each))) {
       const wanted = view
         .tasksOfService(view.serviceByName(spec.Name)!.id)
-        .filter(isWanted)
+        .filter((task) => isWanted(task) && task.status.state !== 'rejected')
         .map(({ revisionId }) => imageOf({ TaskTemplate: view.revisions.get(revisionId)!.taskTemplate }));
       expect([...new Set(wanted)], `${spec.Name} after ${title}`).to.deep.equal([imageOf(spec)]);
     }

@@ -41,6 +41,9 @@ export class TrueOutcomes {
       const stable = stableVersion(view, service);
       if (stable !== undefined && isBad(stable.spec, { countsDelay: false }))
         broken('a bad version is stable', latest);
+      // A failed check shows that the version which had succeeded crashes after all.
+      if (latest.kind === 'check' && latest.state === 'failed' && stable === undefined)
+        this.#hasSucceeded.delete(service.id);
       const isAutomatic = latest.kind === 'rollback' && latest.author === 'enxame';
       if (isAutomatic && this.#hasSucceeded.has(service.id) && stable?.revisionId !== service.revisionId)
         broken('an automatic rollback passed over the stable version', latest);
@@ -66,6 +69,8 @@ export class TrueOutcomes {
     // A job that may not restart fails with its machine, and one that no node takes is stopped by its deployment.
     const isByNode =
       isJob(spec) && (failedTask?.error === machineRestarted || /stopped it|cut short/.test(reason));
+    // Any version fails while all nodes are drained.
+    if (reason.includes('nodes not available for new tasks')) return;
     if ((state === 'failed' || state === 'rolled-back') && !isByUser && !isByNode && neverCrashes(spec))
       broken('a good version failed', rollout);
   }
