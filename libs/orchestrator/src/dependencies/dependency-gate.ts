@@ -36,7 +36,7 @@ const verbs = { started: 'start', healthy: 'be healthy', completed: 'complete' }
 /** Create a new gate for each planner in each pass. */
 export class DependencyGate {
   readonly #board: ServiceBoard;
-  /** By whether the task is a restart, and whether its version is proven. */
+  /** By whether the task is a restart, and whether it stands in for a new version. */
   readonly #unmet = new Map<string, string | undefined>();
   #running: Readonly<Task>[] | undefined;
 
@@ -61,9 +61,9 @@ export class DependencyGate {
     if (!board.hasDependencies) return undefined;
     board.waitsForOtherService = true;
     const isRestart = task.cause === 'restart';
-    const hasProof = isProven(board.service) || isOfStableVersion(board, task);
-    const key = `${isRestart} ${hasProof}`;
-    if (!this.#unmet.has(key)) this.#unmet.set(key, this.#firstUnmet(isRestart, hasProof));
+    const isOld = isOfStableVersion(board, task);
+    const key = `${isRestart} ${isOld}`;
+    if (!this.#unmet.has(key)) this.#unmet.set(key, this.#firstUnmet(isRestart, isOld));
     const text = this.#unmet.get(key);
     if (text === undefined) return undefined;
     this.#running ??= board
@@ -78,13 +78,16 @@ export class DependencyGate {
     return this.#running.some(keepsRunning) ? undefined : text;
   }
 
-  #firstUnmet(isRestart: boolean, hasProof: boolean): string | undefined {
+  #firstUnmet(isRestart: boolean, isOld: boolean): string | undefined {
     const { service, input } = this.#board;
     const writer = jobsBefore(input.view, service.spec).find((job) => this.#writesExclusiveData(job));
     if (writer !== undefined)
       return `${waitPrefix}${writer.spec.Name} to complete: it is writing to an exclusive volume`;
-    for (const { name, condition } of dependenciesOf(service.spec)) {
-      const other = findDependency(input.view, service.spec, name);
+    // The stable version does not need what only its successor depends on.
+    const spec = (isOld && service.previousSpec) || service.spec;
+    const hasProof = isOld || isProven(service);
+    for (const { name, condition } of dependenciesOf(spec)) {
+      const other = findDependency(input.view, spec, name);
       // A proven version has had the run that it needed. A later run, which may fail, must not keep it down. Nor must a
       // dependency that was renamed or pruned, or one that was stopped while it ran on.
       const mayNeverRun =
