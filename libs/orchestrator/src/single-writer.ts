@@ -80,6 +80,19 @@ export function findPredecessor(
   );
   if (inSlot !== undefined) return inSlot;
   const own = dataMountsOf(view, task);
+  // A replica that a rollback adds waits for the version that declared its data exclusive.
+  const { order, state } = board.service.rollouts?.at(-1) ?? {};
+  if (order === 'stop-first' && state === 'running' && task.cause === 'scale') {
+    const sole = board
+      .tasks()
+      .find(
+        (other) =>
+          !board.isCurrent(other) &&
+          mayWrite(board, other, task) &&
+          writeSameData(dataMountsOf(view, other), own),
+      );
+    if (sole !== undefined) return sole;
+  }
   return departures().find(({ task: other, slotTasks }) => {
     if (mayOverlap && other.serviceId === task.serviceId) return false;
     const shared = dataMountsOf(view, other).filter((mount) => writeSameData([mount], own));

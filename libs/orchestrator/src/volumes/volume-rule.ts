@@ -15,6 +15,7 @@ import {
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { isHalted } from '../job.js';
+import { leavesSoleWriter } from '../rollouts/spec-update.js';
 import { fixedVolumesOf, hasWritableData } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
 import {
@@ -144,6 +145,10 @@ function* overlapWarning({ view, spec, before, isRollback }: RuleInput): Objecti
   const isNewOrder = before === undefined || !allowsOverlap(before.spec);
   const order = isRollback ? spec.RollbackConfig?.Order : 'start-first';
   if (order === 'stop-first') return;
+  if (isRollback && isUpdate && leavesSoleWriter(view, before, spec)) {
+    yield 'going back stops the old task first, because its version declares its volumes exclusive. A sole replica is down until the new task has started';
+    return;
+  }
   const replicas = spec.Mode?.Replicated?.Replicas ?? 1;
   if (!order && isUpdate && replicas === 1 && hasWritableData(spec.TaskTemplate))
     yield 'going back stops the old task first, because it writes to a mount. Only if sharing that is safe, set the rollback order start-first too';
