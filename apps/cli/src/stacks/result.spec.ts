@@ -73,11 +73,14 @@ describe('the result of a deployment that succeeded', () => {
     ]);
   });
 
-  it('does not call a stack up whose services all have 0 replicas', async () => {
+  it('does not call a stack up whose services all have 0 replicas or a schedule', async () => {
     const stopped = { kind: 'service', action: 'update', text: 'untried: the service has 0 replicas' };
     const resultOf = (...steps: object[]) => printed(apiWith([{}]), 'shop', undefined, steps);
     expect(await resultOf(stopped)).to.deep.equal(['shop is deployed, but runs no task: https://a.test']);
     expect(await resultOf(stopped, { ...stopped, text: '1/1 running' })).to.deep.equal([up]);
+    expect(await resultOf(stopped, { ...stopped, text: 'scheduled' })).to.deep.equal([
+      'shop is scheduled, but this deployment has tried none of its jobs: https://a.test',
+    ]);
   });
 
   it('names no address whose gateway has gone since', async () => {

@@ -73,8 +73,10 @@ function upResult(steps: readonly Step[], notes: readonly string[]): string {
   if (hasFailedRequests(steps)) return 'is running, but recent requests have failed';
   if (warnings.includes('GET / gets no answer')) return 'is running, but has not answered a request';
   if (warnings.includes('no node has room for the rest')) return 'is running, but not with all its replicas';
-  return warnings.includes('runs have all failed')
-    ? 'is running, but the recent runs of a job have failed'
+  if (warnings.includes('runs have all failed'))
+    return 'is running, but the recent runs of a job have failed';
+  return services.length > 0 && services.every(({ text }) => /^(scheduled|untried)/.test(text))
+    ? 'is scheduled, but this deployment has tried none of its jobs'
     : 'is up';
 }
 
