@@ -62,7 +62,10 @@ export function withdrawUnproven(board: ServiceBoard): void {
   }
 }
 
-/** Ends the traffic split. A version that was still on trial and is no longer wanted stops at once. */
+/**
+ * Ends the traffic split. A version that was still on trial and is no longer wanted stops at once, unless nothing else
+ * runs. Its running tasks then leave in a handover.
+ */
 export function endSplit(board: ServiceBoard): void {
   const { service } = board;
   const { rollout } = service;
@@ -70,6 +73,9 @@ export function endSplit(board: ServiceBoard): void {
   board.patchService({ rollout: undefined, traffic: undefined });
   const isStillWanted = rollout.revisionId === service.revisionId && latestOf(service).stage !== 'paused';
   if (!isOnTrial(service) || isStillWanted) return;
-  for (const task of board.tasks())
-    if (task.revisionId === rollout.revisionId && isWanted(task)) board.desire(task, 'shutdown');
+  const wanted = board.tasks().filter(isWanted);
+  const isTried = (task: Readonly<Task>): boolean => task.revisionId === rollout.revisionId;
+  const otherRuns = wanted.some((task) => !isTried(task) && board.isRunning(task));
+  for (const task of wanted.filter(isTried))
+    if (otherRuns || !board.isRunning(task)) board.desire(task, 'shutdown');
 }
