@@ -60,7 +60,7 @@ export function consequencesOfChange(change: ServiceChange): string[] {
     change.isRecreated &&
       mountedDataOf(before).some(({ kind }) => kind === 'anonymous') &&
       'loses the data of its anonymous volumes once the deployment has succeeded',
-    to !== 0 && downtimeOf(change, to ?? tasks),
+    to !== 0 && downtimeOf(change, leavesSoleWriter(change) ? tasks : (to ?? tasks)),
     ...secondWriterLines(before, after),
     ...(to === 0 ? [] : [...hostPortLines(before, after, replacesTasks), ...lostNames(change)]),
     ...labelConsequences(before, after),
@@ -147,7 +147,14 @@ function lostNames({ before, after, differences }: ServiceChange): string[] {
   ];
 }
 
-/** `count` is the number of tasks after the change. */
+/** The replicas that such an undo adds cannot serve meanwhile, because they wait for the old task to exit. */
+const leavesSoleWriter = ({ goesBack = false, before, after }: ServiceChange): boolean =>
+  goesBack &&
+  settingsOf(before).volumes.isExclusive &&
+  !settingsOf(after).volumes.isExclusive &&
+  mountedDataOf(before).some(({ isWritable }) => isWritable);
+
+/** `count` is the number of tasks that can serve during the change. */
 function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const { before, after, differences, tasks, isRecreated } = change;
   if (tasks === 0 || isJob(before)) return undefined;

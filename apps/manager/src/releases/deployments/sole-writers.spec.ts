@@ -1,48 +1,68 @@
+import { consequencesOfChange } from '#libs/compose/changes';
 import { volumeRule } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { Stage } from './testing/stage.js';
 
+function deployed(...releases: string[]): Stage {
+  const stage = new Stage(
+    new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 6_000, lifeMs: () => 0 }),
+  );
+  for (const services of releases) for (const line of [`deploy ${services}`, 'run 40']) stage.run(line);
+  return stage;
+}
+
+/** Fails if another task runs while the present one does. Returns how many others run in the end. */
+function goBack(stage: Stage, command: string): number {
+  const running = () =>
+    [...stage.world.view.tasks.all()].flatMap(({ id, status }) => (status.state === 'running' ? id : []));
+  const sole = running()[0]!;
+  stage.world.checkers.push(() => {
+    if (running().includes(sole)) expect(running()).to.have.length(1);
+  });
+  for (const line of [command, 'run 60']) stage.run(line);
+  expect(running()).to.not.include(sole);
+  return running().length;
+}
+
 describe('going back from a version with exclusive data to one that shares it', () => {
-  for (const data of ['volume', 'anonymous'])
-    for (const command of ['undo', 'rollback db'])
+  for (const command of ['undo', 'rollback db']) {
+    for (const data of ['volume', 'anonymous'])
       it(`has one writer of ${data} data in "${command}"`, () => {
-        const timing = { prepareMs: () => 0, startMs: () => 0, stopMs: () => 6_000, lifeMs: () => 0 };
-        const stage = new Stage(new World(timing));
-        for (const service of [`db:1,${data},start-first,back-first`, `db:2,${data},exclusive`])
-          for (const line of [`deploy ${service}`, 'run 30']) stage.run(line);
-        stage.world.checkers.push((_before, { tasks }) =>
-          expect([...tasks.all()].filter(({ status }) => status.state === 'running').length).to.be.below(2),
-        );
-        for (const line of [command, 'run 30']) stage.run(line);
+        const stage = deployed(`db:1,${data},start-first,back-first`, `db:2,${data},exclusive`);
+        expect(goBack(stage, command)).to.equal(1);
         expect(stage.run('show')).to.equal('db: demo:1 running');
       });
 
+    it(`starts no added replica beside the sole writer in "${command}"`, () => {
+      expect(goBack(deployed('db:1,volume,replicas=2', 'db:2,volume,exclusive'), command)).to.equal(2);
+    });
+  }
+
+  it('brings back a pruned second writer after the sole one has stopped', () => {
+    const stage = deployed('db:1,volume worker:1,volume', 'db:2,volume,exclusive prune=service:worker');
+    expect(goBack(stage, 'undo')).to.equal(2);
+  });
+
   it('warns of the downtime, and not of two writers', () => {
-    const stage = new Stage(
-      new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 0, lifeMs: () => 0 }),
-    );
-    for (const service of ['db:1,anonymous,start-first', 'db:2,anonymous,exclusive'])
-      for (const line of [`deploy ${service}`, 'run 30']) stage.run(line);
-    const { view } = stage.world;
+    const { view } = deployed('db:1,anonymous,start-first', 'db:2,anonymous,exclusive').world;
     const before = view.serviceByName('shop_db')!;
     const warnings = [...volumeRule({ view, spec: before.previousSpec!, before, isRollback: true })];
     expect(warnings.join()).to.include('is down until').and.not.include('at the same time');
   });
 
-  for (const command of ['undo', 'rollback db'])
-    it(`starts no added replica beside the sole writer in "${command}"`, () => {
-      const timing = { prepareMs: () => 0, startMs: () => 0, stopMs: () => 6_000, lifeMs: () => 0 };
-      const stage = new Stage(new World(timing));
-      for (const service of ['db:1,volume,replicas=2', 'db:2,volume,exclusive'])
-        for (const line of [`deploy ${service}`, 'run 40']) stage.run(line);
-      const running = () =>
-        [...stage.world.view.tasks.all()].filter(({ status }) => status.state === 'running');
-      const sole = running()[0]!;
-      stage.world.checkers.push(() => {
-        if (running().some(({ id }) => id === sole.id)) expect(running()).to.have.length(1);
-      });
-      for (const line of [command, 'run 40']) stage.run(line);
-      expect(running().filter(({ id }) => id !== sole.id)).to.have.length(2);
-    });
+  it('shows the downtime in the plan of an undo that adds replicas', () => {
+    const { view } = deployed('db:1,volume,replicas=2', 'db:2,volume,exclusive').world;
+    const { spec: before, previousSpec } = view.serviceByName('shop_db')!;
+    const differences = [{ field: 'image', change: 'changed' as const }];
+    const change = {
+      before,
+      after: previousSpec!,
+      differences,
+      tasks: 1,
+      isRecreated: false,
+      goesBack: true,
+    };
+    expect(consequencesOfChange(change).join()).to.include('is down while its only task is replaced');
+  });
 });
