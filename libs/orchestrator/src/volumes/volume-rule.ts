@@ -136,6 +136,11 @@ function* replicasWarning({ spec, before }: RuleInput): Objections {
 /** Start-first sounds harmless, but two writers destroy most databases. */
 function* overlapWarning({ view, spec, before, isRollback }: RuleInput): Objections {
   const { isExclusive } = serviceLabels.volumes;
+  if (isRollback && before !== undefined && !isJob(spec) && leavesSoleWriter(view, before, spec)) {
+    if (!isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(before.spec.TaskTemplate)))
+      yield 'going back stops the old task first, because its version declares its volumes exclusive. A sole replica is down until the new task has started';
+    return;
+  }
   if (!allowsOverlap(spec) || isExclusive.isSetOn(spec) || isJob(spec)) return;
   // A canary or blue-green rollout gets `trialWarning`, and is refused with a named volume unless the user chose this.
   if (settingsOf(spec).rollout.strategy !== undefined) return;
@@ -145,10 +150,6 @@ function* overlapWarning({ view, spec, before, isRollback }: RuleInput): Objecti
   const isNewOrder = before === undefined || !allowsOverlap(before.spec);
   const order = isRollback ? spec.RollbackConfig?.Order : 'start-first';
   if (order === 'stop-first') return;
-  if (isRollback && isUpdate && leavesSoleWriter(view, before, spec)) {
-    yield 'going back stops the old task first, because its version declares its volumes exclusive. A sole replica is down until the new task has started';
-    return;
-  }
   const replicas = spec.Mode?.Replicated?.Replicas ?? 1;
   if (!order && isUpdate && replicas === 1 && hasWritableData(spec.TaskTemplate))
     yield 'going back stops the old task first, because it writes to a mount. Only if sharing that is safe, set the rollback order start-first too';

@@ -20,6 +20,7 @@ import {
   runsImageOf,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
+import { lastReplicaRule } from '../../objects/services/admission/last-replica-rule.js';
 import { absentNodeRule } from '../../objects/services/admission/absent-node-rule.js';
 import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
@@ -108,7 +109,9 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
       .map((each) => cutOffLine(each.after!));
     return [
       ...[...own, ...cuts, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence),
-      ...Array.from(absentNodeRule({ view, spec: after, before: live }), (text) => `${text}.`),
+      ...[absentNodeRule, lastReplicaRule].flatMap((rule) =>
+        Array.from(rule({ view, spec: after, before: live, isRollback: true }), (text) => `${text}.`),
+      ),
     ];
   });
 }

@@ -20,6 +20,7 @@ import {
   standbyRule,
 } from '../../../data/standbys/standby-rule.js';
 import { backupRule } from '../../../data/volume-backups/backup-rule.js';
+import { lastReplicaRule } from './last-replica-rule.js';
 import { absentNodeRule } from './absent-node-rule.js';
 import { deploymentClaimRule, heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
@@ -52,6 +53,7 @@ export const specRules: readonly ServiceRule[] = [
   ambiguousNameRule,
   watchedVersionRule,
   absentNodeRule,
+  lastReplicaRule,
   secondReplicaRule,
 ];
 
