@@ -39,6 +39,17 @@ export interface Rival {
 
 /** The other writers of the volumes that `spec` adds to its service, even if only an old task still writes. */
 export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
+  const live = view.serviceByName(spec.Name);
+  return otherWriters(view, spec, live && !isHalted(live) ? live.spec : undefined);
+}
+
+/** The writers that should stop before `spec` starts: its rivals, and all others if it makes its volumes exclusive. */
+export function earlierWritersOf(view: ClusterView, spec: ServiceSpec): Rival[] {
+  const live = view.serviceByName(spec.Name)?.spec;
+  return live && isExclusive(spec) && !isExclusive(live) ? otherWriters(view, spec) : rivalsOf(view, spec);
+}
+
+function otherWriters(view: ClusterView, spec: ServiceSpec, running?: ServiceSpec): Rival[] {
   if (replicasMaxOf(spec) === 0) return [];
   const isWriter = (other: Readonly<Service>, volume: string): boolean =>
     writes(other.spec, volume)
@@ -48,8 +59,7 @@ export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
           .filter((task) => isWanted(task) && !isTerminal(task.status.state))
           .flatMap(({ revisionId }) => view.revisions.get(revisionId)?.taskTemplate ?? [])
           .some((TaskTemplate) => writes({ ...other.spec, TaskTemplate }, volume));
-  const live = view.serviceByName(spec.Name);
-  return writtenOnlyBy(spec, live && !isHalted(live) ? live.spec : undefined).flatMap((volume) =>
+  return writtenOnlyBy(spec, running).flatMap((volume) =>
     [...view.services.all()]
       .filter((other) => other.spec.Name !== spec.Name && !isJob(other.spec))
       .filter((other) => writes(other.spec, volume) || writes(other.previousSpec, volume))

@@ -3,6 +3,7 @@ import { replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/chang
 import { EnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import {
+  earlierWritersOf,
   isExclusive,
   rivalsOf,
   writes,
@@ -28,7 +29,7 @@ export function withHandoverOrder(
   const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
   // A volume's new writer follows the old one, even if only an old task of that one still writes.
   for (const taker of changes)
-    for (const { service, volume } of rivalsOf(view, taker.after)) {
+    for (const { service, volume } of earlierWritersOf(view, taker.after)) {
       const giver = changes.find(({ name }) => name === service.spec.Name);
       if (giver && !writes(giver.after, volume)) wait(taker.name, { name: giver.name, isRequired: true });
     }
@@ -125,7 +126,7 @@ export function successorsOf(
     .filter(
       ({ spec }) =>
         takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, giver) ||
-        rivalsOf(view, spec).some(({ service }) => service.id === removal.objectId),
+        earlierWritersOf(view, spec).some(({ service }) => service.id === removal.objectId),
     )
     .flatMap(({ spec }) => steps.filter(({ stage, name }) => stage === 'services' && name === spec.Name));
 }

@@ -24,7 +24,7 @@ import { PayloadSpecDto } from '../../objects/secrets-and-configs/payload-spec.d
 import { changesContent, newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { completed } from '../../objects/services/admission/defaults.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
-import { rivalsOf } from '../../objects/services/exclusive-volumes.js';
+import { earlierWritersOf } from '../../objects/services/exclusive-volumes.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
 import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
 import { requireWholeData } from './data-undo.js';
@@ -342,7 +342,7 @@ function stepToRemove(
   if (kind !== 'service') return [removalStep(kind, name, object.id)];
   const isFirst =
     first ||
-    services.some(({ spec }) => rivalsOf(view, spec).some(({ service }) => service.id === object.id));
+    services.some(({ spec }) => earlierWritersOf(view, spec).some(({ service }) => service.id === object.id));
   return [
     {
       ...removalStep(kind, name, object.id, isFirst),

@@ -23,6 +23,7 @@ import type { NetworkCreateDto } from '../../objects/networks/network-create.dto
 import { checkedNetworkSpec } from '../../objects/networks/network-rules.js';
 import { newVersionChanges } from '../../objects/secrets-and-configs/payload-versions.js';
 import { withPayloadIds } from '../../objects/services/admission/dry-run.js';
+import { earlierWritersOf } from '../../objects/services/exclusive-volumes.js';
 import { planRemoval, type WriteContext } from '../../objects/services/service-changes.js';
 import {
   earlierMigration,
@@ -43,7 +44,7 @@ import {
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
 import { failingTargetNotes } from './failing-releases.js';
-import { lingeringWriters, requireWritersInTurn, withLateStops } from './handover-order.js';
+import { requireWritersInTurn, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
 import { isUp, mayRunAgain } from './judge-service.js';
 import { servingContent } from './late-undo-failure.js';
@@ -537,7 +538,9 @@ function surplus(
     return old.hasCompleted ? !exitsOnPurpose(spec.TaskTemplate) : runsOnce(view, old.spec);
   };
   const isInTheWay = (added: ServiceSpec): boolean =>
-    lingeringWriters(view, wanted).some(({ service }) => service.spec.Name === added.Name) ||
+    wanted.some(({ spec }) =>
+      earlierWritersOf(view, spec).some(({ service }) => service.spec.Name === added.Name),
+    ) ||
     wanted.some(({ spec }) =>
       takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, { before: added }),
     );

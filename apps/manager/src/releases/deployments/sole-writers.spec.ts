@@ -66,3 +66,34 @@ describe('going back from a version with exclusive data to one that shares it', 
     expect(consequencesOfChange(change).join()).to.include('is down while its only task is replaced');
   });
 });
+
+describe('making a shared volume exclusive', () => {
+  /** Fails if a task of `db:2` ever runs beside a worker that mounts the volume. */
+  function run(stage: Stage, command: string): string {
+    stage.world.checkers.push((_, view) => {
+      const writers = [...view.tasks.all()]
+        .filter(({ status }) => status.state === 'running')
+        .map(({ revisionId }) => view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!)
+        .flatMap(({ Mounts, Image }) => (Mounts?.length ? Image!.split('@')[0]! : []));
+      if (writers.includes('demo:2')) expect(writers).to.deep.equal(['demo:2']);
+    });
+    for (const line of [command, 'run 60']) stage.run(line);
+    return stage.run('show');
+  }
+
+  it('prunes the other writer first', () => {
+    const stage = deployed('db:1,volume worker:1,volume');
+    expect(run(stage, 'deploy db:2,volume,exclusive prune=service:worker')).to.equal('db: demo:2 running');
+  });
+
+  it('first updates a writer that gives the volume up', () => {
+    const stage = deployed('db:1,volume worker:1,volume,replicas=3');
+    const shown = run(stage, 'deploy db:2,volume,exclusive worker:3,replicas=3,in-turn');
+    expect(shown).to.include('db: demo:2 running');
+  });
+
+  it('first removes an added writer in an undo', () => {
+    const stage = deployed('db:2,volume,exclusive', 'db:1,volume worker:1,volume');
+    expect(run(stage, 'undo')).to.equal('db: demo:2 running');
+  });
+});
