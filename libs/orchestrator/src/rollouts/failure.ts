@@ -3,8 +3,16 @@ import { isWanted, type Rollout, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { givesUpUndo } from './failed-undo.js';
 import { refutationOf } from './lookup.js';
-import { amended, holdsEarlierPorts, latestOf, leavesProven, rolloutRules, type Failure } from './record.js';
-import { isStandIn } from './stand-ins.js';
+import {
+  amended,
+  holdsEarlierPorts,
+  isPausedRescue,
+  latestOf,
+  leavesProven,
+  rolloutRules,
+  type Failure,
+} from './record.js';
+import { isStandIn, mustFollow } from './stand-ins.js';
 import { isOnTrial, taskFailure } from './status.js';
 
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
@@ -46,14 +54,18 @@ export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = f
 
 /**
  * When a rollout pauses or is held, shuts down successors that are not running yet in slots where the old task still runs.
- * Otherwise the paused version would be retried again and again, and would take over once it is prepared.
+ * Otherwise the paused version would be retried again and again, and would take over once it is prepared. The stable
+ * version is still retried where that costs no old task, or a version that was taken back would serve for good.
  */
 export function withdrawUnproven(board: ServiceBoard): void {
   // A rollout that is only held would give a slot without a running task its next successor at once.
   const isPaused = latestOf(board.service).stage === 'paused';
+  const retries = isPausedRescue(board.service);
   for (const slot of board.sortedSlots()) {
     const wanted = slot.tasks.filter(isWanted);
-    const unproven = wanted.filter((task) => board.isCurrent(task) && !board.isRunning(task));
+    const unproven = wanted.filter(
+      (task) => board.isCurrent(task) && !board.isRunning(task) && !(retries && !mustFollow(board, task)),
+    );
     const oldServes = wanted.some(
       (task) => !board.isCurrent(task) && (board.isRunning(task) || (isPaused && isStandIn(board, task))),
     );

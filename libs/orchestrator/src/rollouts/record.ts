@@ -64,6 +64,11 @@ export function isRescue(service: Readonly<Service>): boolean {
   return service.rollouts?.at(-1)?.kind === 'rollback' && !leavesProven(service);
 }
 
+/** True if a rescue has paused because the stable version did not start, which may be for a passing reason. */
+export function isPausedRescue(service: Readonly<Service>): boolean {
+  return isRescue(service) && isProven(service) && latestOf(service).stage === 'paused';
+}
+
 const programOf = ({ TaskTemplate }: ServiceSpec): string =>
   canonical(shownTaskSpec(unconstrained(TaskTemplate)));
 
