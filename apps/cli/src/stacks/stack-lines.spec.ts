@@ -27,6 +27,13 @@ describe("an undo's output", () => {
     ).to.equal('has the specs of deployment 6 again, but perhaps not its images');
   });
 
+  it('marks the consequences among the notes of its plan', () => {
+    const target = { stack: 'e', number: 1, author: 'root', startedAt: '2026-01-01T00:00:00Z' };
+    const plan = { target, steps: [], stops: [], notes: ['harmless', 'down'], consequences: ['down'] };
+    const lines = undoPlanLines(plan as unknown as Parameters<typeof undoPlanLines>[0]);
+    expect(lines.slice(1)).to.deep.equal(['harmless', '! down']);
+  });
+
   it('says so if the data may have later migrations', () => {
     const notes = [
       'The snapshot already has what job m did in deployment 2, so the data may not fit deployment 1.',
@@ -114,4 +121,9 @@ describe("a cancel's output", () => {
           : 'No service stays changed.',
       );
     });
+
+  it('does not count on a rollback that has not arrived', () => {
+    const since = ['Service shop_web is still being rolled back.'];
+    expect(cancelResult({ stack: 'shop', steps: [], since })).to.contain('Once the rollbacks succeed');
+  });
 });

@@ -208,7 +208,8 @@ export function cancelResult({
   steps,
   restores,
   undoneBy,
-}: Pick<Deployment, 'stack' | 'steps' | 'restores' | 'undoneBy'>): string {
+  since,
+}: Pick<Deployment, 'stack' | 'steps' | 'restores' | 'undoneBy' | 'since'>): string {
   if (undoneBy !== undefined)
     return `A port, route or volume was changing hands, so the deployment is being undone. To follow that, run: enxame stack status --watch ${stack}`;
   const advice =
@@ -216,8 +217,8 @@ export function cancelResult({
       ? `To take them back, run: enxame stack undo ${stack}`
       : `To finish the undo, repeat it. To take them back, undo with --to and a number from "enxame stack history ${stack}"`;
   const kept = steps.filter(staysChanged).map(({ action, name }) => `${action} ${name}`);
-  const result =
-    kept.length === 0 ? 'No service stays changed.' : `These changes stay: ${kept.join(', ')}. ${advice}`;
+  const none = since ? 'Once the rollbacks succeed, no service stays changed.' : 'No service stays changed.';
+  const result = kept.length === 0 ? none : `These changes stay: ${kept.join(', ')}. ${advice}`;
   return steps.some(({ text }) => text.endsWith('stopped and removed'))
     ? `What the stopped job has changed stays, and a database may still finish its last statement.\n${result}`
     : result;

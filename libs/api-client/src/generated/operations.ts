@@ -401,7 +401,7 @@ export interface Deployment {
   cancelledBy?: string;
   /** What the user should know, such as that data stays migrated */
   notes: Array<string>;
-  /** For the latest deployment, if it succeeded: how the stack differs now */
+  /** For the latest deployment, if it has ended: how the stack differs now */
   since?: Array<string>;
   /** It succeeded, but its version was crashing or failing its requests when a later deployment began */
   hasFailedLater?: boolean;

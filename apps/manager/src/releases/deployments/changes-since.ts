@@ -1,6 +1,13 @@
 /** A deployment's record never changes, so this says where the stack no longer is what the record shows. Pure. */
-import { scaleRangeOf, wantedReplicas, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import {
+  isWanted,
+  scaleRangeOf,
+  wantedReplicas,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
+import { isScheduled, latestRollout } from '#libs/orchestrator';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
@@ -89,7 +96,26 @@ function requestTrouble(
     : undefined;
 }
 
+/** A deployment ends once it has begun its rollbacks, so its record cannot say whether they have arrived. */
+function unfinishedRollbacks(view: ClusterView, row: Readonly<Deployment>): string[] {
+  if (historyOf(view, row.stack).at(-1)?.number !== row.number) return [];
+  return row.steps.flatMap(({ kind, name, hasWritten }) => {
+    const live = kind === 'service' && hasWritten ? view.serviceByName(name) : undefined;
+    const rollout = live && latestRollout(view, live);
+    if (live === undefined || rollout?.kind !== 'rollback') return [];
+    if (rollout.state === 'running')
+      return `Service ${name} is still being rolled back. To wait for that, run: enxame rollout status --watch ${name}`;
+    const stays = view
+      .tasksOfService(live.id)
+      .some((task) => isWanted(task) && task.revisionId !== live.revisionId);
+    return rollout.state === 'failed' && (stays || doubtAbout(view, live, Infinity) !== undefined)
+      ? `The rollback of service ${name} has failed${stays ? ', so the version that it was to replace still runs' : ''}. See "enxame why ${name}".`
+      : [];
+  });
+}
+
 export function changesSince(view: ClusterView, row: Readonly<Deployment>): string[] {
+  if (row.state === 'failed' || row.state === 'cancelled') return unfinishedRollbacks(view, row);
   return releasedSpecs(view, row).flatMap((spec) => {
     const { Name: name } = spec;
     const live = view.serviceByName(name);

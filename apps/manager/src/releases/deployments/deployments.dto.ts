@@ -244,7 +244,7 @@ export class DeploymentDto extends DeploymentSummaryDto {
   notes!: string[];
   @Field(['string'], {
     optional,
-    description: 'For the latest deployment, if it succeeded: how the stack differs now',
+    description: 'For the latest deployment, if it has ended: how the stack differs now',
   })
   since?: string[];
   @Field('boolean', {

@@ -387,7 +387,7 @@ export class Stage {
         for (const task of view.tasksOfService(service().id))
           if (
             task.status.state === 'running' &&
-            (words[1] !== 'newest' || task.revisionId === service().revisionId)
+            words[1] !== (task.revisionId === service().revisionId ? 'oldest' : 'newest')
           )
             world.failTask(task);
         return this.#commit([]);
