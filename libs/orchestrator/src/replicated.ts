@@ -1,8 +1,9 @@
 /** A replicated service has as many slots as its spec or its autoscaler says. Source: SwarmKit `orchestrator/replicated`. */
 import { canScaleToZero, isWanted, wantedReplicas, type NodeId, type Task } from '#libs/model';
 import { slotsOnTrial } from './rollouts/first-tasks.js';
+import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
-import { isLive } from './task-predicates.js';
+import { isLive, isUnplaceable } from './task-predicates.js';
 
 /**
  * Limits the new slots per pass, so that the first tasks of a very large service start early and the leader stays
@@ -37,9 +38,11 @@ export function planReplicas(board: ServiceBoard): void {
   }
 }
 
+const holdOf = ({ input, service }: ServiceBoard) => input.holdOnRollout?.(input.view, service);
+
 /** While a deployment doubts the new tasks, further replicas get the version of an old one that serves. */
 export function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
-  if (board.input.holdOnRollout?.(board.input.view, board.service) === undefined) return undefined;
+  if (holdOf(board) === undefined) return undefined;
   const serving = board.tasks().filter((task) => isWanted(task) && board.isRunning(task));
   return serving.some((task) => board.isCurrent(task))
     ? serving.find((task) => !board.isCurrent(task))
@@ -48,16 +51,32 @@ export function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
 
 /** Slots with an update's first tasks stay beside the others until their trial is over. */
 function slotsToKeep(board: ServiceBoard, occupied: readonly Slot[], replicas: number): Slot[] {
-  const tried = new Set(replicas === 0 ? [] : slotsOnTrial(board).map(({ key }) => key));
+  const tried = new Set(replicas === 0 ? [] : firstNewSlots(board, occupied).map(({ key }) => key));
   const others = occupied.filter(({ key }) => !tried.has(key));
   const onTrial = others.length === 0 ? [] : occupied.filter(({ key }) => tried.has(key));
   return [...onTrial, ...inOrderOfWorth(board, others.length === 0 ? occupied : others).slice(0, replicas)];
+}
+
+/** Without the new task that is starting or being judged, the update would stop the last old one to begin again. */
+function firstNewSlots(board: ServiceBoard, occupied: readonly Slot[]): Slot[] {
+  const onTrial = slotsOnTrial(board);
+  if (onTrial.length > 0 || !isRolloutActive(board.service)) return onTrial;
+  const serves = (task: Readonly<Task>): boolean => isWanted(task) && board.isRunning(task);
+  const serving = board.tasks().filter(serves);
+  if (serving.every((task) => board.isCurrent(task))) return [];
+  const isJudged = holdOf(board) === 'trial';
+  const running = serving.find((task) => board.isCurrent(task));
+  if (running !== undefined) return isJudged ? [board.slotFor(running)] : [];
+  const isStarting = (task: Readonly<Task>): boolean =>
+    task.cause === 'update' && isLive(task) && board.isCurrent(task) && !isUnplaceable(task);
+  return occupied.filter(({ tasks }) => tasks.some(isStarting) && !tasks.some(serves)).slice(0, 1);
 }
 
 /**
  * Sorts slots so that those to keep come first: running, then starting, then ended. Among running slots, every node's
  * first slot comes before any node's second. So scaling down first removes tasks that are not running, then tasks on
  * the nodes with the most replicas, highest slot first. Old tasks stay if the new version has failed, or a deployment doubts it.
+ * Otherwise new ones do, because replacing the last old task may cost requests.
  */
 function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const copiesOnNode = new Map<NodeId, number>();
@@ -65,7 +84,7 @@ function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const hasFailed =
     revisionId !== stableRevisionId &&
     rollouts.some(({ state, to }) => state === 'failed' && to.revisionId === revisionId);
-  const isHeld = hasFailed || board.input.holdOnRollout?.(board.input.view, board.service) !== undefined;
+  const isHeld = hasFailed || holdOf(board) !== undefined;
   const ranked = slots.map((slot) => {
     const running = slot.tasks.findLast((task) => isWanted(task) && board.isRunning(task));
     const nodeId = running?.nodeId;
@@ -73,7 +92,7 @@ function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
     if (nodeId !== undefined) copiesOnNode.set(nodeId, copy + 1);
     const worth =
       running !== undefined
-        ? 2 + Number(isHeld && !board.isCurrent(running))
+        ? 2 + Number(isHeld !== board.isCurrent(running))
         : Number(slot.tasks.some(isLive));
     return { slot, worth, copy };
   });
