@@ -8,9 +8,9 @@ import { heartbeatFailure, type ClusterView, type Node, type ServiceId, type Tas
 import { DependencyGate } from './dependencies/dependency-gate.js';
 import { rebalancingIn } from './moves.js';
 import { isOnFirstTrial } from './rollouts/first-tasks.js';
-import { isPausedRescue, rolloutRules } from './rollouts/record.js';
+import { isPausedRescue } from './rollouts/record.js';
 import { standsInFor } from './rollouts/stand-ins.js';
-import { hasRunFor } from './rollouts/uptime.js';
+import { hasOutlivedMonitor, isJustRestarted } from './rollouts/uptime.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isPastRestartDelay } from './start-gates.js';
 import { isWriter } from './task-data.js';
@@ -130,7 +130,8 @@ function staysForTrial(board: ServiceBoard, incoming: Readonly<Task>, outgoing: 
     !outgoing.status.container?.hasAnonymousVolumes &&
     (holdOnRollout?.(view, board.service) !== undefined ||
       isOnFirstTrial(board) ||
-      (isPausedRescue(board.service) && !hasRunFor(board, incoming, rolloutRules(board.service).monitorMs)))
+      isJustRestarted(board, incoming) ||
+      (isPausedRescue(board.service) && !hasOutlivedMonitor(board, incoming)))
   );
 }
 

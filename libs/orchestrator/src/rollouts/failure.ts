@@ -14,6 +14,7 @@ import {
 } from './record.js';
 import { isStandIn, mustFollow } from './stand-ins.js';
 import { isOnTrial, taskFailure } from './status.js';
+import { isJustRestarted } from './uptime.js';
 
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
   const { service, input } = board;
@@ -76,7 +77,7 @@ export function withdrawUnproven(board: ServiceBoard): void {
 
 /**
  * Ends the traffic split. A version that was still on trial and is no longer wanted stops at once, unless nothing else
- * runs. Its running tasks then leave in a handover.
+ * is known to run. Its running tasks then leave in a handover.
  */
 export function endSplit(board: ServiceBoard): void {
   const { service } = board;
@@ -87,7 +88,10 @@ export function endSplit(board: ServiceBoard): void {
   if (!isOnTrial(service) || isStillWanted) return;
   const wanted = board.tasks().filter(isWanted);
   const isTried = (task: Readonly<Task>): boolean => task.revisionId === rollout.revisionId;
-  const otherRuns = wanted.some((task) => !isTried(task) && board.isRunning(task));
+  const hasFailed = latestOf(service).author === 'enxame';
+  const otherRuns = wanted.some(
+    (task) => !isTried(task) && board.isRunning(task) && (hasFailed || !isJustRestarted(board, task)),
+  );
   for (const task of wanted.filter(isTried))
     if (otherRuns || !board.isRunning(task)) board.desire(task, 'shutdown');
 }

@@ -14,6 +14,7 @@ import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf, withdrawUnproven } from './failure.js';
 import { refutationOf } from './lookup.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
+import { resumeRescue } from './paused-rescue.js';
 import { judgePorts, watchPorts } from './ports.js';
 import {
   adoptTasks,
@@ -67,8 +68,9 @@ export function leaveUntried(board: ServiceBoard): void {
 function beginReplacing(board: ServiceBoard): void {
   const { service, input } = board;
   const { state, stage, kind, to } = latestOf(service);
-  // A paused rollout waits for the user's next change of the spec.
-  if (stage === 'replacing' || stage === 'paused' || (stage === 'replaced' && !board.isGlobal)) return;
+  // Unless it is a rescue, a paused rollout waits for the user's next change of the spec.
+  if (stage === 'paused') return resumeRescue(board);
+  if (stage === 'replacing' || (stage === 'replaced' && !board.isGlobal)) return;
   const dirty = dirtySlots(board);
   const replacing = { stage: 'replacing', replacingSinceMs: input.nowMs } as const;
   if (state === 'running') {

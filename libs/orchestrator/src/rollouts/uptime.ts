@@ -7,7 +7,7 @@ import type { UpdateRules } from '../policy.js';
 import type { ServiceBoard } from '../service-board.js';
 import { hasEnded } from '../task-predicates.js';
 import { ownTime } from '../term.js';
-import { recordsFeature } from './record.js';
+import { recordsFeature, rolloutRules } from './record.js';
 
 /** How long a new task must run to prove its version. */
 export function proofMsOf({ monitorMs, delayMs }: UpdateRules): number {
@@ -25,6 +25,15 @@ export function hasRunFor(board: ServiceBoard, { id, slot, nodeId }: Readonly<Ta
   const { reportAfterMs = [] } = task;
   if (!reportAfterMs.includes(ms)) board.patchTask(task, { reportAfterMs: [...reportAfterMs, ms] });
   return false;
+}
+
+export function hasOutlivedMonitor(board: ServiceBoard, task: Readonly<Task>): boolean {
+  return board.isRunning(task) && hasRunFor(board, task, rolloutRules(board.service).monitorMs);
+}
+
+/** True for a task that follows a crash and may be about to crash too, so that no other task should make way for it. */
+export function isJustRestarted(board: ServiceBoard, task: Readonly<Task>): boolean {
+  return task.cause === 'restart' && !hasOutlivedMonitor(board, task);
 }
 
 /** Returns how long an ended task ran, or undefined if it never ran. */

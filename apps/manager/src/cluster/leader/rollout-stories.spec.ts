@@ -12,6 +12,7 @@ import {
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../../libs/scheduler/src/testing/story-file.js';
 import { planForgetting } from '../../data/volumes/home-changes.js';
+import type { Behaviour } from './testing/agents.js';
 import { decisionsBetween, rebalance, runNow } from './testing/placement-actions.js';
 import { promote, reportRequests, type Requests } from './testing/rollout-actions.js';
 import { World } from './testing/world.js';
@@ -90,6 +91,9 @@ class Stage {
           const isMeant = this.#nameOf(task) === first || this.#taskName(task) === first;
           if (isMeant && task.status.state === 'running') this.world.failTask(task);
         }
+        break;
+      case 'spoil':
+        this.world.agents.spoiled.set(first, words[1] as Behaviour);
         break;
       case 'node':
         this.#node(first as NodeId, words[1] ?? '');

@@ -7,7 +7,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { isScheduled, latestRollout } from '#libs/orchestrator';
+import { isScheduled, latestRollout, TemplateComparison } from '#libs/orchestrator';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
@@ -105,9 +105,15 @@ function unfinishedRollbacks(view: ClusterView, row: Readonly<Deployment>): stri
     if (live === undefined || rollout?.kind !== 'rollback') return [];
     if (rollout.state === 'running')
       return `Service ${name} is still being rolled back. To wait for that, run: enxame rollout status --watch ${name}`;
+    const templates = new TemplateComparison(view);
     const stays = view
       .tasksOfService(live.id)
-      .some((task) => isWanted(task) && task.revisionId !== live.revisionId);
+      .some(
+        (task) =>
+          isWanted(task) &&
+          task.status.state === 'running' &&
+          !templates.runsButForConstraints(task, live.revisionId),
+      );
     return rollout.state === 'failed' && (stays || doubtAbout(view, live, Infinity) !== undefined)
       ? `The rollback of service ${name} has failed${stays ? ', so the version that it was to replace still runs' : ''}. See "enxame why ${name}".`
       : [];
