@@ -35,6 +35,8 @@ const isStopped = (spec: ServiceSpec): boolean =>
   !serviceLabels.scale.range.isSetOn(spec) &&
   !serviceLabels.cron.schedule.isSetOn(spec);
 
+const isExclusive = (spec: ServiceSpec): boolean => settingsOf(spec).volumes.isExclusive;
+
 export function* volumeRule(input: RuleInput): Objections {
   const { view, spec, before } = input;
   yield* trialWarning({ view, spec, before });
@@ -61,7 +63,10 @@ export function* volumeRule(input: RuleInput): Objections {
     );
     const beginsToWrite =
       isWritable && !isStopped(spec) && (!wasWritable || isStopped(stored!) || isHalted(before!));
-    if (beginsToWrite && writers.length > 0) yield sharingWarning(volume, writers, spec);
+    const becomesExclusive =
+      isWritable && !isStopped(spec) && isExclusive(spec) && stored && !isExclusive(stored);
+    if ((beginsToWrite || becomesExclusive) && writers.length > 0)
+      yield sharingWarning(volume, writers, spec);
     if (wasWritable === undefined && !isPerNode(spec)) yield* splitWarning({ view, spec }, volume);
     if (!isPerNode(spec) && needsSeveralNodes(spec))
       yield `volume ${volume} is pinned to one node, so the tasks of ${spec.Name} that need other nodes will wait. For a separate directory on each node, add the label ${perNode}`;
@@ -72,7 +77,7 @@ export function* volumeRule(input: RuleInput): Objections {
 
 /** A stack's services usually share a volume on purpose, so a deployment hides the usual warning, but not the other. */
 function sharingWarning(volume: string, writers: readonly ServiceSpec[], spec: ServiceSpec): string {
-  const owner = [...writers, spec].find((each) => settingsOf(each).volumes.isExclusive);
+  const owner = [...writers, spec].find(isExclusive);
   const first = (owner === spec ? writers[0]! : (owner ?? writers[0]!)).Name;
   return owner === undefined || isJob(spec)
     ? secondWriterWarning({ volume, first, second: spec.Name })
@@ -101,10 +106,10 @@ function* splitWarning({ view, spec }: RuleInput, volume: string): Objections {
 function* trialWarning({ view, spec, before }: RuleInput): Objections {
   const { strategy } = settingsOf(spec).rollout;
   if (strategy === undefined || before === undefined) return;
-  const { isExclusive } = serviceLabels.volumes;
-  if (isExclusive.isSetOn(spec) && !settingsOf(spec).volumes.isExclusive) return;
+  const label = serviceLabels.volumes.isExclusive;
+  if (label.isSetOn(spec) && !isExclusive(spec)) return;
   if (usesAnonymousVolumes(view, before.id))
-    yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or add ${isExclusive.name}=false if sharing is safe`;
+    yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or add ${label.name}=false if sharing is safe`;
 }
 
 /** Anonymous volumes stay behind when a new constraint sends their replica to another node. */

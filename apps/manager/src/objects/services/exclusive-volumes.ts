@@ -30,6 +30,24 @@ export const writtenOnlyBy = (spec: ServiceSpec, other: ServiceSpec | undefined)
     kind !== 'template' && writes(spec, name) && !writes(other, name) ? name : [],
   );
 
+type SpecChange = Partial<Record<'before' | 'after', ServiceSpec | undefined>>;
+
+/**
+ * The volume for which `second` must wait until `first` has been updated, although both write to it at some time: it
+ * becomes exclusive and `first` gives it up, or `second` begins to share what `first` still has to itself.
+ */
+export function sharedInTurn(first: SpecChange, second: SpecChange): string | undefined {
+  const { before, after } = first;
+  if (!before || !after || !second.after || after.Name === second.after.Name) return undefined;
+  const becomesExclusive = isExclusive(second.after) && second.before && !isExclusive(second.before);
+  const endsExclusive = isExclusive(before) && !isExclusive(after);
+  return writtenOnlyBy(before, undefined).find(
+    (volume) =>
+      writes(second.after, volume) &&
+      (writes(after, volume) ? endsExclusive && !writes(second.before, volume) : becomesExclusive),
+  );
+}
+
 export interface Rival {
   service: Readonly<Service>;
   volume: string;

@@ -20,6 +20,7 @@ import type {
   StackSnapshotDto,
 } from './deployments.dto.js';
 import { hasFailedLater } from './failing-releases.js';
+import { isUnapplied } from './mount-notes.js';
 import { type RequestInput } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { withoutSharingWarnings } from './shared-volumes.js';
@@ -70,7 +71,11 @@ export function presentDeployment(
     version,
     onFailure,
     cancelledBy: cancel?.by,
-    notes: [...notes, ...unconfirmed, ...restoredDataAdvice(view, row)],
+    notes: [
+      ...notes.filter((note) => !isUnapplied(note, row.steps)),
+      ...unconfirmed,
+      ...restoredDataAdvice(view, row),
+    ],
     steps,
     snapshot,
   };

@@ -6,6 +6,7 @@ import {
   earlierWritersOf,
   isExclusive,
   rivalsOf,
+  sharedInTurn,
   writes,
   writtenOnlyBy,
   type Rival,
@@ -33,6 +34,9 @@ export function withHandoverOrder(
       const giver = changes.find(({ name }) => name === service.spec.Name);
       if (giver && !writes(giver.after, volume)) wait(taker.name, { name: giver.name, isRequired: true });
     }
+  for (const first of changes)
+    for (const second of changes)
+      if (sharedInTurn(first, second)) wait(second.name, { name: first.name, isRequired: true });
   // A route is given up only after its new owner is up.
   for (const giver of changes)
     for (const taker of changes)
@@ -226,14 +230,23 @@ export function requireWritersInTurn(
           [live!, spec].some(isExclusive) &&
           !reachedFrom(spec.Name, after).has(giver.Name),
       );
-      if (taker !== undefined)
-        throw new EnxameError(
-          'failed-precondition',
-          `service ${taker.spec.Name} would write to the exclusive volume ${volume} while ${giver.Name} still does. Stop that one first: docker service scale ${giver.Name}=0`,
-        );
+      if (taker !== undefined) throw outOfTurn(giver.Name, taker.spec.Name, volume);
     }
   }
+  const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
+  for (const first of changes)
+    for (const second of changes) {
+      const volume = sharedInTurn(first, second);
+      if (volume !== undefined && !reachedFrom(second.name, after).has(first.name))
+        throw outOfTurn(first.name, second.name, volume);
+    }
 }
+
+const outOfTurn = (first: string, second: string, volume: string): EnxameError =>
+  new EnxameError(
+    'failed-precondition',
+    `service ${second} would write to the exclusive volume ${volume} while ${first} still does. Stop that one first: docker service scale ${first}=0`,
+  );
 
 /** A writer beside which the step must not start. Services that are deployed to share a volume do not count. */
 export function rivalOf(

@@ -2,6 +2,8 @@ import { consequencesOfChange } from '#libs/compose/changes';
 import { volumeRule } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
+import { historyOf } from './deployment-table.js';
+import { isUnapplied } from './mount-notes.js';
 import { Stage } from './testing/stage.js';
 
 function deployed(...releases: string[]): Stage {
@@ -90,6 +92,39 @@ describe('making a shared volume exclusive', () => {
     const stage = deployed('db:1,volume worker:1,volume,replicas=3');
     const shown = run(stage, 'deploy db:2,volume,exclusive worker:3,replicas=3,in-turn');
     expect(shown).to.include('db: demo:2 running');
+  });
+
+  it('first updates a writer that gives the volume up in an undo', () => {
+    const stage = deployed('db:2,volume,exclusive worker:3,start-first', 'db:1,volume worker:1,volume');
+    stage.run('spoil 3 slow');
+    expect(run(stage, 'undo')).to.include('db: demo:2 running');
+  });
+
+  it('leaves the volume shared if that writer cannot go back', () => {
+    const stage = deployed('db:2,volume,exclusive worker:3,start-first', 'db:1,volume worker:1,volume');
+    stage.run('spoil 3 crash');
+    expect(run(stage, 'undo')).to.include('db: demo:1 running');
+    const { notes, steps } = historyOf(stage.world.view, 'shop').at(-1)!;
+    expect(notes.filter((note) => isUnapplied(note, steps)).join()).to.include('worker no longer mounts');
+  });
+
+  it('is refused if that writer waits for the other', () => {
+    const stage = deployed('db:1,volume worker:1,volume,after=db');
+    expect(stage.run('deploy db:2,volume,exclusive worker:3,after=db')).to.include(
+      'docker service scale worker=0',
+    );
+  });
+
+  it('warns of a writer that stays', () => {
+    const { view } = deployed('db:1,volume worker:1,volume').world;
+    const before = view.serviceByName('shop_db')!;
+    const spec = { ...before.spec, Labels: { ...before.spec.Labels, 'enxame.volumes.exclusive': 'true' } };
+    expect([...volumeRule({ view, spec, before })].join()).to.include('shop_db declares it exclusive');
+  });
+
+  it('lets a second writer in only after the sole one has stopped', () => {
+    const stage = deployed('db:2,volume,exclusive');
+    expect(run(stage, 'deploy db:1,volume worker:1,volume')).to.include('worker: demo:1 running');
   });
 
   it('first removes an added writer in an undo', () => {

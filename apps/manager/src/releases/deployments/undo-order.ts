@@ -6,7 +6,7 @@
 import { replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
 import { isWanted, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
 import { isScheduled, latestRollout, undoesProven } from '#libs/orchestrator';
-import { isExclusive, writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
+import { sharedInTurn, writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
 import { isProven, isUp } from './judge-service.js';
@@ -103,13 +103,13 @@ export function withUndoOrder(
         hasWorkingUser(dependency)));
 
   order((giver, taker) => takesOver(changeOf(taker), changeOf(giver)), true);
-  // A second writer returns only once the version that has the volume to itself is gone, unless that one needs it.
-  order((owner, writer) => {
-    const [{ before: sole }, { before, after: next }] = [changeOf(owner), changeOf(writer)];
-    if (owner === writer || !sole || !next || !isExclusive(sole) || needs.get(owner.name)!.has(writer.name))
-      return false;
-    return writtenOnlyBy(next, before).some((volume) => writtenOnlyBy(sole, undefined).includes(volume));
-  }, true);
+  // Nothing starts without a pruned dependency. The undo is then refused, with advice to stop the present writer.
+  order(
+    (first, second) =>
+      sharedInTurn(changeOf(first), changeOf(second)) !== undefined &&
+      !(missing.has(second) && needs.get(first.name)!.has(second.name)),
+    true,
+  );
   // Otherwise the caller would fail and be rolled back, however often the undo is tried.
   order(
     (first, second) => needs.get(second.name)!.has(first.name) && hasMoved(changeOf(first), changeOf(second)),
