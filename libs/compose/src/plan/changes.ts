@@ -4,7 +4,7 @@
  */
 import { hostNamesOf, isJob, serviceLabels, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
-import { writes } from './data.js';
+import { claimsVolume, writes } from './data.js';
 import { addressesOf } from './other-services.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
 import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange } from './sites.js';
@@ -159,7 +159,8 @@ function lostSites(removed: ServiceSpec, all: readonly SpecChange[]): string[] {
 }
 
 /**
- * Sorts changes so that a service that gives up a published port comes before the one that takes it. `needs` returns the
+ * Sorts changes so that a service that gives up a published port or a volume that becomes exclusive comes before
+ * the one that takes it. `needs` returns the
  * items that must come before an item in any case. They must not form a cycle.
  */
 export function giversFirst<T>(
@@ -171,12 +172,15 @@ export function giversFirst<T>(
   for (const giver of items) {
     const { before, after } = changeOf(giver);
     const given = publishedPortsOf(before).filter((port) => !publishedPortsOf(after).includes(port));
-    if (given.length === 0) continue;
+    const takes = (taker: SpecChange): boolean =>
+      publishedPortsOf(taker.after).some((port) => given.includes(port)) ||
+      claimsVolume(taker, { before, after });
+    const dropsData = before && mountedDataOf(before).some(({ name }) => !writes(after, name));
+    if (given.length === 0 && !dropsData) continue;
     const ahead = new Set([giver]);
     for (const item of ahead) for (const next of earlier.get(item)!) ahead.add(next);
     for (const taker of items)
-      if (!ahead.has(taker) && publishedPortsOf(changeOf(taker).after).some((port) => given.includes(port)))
-        earlier.get(taker)!.push(giver);
+      if (!ahead.has(taker) && takes(changeOf(taker))) earlier.get(taker)!.push(giver);
   }
   const sorted = new Set<T>();
   const visit = (item: T): void => {

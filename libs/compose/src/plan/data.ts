@@ -4,6 +4,7 @@ import {
   isJob,
   secondWriterWarning,
   serviceLabels,
+  settingsOf,
   type ServiceSpec,
 } from '#libs/model';
 import { ComposeError } from '../contract.js';
@@ -12,6 +13,7 @@ import { isPerNode, mountedDataOf, replicasMaxOf, type ServiceData } from '../co
 import type { StackService } from '../convert/stack.js';
 import { isActive, type ClusterState, type LiveService } from './cluster.js';
 import type { ServicePlan } from './service-plan.js';
+import type { SpecChange } from './sites.js';
 
 export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   /**
@@ -194,6 +196,16 @@ export function unexpectedWarnings(
 
 function startsWriting({ spec, live }: ServicePlan, data: string): boolean {
   return writes(spec, data) && !writes(live?.Spec, data);
+}
+
+/** True if one service declares its volumes exclusive from now on, and the other gives up one that they have shared. */
+export function claimsVolume({ before, after }: SpecChange, giver: SpecChange): boolean {
+  if (!before || !after || settingsOf(before).volumes.isExclusive || !settingsOf(after).volumes.isExclusive)
+    return false;
+  return mountedDataOf(after).some(
+    ({ kind, name }) =>
+      kind === 'volume' && writes(after, name) && writes(giver.before, name) && !writes(giver.after, name),
+  );
 }
 
 export function writes(spec: ServiceSpec | undefined, data: string): boolean {

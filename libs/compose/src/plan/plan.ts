@@ -11,6 +11,7 @@ import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
 import { isBackedUp } from './consequences.js';
 import {
+  claimsVolume,
   findTakeover,
   planData,
   refuseSplitTakeover,
@@ -266,7 +267,11 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
       .map((live): Leftover => {
         const takeover = findTakeover(live, planned, cluster);
         const isInTheWay =
-          takeover !== undefined || publishedPortsOf(live.Spec).some((port) => ports.has(port));
+          takeover !== undefined ||
+          planned.some((each) =>
+            claimsVolume({ before: each.live?.Spec, after: each.spec }, { before: live.Spec }),
+          ) ||
+          publishedPortsOf(live.Spec).some((port) => ports.has(port));
         const { ID: id, Spec: spec } = live;
         return compact({
           kind: 'service',
