@@ -5,10 +5,9 @@
 import { isWanted } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { appended, isPausedRescue, latestOf } from './record.js';
-import { dirtySlots } from './replace.js';
 import { hasOutlivedMonitor } from './uptime.js';
 
-/** Rolls back the remaining slots once the stable version lasts again, also in the slot where it failed. */
+/** Finishes the rollback once the stable version lasts again, also in the slot where it failed. */
 export function resumeRescue(board: ServiceBoard): void {
   const { service, input } = board;
   const { failedTask, from, to, order } = latestOf(service);
@@ -16,7 +15,7 @@ export function resumeRescue(board: ServiceBoard): void {
   const current = board.tasks().filter((task) => isWanted(task) && board.isCurrent(task));
   const failedSlot = board.sortedSlots().find(({ tasks }) => tasks.some(({ id }) => id === failedTask.id));
   if (current.length === 0 || failedSlot?.tasks.some((task) => current.includes(task)) === false) return;
-  if (dirtySlots(board).length === 0 || !current.every((task) => hasOutlivedMonitor(board, task))) return;
+  if (!current.every((task) => hasOutlivedMonitor(board, task))) return;
   const cause = 'the stable version runs again';
   board.patchService(
     appended(service, {
