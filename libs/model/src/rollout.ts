@@ -66,7 +66,7 @@ export interface Rollout {
   cause?: string;
   /**
    * Overrides a rollback's order: start-first if both versions update that way and the spec names no order for rollbacks,
-   * and stop-first if only the version that it leaves declares its data exclusive.
+   * and stop-first if only the version that it leaves declares its data exclusive. The latter holds for an update too.
    */
   order?: 'start-first' | 'stop-first';
   startedAtMs: number;

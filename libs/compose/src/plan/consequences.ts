@@ -147,9 +147,9 @@ function lostNames({ before, after, differences }: ServiceChange): string[] {
   ];
 }
 
-/** The replicas that such an undo adds cannot serve meanwhile, because they wait for the old task to exit. */
+/** The replicas that such a change adds cannot serve meanwhile, because they wait for the old task to exit. */
 const leavesSoleWriter = ({ goesBack = false, before, after }: ServiceChange): boolean =>
-  goesBack &&
+  (goesBack || !serviceLabels.volumes.isExclusive.isSetOn(after)) &&
   settingsOf(before).volumes.isExclusive &&
   !settingsOf(after).volumes.isExclusive &&
   mountedDataOf(before).some(({ isWritable }) => isWritable);
@@ -167,7 +167,7 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const isSingleWriter =
     settingsOf(after).volumes.isExclusive &&
     (change.hasAnonymousVolumes || mountedDataOf(after).some(({ isWritable }) => isWritable));
-  if (order === 'start-first' && !isSingleWriter) {
+  if (order === 'start-first' && !isSingleWriter && !leavesSoleWriter(change)) {
     return replacesTasks && hostPortsOf(after).length > 0
       ? `is down while ${which}, unless another node has its host port free`
       : undefined;

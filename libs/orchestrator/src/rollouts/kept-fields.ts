@@ -1,5 +1,7 @@
 /** The fields of a spec that keep their current value when a service goes back. Every other field returns to its earlier value. */
-import type { ServiceSpec } from '#libs/model';
+import { settingsOf, type ServiceSpec } from '#libs/model';
+import { hasWritableData } from '../task-data.js';
+import { pinsVolumes } from '../volumes/pins.js';
 
 /**
  * - `rollback`: `docker service rollback`, and the automatic rollback of an update, as in Swarm.
@@ -16,6 +18,13 @@ interface KeptField {
   copy(from: Readonly<ServiceSpec>, to: Readonly<ServiceSpec>): ServiceSpec;
 }
 
+/** Replicas of such a version would all write to the same directory. */
+const isSoleWriter = (spec: Readonly<ServiceSpec>): boolean =>
+  spec.Mode?.Replicated?.Replicas === 1 &&
+  settingsOf(spec).volumes.isExclusive &&
+  pinsVolumes(spec) &&
+  hasWritableData(spec.TaskTemplate);
+
 export const keptFields: readonly KeptField[] = [
   // The number of replicas follows the load, not the version. A stack's undo restores it all the same, because the
   // stack's deployment set it.
@@ -23,7 +32,10 @@ export const keptFields: readonly KeptField[] = [
     keptBy: ['undo'],
     keepsNew: true,
     read: ({ Mode }) => Mode?.Replicated?.Replicas,
-    copy: ({ Mode }, to) => (Mode?.Replicated === undefined ? to : { ...to, Mode }),
+    copy: ({ Mode }, to) =>
+      Mode?.Replicated === undefined || (isSoleWriter(to) && Mode.Replicated.Replicas !== 0)
+        ? to
+        : { ...to, Mode },
   },
   // In a stack's undo, restoring `ForceUpdate` would restart services that have not changed. When a single service goes
   // back, the user has asked for that restart.

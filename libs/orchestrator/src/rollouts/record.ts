@@ -164,7 +164,7 @@ export function rolloutRules(service: Readonly<Service>): UpdateRules {
     const Monitor = own || !undoesProven(service) ? own : spec.UpdateConfig?.Monitor;
     return updateRules({ ...spec.RollbackConfig, Monitor, ...(order && { Order: order }) });
   }
-  const config: UpdateConfig = { ...spec.UpdateConfig };
+  const config: UpdateConfig = { ...spec.UpdateConfig, ...(order && { Order: order }) };
   // The delay is part of a version's proof, so a proven version that replaces no task does not wait for it again.
   if (replacingSinceMs === undefined && (isProven(service) || kind === 'check')) config.Delay = 0;
   const rules = updateRules(config);

@@ -4,6 +4,7 @@
 import {
   isJob,
   isWanted,
+  serviceLabels,
   settingsOf,
   shownServiceSpec,
   type Change,
@@ -161,7 +162,10 @@ function recordFields(
   const from = { number: service.release?.number ?? 1, revisionId: service.revisionId };
   const start = { from, to: { number, revisionId }, author, startedAtMs: atMs };
   if (rollback === undefined) {
-    if (revisionId !== service.revisionId) return appended(service, { ...start, kind: 'update' });
+    if (revisionId !== service.revisionId) {
+      const order = updatesSoleWriter(view, service, spec) && { order: 'stop-first' as const };
+      return appended(service, { ...start, kind: 'update', ...order });
+    }
     // Other ports must be tried too. Until then, `specBeforeMove` finds the last good ones under `to`.
     if (latest.state === 'running') {
       if (!movesPorts(service.spec, spec)) return amended(service, {});
@@ -211,6 +215,16 @@ export const leavesSoleWriter = (
   settingsOf(spec).volumes.isExclusive &&
   !settingsOf(target).volumes.isExclusive &&
   (hasWritableData(spec.TaskTemplate) || usesAnonymousVolumes(view, id));
+
+/** The same holds in an update, unless the new spec accepts sharing, or asks for both versions side by side. */
+export const updatesSoleWriter = (
+  view: ClusterView,
+  service: Readonly<Service>,
+  next: ServiceSpec,
+): boolean =>
+  !serviceLabels.volumes.isExclusive.isSetOn(next) &&
+  rolloutSettings(next).strategy === undefined &&
+  leavesSoleWriter(view, service, next);
 
 /** Swarm's rollbacks default to stop-first, which takes down a service that its updates keep up. */
 export const inheritsStartFirst = (present: ServiceSpec, target: ServiceSpec): boolean =>

@@ -15,7 +15,7 @@ import {
 } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { isHalted } from '../job.js';
-import { leavesSoleWriter } from '../rollouts/spec-update.js';
+import { leavesSoleWriter, updatesSoleWriter } from '../rollouts/spec-update.js';
 import { fixedVolumesOf, hasWritableData } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
 import {
@@ -141,9 +141,15 @@ function* replicasWarning({ spec, before }: RuleInput): Objections {
 /** Start-first sounds harmless, but two writers destroy most databases. */
 function* overlapWarning({ view, spec, before, isRollback }: RuleInput): Objections {
   const { isExclusive } = serviceLabels.volumes;
-  if (isRollback && before !== undefined && !isJob(spec) && leavesSoleWriter(view, before, spec)) {
+  const stopsFirst = isRollback ? leavesSoleWriter : updatesSoleWriter;
+  if (
+    before !== undefined &&
+    !isJob(spec) &&
+    (isRollback || allowsOverlap(spec)) &&
+    stopsFirst(view, before, spec)
+  ) {
     if (!isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(before.spec.TaskTemplate)))
-      yield 'going back stops the old task first, because its version declares its volumes exclusive. A sole replica is down until the new task has started';
+      yield `${isRollback ? 'going back' : 'this update'} stops the old task first, because its version declares its volumes exclusive. A sole replica is down until the new task has started`;
     return;
   }
   if (!allowsOverlap(spec) || isExclusive.isSetOn(spec) || isJob(spec)) return;

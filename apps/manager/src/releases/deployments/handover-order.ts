@@ -234,6 +234,14 @@ export function requireWritersInTurn(
     }
   }
   const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
+  for (const { name, before, after: next } of changes)
+    if (before && !isExclusive(before) && isExclusive(next))
+      for (const { service, volume } of earlierWritersOf(view, next))
+        if (
+          writes(before, volume) &&
+          !steps.some((step) => step.kind === 'service' && step.name === service.spec.Name)
+        )
+          throw outOfTurn(service.spec.Name, name, volume);
   for (const first of changes)
     for (const second of changes) {
       const volume = sharedInTurn(first, second);

@@ -115,6 +115,23 @@ describe('making a shared volume exclusive', () => {
     );
   });
 
+  it('is refused if the deployment leaves that writer out', () => {
+    const stage = deployed('db:1,volume worker:1,volume');
+    expect(stage.run('deploy db:2,volume,exclusive')).to.include('docker service scale worker=0');
+  });
+
+  it('returns to one replica when one service is undone', () => {
+    const stage = deployed('db:2,volume,exclusive', 'db:1,volume,replicas=3');
+    expect(run(stage, 'undo-service db')).to.equal('db: demo:2 running');
+  });
+
+  for (const next of ['start-first', 'replicas=2'])
+    it(`stops the sole writer before a shared version with ${next} starts`, () => {
+      expect(run(deployed('db:2,volume,exclusive'), `deploy db:1,volume,${next}`)).to.include(
+        'db: demo:1 running',
+      );
+    });
+
   it('warns of a writer that stays', () => {
     const { view } = deployed('db:1,volume worker:1,volume').world;
     const before = view.serviceByName('shop_db')!;
