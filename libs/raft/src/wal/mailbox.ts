@@ -142,12 +142,8 @@ export class Mailbox {
   async #watch(): Promise<void> {
     this.#isWatching = true;
     while (this.#waiting.length > 0) {
-      const { async: isLater, value } = Atomics.waitAsync(
-        this.#memory.counters,
-        place.answered,
-        this.#answered,
-      );
-      if (isLater) await value;
+      // Also yields if the reply is already there, because `send` must return before its callback runs.
+      await Atomics.waitAsync(this.#memory.counters, place.answered, this.#answered).value;
       this.#takeReplies(this.#memory.get(place.answered));
     }
     this.#isWatching = false;
