@@ -51,6 +51,9 @@ export function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
 
 /** Slots with an update's first tasks stay beside the others until their trial is over. */
 function slotsToKeep(board: ServiceBoard, occupied: readonly Slot[], replicas: number): Slot[] {
+  // Replicas with a volume each are not interchangeable.
+  if (board.template.ContainerSpec?.Mounts?.some(({ Source }) => Source?.includes('.Task.Slot')))
+    return occupied.slice(0, replicas);
   const tried = new Set(replicas === 0 ? [] : firstNewSlots(board, occupied).map(({ key }) => key));
   const others = occupied.filter(({ key }) => !tried.has(key));
   const onTrial = others.length === 0 ? [] : occupied.filter(({ key }) => tried.has(key));
