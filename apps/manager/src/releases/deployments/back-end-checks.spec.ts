@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { itemsOfTask } from '../../cluster/sessions/assignment-items.js';
 import { PortAdviser } from '../../traffic/awaited-ports.js';
 import { BackEndChecks, calledPortsOf, routedPortsOf } from './back-end-checks.js';
-import { historyOf } from './deployment-table.js';
+import { deployments, historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
 
@@ -85,6 +85,19 @@ describe("the check of a deployment's back end", () => {
     expect(await greetings()).to.deep.equal(['ready:80:shop.example.com/']);
     stage.run('run 30');
     expect(await greetings()).to.deep.equal([]);
+  });
+
+  it('keeps a cancelled version that works from one that a migration has broken', async () => {
+    release('api:V,site,replicas=3,one-by-one web:0');
+    const open = historyOf(stage.world.view, 'shop').at(-1)!;
+    const steps = open.steps.map((step) => ({ ...step, answeredBefore: true as const }));
+    stage.world.commit([deployments.patch(open, { steps })]);
+    works = (tag) => tag === '2';
+    for (const line of ['run 8', 'spoil 1 crash', 'cancel', 'run 0.1']) stage.run(line);
+    expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
+    stage.run('run 30');
+    expect(stage.world.view.serviceByName('shop_api')!.updateStatus?.state).to.equal('rollback_paused');
+    expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
   });
 
   for (const hasCrashed of [false, true])

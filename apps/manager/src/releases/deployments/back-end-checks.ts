@@ -18,7 +18,14 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { endedByItself, isRescue, latestRollout, rolloutRules, stableVersion } from '#libs/orchestrator';
+import {
+  endedByItself,
+  isRescue,
+  latestRollout,
+  rolloutRules,
+  stableVersion,
+  TemplateComparison,
+} from '#libs/orchestrator';
 import { routedTargets } from '../../traffic/entry-ports.js';
 import { routesIn } from '../../traffic/gateway/cluster-routes.js';
 import { deployments, historyOf, isOpen, isRolloutUrgent, type Deployment } from './deployment-table.js';
@@ -67,12 +74,12 @@ export class BackEndChecks {
     // After a migration the returning version may fail `GET /` for good, and still serves more than one that crashes.
     const leavesCrashes = leavesCrashingVersion(view, service);
     if (current.length === 0 && leavesCrashes) return [];
-    const mayFail = check.mayFail && task.revisionId === service.revisionId;
+    const mayFail = check.mayFail && isOfVersion(view, service, task);
     // A health check may pass while every page fails, so it spares neither kind.
     const kind = mayFail ? 'root' : 'ready';
-    // The version that a rollback leaves is no standard.
-    const peers =
-      older.length === 0 || ((leavesCrashes || isRescue(service)) && current.length > 0) ? current : older;
+    // A version that has failed is no standard.
+    const isOwnStandard = older.length === 0 || ((leavesCrashes || isRescue(service)) && current.length > 0);
+    const peers = isRescue(service) && mayFail ? [...current, ...older] : isOwnStandard ? current : older;
     const answers = await Promise.all(
       peers.map((peer) => this.#answersOf(view, peer, greetings(kind, ports))),
     );
@@ -145,6 +152,25 @@ function leavesCrashingVersion(view: ClusterView, service: Readonly<Service>): b
   return isRescue(service) || keepsCrashing(view, service, 0, startedAtMs);
 }
 
+/**
+ * True while a rescue leaves running tasks that a user has cancelled, and that never failed. After a migration they may
+ * be the only ones that work.
+ */
+function wasWithdrawn(view: ClusterView, service: Readonly<Service>, [task]: Check['older']): boolean {
+  if (task === undefined || !isRescue(service) || latestRollout(view, service).state === 'succeeded')
+    return false;
+  const { rollouts = [] } = service;
+  const update = rollouts.findLast(({ kind, to }) => kind === 'update' && to.revisionId === task.revisionId);
+  return update?.state === 'rolled-back' && /^(cancelled|aborted) by /.test(update.reason ?? '');
+}
+
+/** An undo names the image by its digest, which gives the same version another revision. */
+const isOfVersion = (
+  view: ClusterView,
+  { id, revisionId }: Readonly<Service>,
+  task: Readonly<Task>,
+): boolean => task.serviceId === id && new TemplateComparison(view).runs(task, revisionId);
+
 interface Check {
   ports: [port: number, host: string][];
   /** A few of the running tasks of each side. */
@@ -189,27 +215,30 @@ function checkOf(
   service: Readonly<Service>,
   { renamed = [], exposedPort = 0 }: { renamed?: Readonly<Task>[]; exposedPort?: number } = {},
 ): Check | undefined {
-  const { id, spec, revisionId } = service;
+  const { id, spec } = service;
   const deployment = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
   const step = deployment?.steps.find(({ objectId, hasWritten }) => hasWritten && objectId === id);
   if (deployment === undefined || step === undefined) return undefined;
-  // A deployment that fails or is cancelled may end before its rollback does.
-  const { state, undoes } = latestRollout(view, service);
-  if (!isOpen(deployment) && !(state === 'running' && undoes !== undefined && undoes === step.rolloutId))
-    return undefined;
   if (isRolloutUrgent(view, service)) return undefined;
   const ports = webPortsOf(view, service, exposedPort);
   const running = [...view.tasksOfService(id).filter(runs), ...renamed];
   const sample = (isCurrent: boolean) =>
-    running.filter((task) => (task.revisionId === revisionId) === isCurrent).slice(0, peersMax);
+    running.filter((task) => isOfVersion(view, service, task) === isCurrent).slice(0, peersMax);
   const [current, older] = [sample(true), sample(false)];
+  const isWithdrawn = wasWithdrawn(view, service, older) && hasAnswered(view, service);
+  // A deployment that fails or is cancelled may end before its rollback does.
+  const { state, undoes } = latestRollout(view, service);
+  const isGoingBack =
+    isWithdrawn || (state === 'running' && undoes !== undefined && undoes === step.rolloutId);
+  if (!isOpen(deployment) && !isGoingBack) return undefined;
   const mayFail =
     older.length > 0 &&
-    !isRescue(service) &&
+    (isWithdrawn || !isRescue(service)) &&
     !leavesCrashingVersion(view, service) &&
     rolloutRules(service).failureAction !== 'continue' &&
     // The new version may need a migration that follows it.
-    !deployment.steps.some((step) => step.isJob && step.action !== 'keep' && step.state !== 'done');
+    (isWithdrawn ||
+      !deployment.steps.some((step) => step.isJob && step.action !== 'keep' && step.state !== 'done'));
   return ports.length === 0 ? undefined : { ports, current, older, mayFail };
 }
 
