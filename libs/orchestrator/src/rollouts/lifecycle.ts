@@ -126,7 +126,9 @@ function planReplacing(board: ServiceBoard): void {
   }
   if (hold === 'failing') withdrawUnproven(board);
   if (ports?.is === 'waiting') return;
-  replaceSlots(board, rules, hold);
+  // After a late crash, the remaining old tasks stay until its restart shows whether that was chance.
+  const isInDoubt = evidence.restarted > 0 && rules.failureAction !== 'continue';
+  replaceSlots(board, rules, isInDoubt ? 'failing' : hold);
   if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });

@@ -163,6 +163,10 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
                     'enxame deploy',
                   )
                 : suggest('Return to the version that worked last', `enxame rollout undo ${name}`),
+              suggest(
+                'If that one is broken too, try the rollback again',
+                `docker service update --force ${name}`,
+              ),
             ],
           }),
         ];

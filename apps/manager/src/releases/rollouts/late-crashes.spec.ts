@@ -35,6 +35,20 @@ describe('an update by hand whose first task crashes after its monitor time', ()
   });
 });
 
+describe('a late crash while old tasks still run', () => {
+  for (const command of ['update web:lives7s', 'deploy web:lives7s,replicas=6,site,one-by-one'])
+    it(`keeps one of them in "${command}"`, () => {
+      const stage = new Stage(
+        new World({ prepareMs: () => 500, startMs: () => 500, stopMs: () => 500, lifeMs: () => 0 }),
+      );
+      for (const line of ['deploy web:1,replicas=6,site,one-by-one', 'run 30', command]) stage.run(line);
+      for (let second = 0; second < 60; second++) {
+        stage.run('run 1');
+        expect(stage.run('show'), `after ${second} s`).to.include('demo:1 running');
+      }
+    });
+});
+
 describe('a second "docker service rollback", which returns to a version that crashes', () => {
   it('keeps working tasks until its first one has failed', () => {
     const stage = new Stage();
