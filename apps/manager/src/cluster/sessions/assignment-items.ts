@@ -341,13 +341,17 @@ export function itemsOfTask(
   const guardedVolumes = guardedVolumesOf(view, task);
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
   // A stack's new service may replace another one, which only its deployment knows.
-  const isInStack = view.services.get(task.serviceId)?.spec.Labels?.[stackLabel] !== undefined;
-  const isOnTrial = task.cause === 'create' || (task.cause !== 'drain' && task.rolloutId !== undefined);
+  const service = view.services.get(task.serviceId);
+  const isInStack = service?.spec.Labels?.[stackLabel] !== undefined;
+  // A paused rollback resumes once a retry runs, so that must pass the same checks as the first try.
+  const isRetry = task.cause === 'restart' && service?.updateStatus?.state === 'rollback_paused';
+  const isOnTrial =
+    isRetry || task.cause === 'create' || (task.cause !== 'drain' && task.rolloutId !== undefined);
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
   else if (task.cause === 'update' || (isInStack && isOnTrial))
     Object.assign(item, { awaitsPorts: true, isUpdate: true });
   else if (task.cause !== 'create') item.awaitsPorts = true;
-  const hostPorts = (view.services.get(task.serviceId)?.endpoint?.ports ?? [])
+  const hostPorts = (service?.endpoint?.ports ?? [])
     .filter(({ PublishMode, PublishedPort }) => PublishMode === 'host' && PublishedPort !== 0)
     .map(({ Protocol: protocol, PublishedPort: port }) => ({ protocol, port }));
   // A task on the host network gets no `hostPorts`, because its own program binds them.

@@ -97,6 +97,23 @@ describe("the check of a deployment's back end", () => {
     expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
     stage.run('run 30');
     expect(stage.world.view.serviceByName('shop_api')!.updateStatus?.state).to.equal('rollback_paused');
+    const { view } = stage.world;
+    const retry = [...view.tasks.all()].find((task) => isWanted(task) && task.cause === 'restart')!;
+    expect(itemsOfTask(view, retry, ({ desiredState }) => desiredState)[0]).to.include({ isUpdate: true });
+    expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
+  });
+
+  it('asks the task of an undo by hand, also after an earlier one was taken back', async () => {
+    release('api:V,site,replicas=2,one-by-one web:0');
+    for (const line of [
+      'run 40',
+      'spoil 1 crash',
+      'undo-service api',
+      'run 40',
+      'spoil 1 fine',
+      'undo-service api',
+    ])
+      stage.run(line);
     expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
   });
 

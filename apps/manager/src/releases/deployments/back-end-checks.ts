@@ -25,6 +25,7 @@ import {
   rolloutRules,
   stableVersion,
   TemplateComparison,
+  undoesProven,
 } from '#libs/orchestrator';
 import { routedTargets } from '../../traffic/entry-ports.js';
 import { routesIn } from '../../traffic/gateway/cluster-routes.js';
@@ -229,7 +230,8 @@ function checkOf(
   // A deployment that fails or is cancelled may end before its rollback does.
   const { state, undoes } = latestRollout(view, service);
   const isGoingBack =
-    isWithdrawn || (state === 'running' && undoes !== undefined && undoes === step.rolloutId);
+    isWithdrawn ||
+    (state === 'running' && undoes !== undefined && (undoes === step.rolloutId || undoesProven(service)));
   if (!isOpen(deployment) && !isGoingBack) return undefined;
   const mayFail =
     older.length > 0 &&
