@@ -18,8 +18,8 @@ import { resumeRescue } from './paused-rescue.js';
 import { judgePorts, watchPorts } from './ports.js';
 import {
   adoptTasks,
-  crashesAgain,
   gatherEvidence,
+  hasCrashedLate,
   hasFailedEarly,
   isOfRollout,
   type Evidence,
@@ -104,7 +104,7 @@ function planReplacing(board: ServiceBoard): void {
   const evidence = gatherEvidence(board);
   // Only failures of the rollout's own tasks stop it early. A replica that died before it makes it fail at the end.
   const crashed = evidence.failed.filter(
-    (task) => hasFailedEarly(board, task, proofMsOf(rules)) || crashesAgain(board, task),
+    (task) => hasFailedEarly(board, task, proofMsOf(rules)) || hasCrashedLate(board, task),
   );
   const hold = board.input.holdOnRollout?.(board.input.view, board.service);
   if (hold !== undefined && crashed.length === 0) crashed.push(...crashesBesideOldTasks(board));

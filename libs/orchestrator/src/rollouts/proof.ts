@@ -126,8 +126,9 @@ function lateCrashesIn(board: ServiceBoard, { tasks }: Slot): Readonly<Task>[] {
   return tasks.slice(first).filter((task) => board.isCurrent(task) && hasCrashed(task));
 }
 
-export function crashesAgain(board: ServiceBoard, task: Readonly<Task>): boolean {
-  return lateCrashesIn(board, board.slotFor(task)).length > 1;
+/** For the task of a failed slot: it has crashed again, or its restart policy leaves it at one crash. */
+export function hasCrashedLate(board: ServiceBoard, task: Readonly<Task>): boolean {
+  return lateCrashesIn(board, board.slotFor(task)).length > 0;
 }
 
 /** In a crash loop, a task must run twice as long as the previous one did. */

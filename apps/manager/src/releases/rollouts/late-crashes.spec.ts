@@ -20,6 +20,12 @@ describe('an update by hand whose first task crashes after its monitor time', ()
       'rollback succeeded',
     ]));
 
+  it('is rolled back at the first crash if the task is not restarted', () =>
+    expect(outcomesAfter('one-by-one,rollback,no-restart', 'update web:lives7s')).to.deep.equal([
+      'update rolled-back',
+      'rollback succeeded',
+    ]));
+
   it('succeeds if the next task keeps running', () => {
     const stage = new Stage(
       new World({ prepareMs: () => 500, startMs: () => 500, stopMs: () => 500, lifeMs: () => 7_000 }),
