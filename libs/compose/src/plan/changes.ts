@@ -17,6 +17,7 @@ export {
   addressesOf,
   cutOffLine,
   cutOffLines,
+  contestedVolumeOf,
   exclusiveVolumeOf,
   fixedHostsIn,
   hasOtherAddress,

@@ -69,10 +69,16 @@ export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string 
   )?.name;
 }
 
+/** The same for a service that is about to change. Its next version may be the first to declare the volume exclusive. */
+export function contestedVolumeOf({ before, after }: SpecChange, job: ServiceSpec): string | undefined {
+  const claimed = after && exclusiveVolumeOf(after, job);
+  return claimed && writes(before, claimed) ? claimed : before && exclusiveVolumeOf(before, job);
+}
+
 /** `waiting` names the services that wait for the job. A deployment stops those, and any other may be needed by the job. */
 export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], waiting: string[]): string[] {
   return all.flatMap(({ before: owner, after: next }) => {
-    const volume = owner && exclusiveVolumeOf(owner, job);
+    const volume = contestedVolumeOf({ before: owner, after: next }, job);
     if (volume === undefined) return [];
     const { Name: name } = owner!;
     const hasWaitingSuccessor =

@@ -108,7 +108,14 @@ function* trialWarning({ view, spec, before }: RuleInput): Objections {
   if (strategy === undefined || before === undefined) return;
   const label = serviceLabels.volumes.isExclusive;
   if (label.isSetOn(spec) && !isExclusive(spec)) return;
-  if (usesAnonymousVolumes(view, before.id))
+  if (
+    isExclusive(before.spec) &&
+    hasWritableData(before.spec.TaskTemplate) &&
+    hasWritableData(spec.TaskTemplate) &&
+    !isExclusive(spec)
+  )
+    yield `in a ${strategy} rollout, the new version writes beside the old one, which declares its volumes exclusive. First update without ${serviceLabels.rollout.strategy.name}, or add ${label.name}=false if sharing is safe`;
+  else if (usesAnonymousVolumes(view, before.id))
     yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or add ${label.name}=false if sharing is safe`;
 }
 

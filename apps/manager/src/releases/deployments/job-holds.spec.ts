@@ -57,6 +57,14 @@ describe('a service whose hook writes to its exclusive volume', () => {
     expect(turnsIn(60)).to.deep.equal(['shop_app-pre-start', 'shop_app']);
   });
 
+  it('stops for the hook of the deployment that adds the label', () => {
+    stage.run(`deploy migrate:done1,job,volume web:2,${owner.replace('exclusive,', '')}`);
+    stage.run('run 40');
+    stage.run(`deploy migrate:done2,job,volume web:3,${owner}`);
+    expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate']);
+    expect(stage.run('show')).to.include('web: demo:3 running');
+  });
+
   it('stops for the hook of its successor', () => {
     stage.run(`deploy migrate:done2,job,volume app:1,${owner} prune=service:web`);
     expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_app']);

@@ -1,5 +1,5 @@
 /** Stops a service while a job that it waits for, such as its hook, writes to its exclusive volume. Pure. */
-import { exclusiveVolumeOf } from '#libs/compose/changes';
+import { contestedVolumeOf } from '#libs/compose/changes';
 import { isTerminal, managersWithout, type ClusterView, type Service } from '#libs/model';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import type { Deployment, Step } from './deployment-table.js';
@@ -22,7 +22,8 @@ export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, 
   return [...own, ...steps.filter(({ stage }) => stage === 'make-way')].flatMap(
     (step): { step: Step; service: Readonly<Service> }[] => {
       const service = view.serviceByName(step.name);
-      if (service === undefined || exclusiveVolumeOf(service.spec, spec) === undefined) return [];
+      const next = content.services.find((each) => each.spec.Name === step.name)?.spec;
+      if (service === undefined || !contestedVolumeOf({ before: service.spec, after: next }, spec)) return [];
       const after = new Map(own.map(({ name, after: names = [] }) => [name, names]));
       // A service that is renamed waits for the job through its successor.
       const waiters = step.stage === 'services' ? [step] : successorsOf(view, { kind, content }, step, steps);

@@ -132,6 +132,13 @@ describe('making a shared volume exclusive', () => {
       );
     });
 
+  it('warns of a canary beside the sole writer', () => {
+    const { view } = deployed('db:2,volume,exclusive').world;
+    const before = view.serviceByName('shop_db')!;
+    const spec = { ...before.spec, Labels: { 'enxame.rollout': 'canary' } };
+    expect([...volumeRule({ view, spec, before })].join()).to.include('writes beside the old one');
+  });
+
   it('warns of a writer that stays', () => {
     const { view } = deployed('db:1,volume worker:1,volume').world;
     const before = view.serviceByName('shop_db')!;
