@@ -9,7 +9,6 @@ import { planMoves } from '../moves.js';
 import { planReplicas } from '../replicated.js';
 import { planRestarts } from '../restart.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
-import { isJustRestarted } from './uptime.js';
 
 /**
  * Gives the new version a task in `percent` of the slots. Returns a new task that is not running yet, or undefined if
@@ -25,8 +24,6 @@ export function planSides(board: ServiceBoard, percent: number): Readonly<Task> 
   const newSide = board.part(service, isNew);
   (board.isGlobal ? planGlobal : planReplicas)(oldSide);
   keepRunning(oldSide);
-  // Asks the nodes for the uptimes now, so that `endSplit` need not wait for them to stop a bad version.
-  for (const task of oldSide.tasks()) isJustRestarted(oldSide, task);
   // An old task that has ended permanently must not remove the new task in its slot, or nothing would be left to
   // evaluate.
   const isVacated = (slot: Slot): boolean =>
