@@ -1,7 +1,7 @@
 import { ApiClient } from '#libs/api-client';
 import { expect } from 'chai';
 import { Readable } from 'node:stream';
-import { printSuccess, undoAdvice, wayOutOfUndo } from './result.js';
+import { printFailure, printSuccess, undoAdvice, wayOutOfUndo } from './result.js';
 
 const route = {
   name: 'shop_web@enxame',
@@ -101,6 +101,30 @@ describe('the result of a deployment that succeeded', () => {
     expect(await printed(apiWith([{ noGateway: 'down' }], { problems }), 'blog')).to.deep.equal([
       'blog is up',
     ]);
+  });
+});
+
+describe('the result of a deployment whose service was removed', () => {
+  async function adviceWith(services: number): Promise<string | undefined> {
+    const step = { kind: 'service', name: 'web', state: 'failed', text: 'removed by somebody else' };
+    const failed = { stack: 'shop', number: 2, kind: 'deploy', state: 'failed', steps: [step], notes: [] };
+    const answers: Record<string, object> = {
+      explainService: { asDeclared: true },
+      listDeployments: { items: [{ number: 1, state: 'succeeded' }, failed] },
+      listStacks: { items: [{ name: 'shop', services }] },
+    };
+    const api = { call: (operation: string) => Promise.resolve(answers[operation]) };
+    const lines: string[] = [];
+    const print = (...more: string[]): void => void lines.push(...more);
+    await printFailure(api as never, failed as never, String, { print } as never);
+    return lines.at(-1);
+  }
+
+  it('advises an undo only if the stack still exists', async () => {
+    expect(await adviceWith(1)).to.include('enxame stack undo shop');
+    expect(await adviceWith(0)).to.equal(
+      'The stack shop was removed meanwhile. To bring it back, deploy it again.',
+    );
   });
 });
 

@@ -145,7 +145,9 @@ export async function printFailure(
     await Promise.all(steps.filter(({ state }) => state === 'rolled-back').map(hasReturned))
   ).every(Boolean);
   const isDeclined = notes.some((note) => /^Nothing (else )?was undone.* migrated/.test(note));
+  const isRemoved = await wasRemoved(api, deployment);
   const canUndo =
+    !isRemoved &&
     deployment.kind === 'deploy' &&
     deployment.state !== 'running' &&
     deployment.undoneBy === undefined &&
@@ -168,7 +170,9 @@ export async function printFailure(
     ...group('Left as they were', ['skipped'], ['update', 'recreate']),
     ...group('Not created', ['skipped'], ['create']),
     ...group('Deployed', ['done'], ['create', 'update', 'recreate']),
-    ...wayOutOfUndo(deployment, items),
+    ...(isRemoved
+      ? [`The stack ${stack} was removed meanwhile. To bring it back, deploy it again.`]
+      : wayOutOfUndo(deployment, items)),
     ...notes,
     ...(canUndo
       ? [isDeclined ? 'Deploy a version that fits the migrated data.' : undoAdvice(stack, items)]
@@ -180,6 +184,13 @@ export async function printFailure(
         ]
       : []),
   );
+}
+
+/** A removed stack loses its history, so no undo can be advised. */
+async function wasRemoved(api: ApiClient, { stack, steps }: Deployment): Promise<boolean> {
+  if (!steps.some(({ text }) => text.endsWith('by somebody else'))) return false;
+  const { items } = await retryDuringOutage(() => api.call('listStacks', {}));
+  return !items.some(({ name, services }) => name === stack && services > 0);
 }
 
 type Cause = Operations['explainService']['response']['causes'][number];
