@@ -187,6 +187,24 @@ export const unpromotedNotes = (steps: readonly Step[]): string[] =>
       : [],
   );
 
+/** For a deployment that has failed or was cancelled. An undo is the usual advice, but it would bring back only more old code. */
+export function leftBehindNotes({ kind }: Readonly<Deployment>, steps: readonly Step[]): string[] {
+  const hasRun = (name: string): boolean =>
+    steps.some((step) => step.name === name && step.isJob && step.hasWritten && step.state === 'done');
+  const isLeftBehind = ({ action, state, isJob, isOverridden, after = [] }: Step): boolean =>
+    action === 'update' &&
+    !isJob &&
+    !isOverridden &&
+    ['rolled-back', 'cancelled', 'queued'].includes(state) &&
+    after.some(({ name }) => hasRun(name));
+  const names = kind === 'deploy' ? steps.filter(isLeftBehind).map(({ name }) => name) : [];
+  return names.length === 0
+    ? []
+    : [
+        `A job has run for the new version of ${names.join(', ')}, which did not go live. If the old version no longer fits the data, deploy again: an undo without data cannot help.`,
+      ];
+}
+
 /**
  * For an automatic undo after a migration. A version that waits without traffic may be the only one that fits the data,
  * so it stays until the return of the others has cured the site. Handovers keep their own order.

@@ -34,6 +34,7 @@ import {
   failureBeforePromotion,
   isBeforeLast,
   judgeBothVersions,
+  leftBehindNotes,
   troubleWhileWaiting,
   unpromotedNotes,
 } from './live-site.js';
@@ -283,6 +284,7 @@ export function planDeployment(
       ...(fields.notes ?? deployment.notes),
       ...stranded().map(handoverNote),
       ...unpromotedNotes(steps),
+      ...leftBehindNotes(deployment, steps),
     ];
   if (deployment.steps.every(({ state }) => state === 'queued')) fields.begunAtMs = input.nowMs;
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
