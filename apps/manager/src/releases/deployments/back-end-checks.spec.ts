@@ -103,6 +103,31 @@ describe("the check of a deployment's back end", () => {
     expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
   });
 
+  for (const later of ['web:1', 'web:0 migrate:crash,job'])
+    it(`asks the task of an undo by hand after a deployment that only changed ${later}`, async () => {
+      const site = 'api:V,site,replicas=2,one-by-one';
+      release(`${site} web:0`);
+      for (const line of [
+        'run 40',
+        `deploy ${site.replace('V', '2')} ${later}`,
+        'run 40',
+        'undo-service api',
+        'run 0.5',
+      ])
+        stage.run(line);
+      expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
+    });
+
+  it('asks the task of an undo by hand if the service has no deployment', async () => {
+    release('api:V,site,replicas=2,one-by-one web:0');
+    stage.run('run 40');
+    stage.world.commit(
+      historyOf(stage.world.view, 'shop').map(({ id, version }) => deployments.delete(id, version)),
+    );
+    for (const line of ['undo-service api', 'run 0.5']) stage.run(line);
+    expect(await greetings()).to.deep.equal(['root:80:shop.example.com/']);
+  });
+
   it('asks the task of an undo by hand, also after an earlier one was taken back', async () => {
     release('api:V,site,replicas=2,one-by-one web:0');
     for (const line of [

@@ -1,6 +1,6 @@
 /**
  * No gateway sees a back end's answers, and callers with keep-alive connections may not reach a new task until the last
- * old one has gone. So during a deployment, a new task takes no connections until it answers `GET /` as the running ones do,
+ * old one has gone. So during a deployment or an undo, a new task takes no connections until it answers `GET /` as the running ones do,
  * and is asked again for as long as old tasks are left. The same goes for a web server on a published port. A site's
  * new task is asked only at its start, so that no visitor meets a version that cannot answer at all.
  */
@@ -219,7 +219,10 @@ function checkOf(
   const { id, spec } = service;
   const deployment = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
   const step = deployment?.steps.find(({ objectId, hasWritten }) => hasWritten && objectId === id);
-  if (deployment === undefined || step === undefined) return undefined;
+  const { id: rolloutId, state, undoes } = latestRollout(view, service);
+  // Such an undo is checked whether or not a deployment has ever written the service.
+  const isUndoneByHand = state === 'running' && undoesProven(service) && step?.rolloutId !== rolloutId;
+  if (step === undefined && !isUndoneByHand) return undefined;
   if (isRolloutUrgent(view, service)) return undefined;
   const ports = webPortsOf(view, service, exposedPort);
   const running = [...view.tasksOfService(id).filter(runs), ...renamed];
@@ -228,23 +231,24 @@ function checkOf(
   const [current, older] = [sample(true), sample(false)];
   const isWithdrawn = wasWithdrawn(view, service, older) && hasAnswered(view, service);
   // A deployment that fails or is cancelled may end before its rollback does.
-  const { state, undoes } = latestRollout(view, service);
   const isGoingBack =
     isWithdrawn ||
-    (state === 'running' && undoes !== undefined && (undoes === step.rolloutId || undoesProven(service)));
-  if (!isOpen(deployment) && !isGoingBack) return undefined;
+    (state === 'running' && (undoesProven(service) || (undoes !== undefined && undoes === step?.rolloutId)));
+  if (!isGoingBack && !(deployment && isOpen(deployment))) return undefined;
+  // The new version may need a migration that follows it.
+  const awaitsJob = deployment?.steps.some(
+    (step) => step.isJob && step.action !== 'keep' && step.state !== 'done',
+  );
   const mayFail =
     older.length > 0 &&
     (isWithdrawn || !isRescue(service)) &&
     !leavesCrashingVersion(view, service) &&
     rolloutRules(service).failureAction !== 'continue' &&
-    // The new version may need a migration that follows it.
-    (isWithdrawn ||
-      !deployment.steps.some((step) => step.isJob && step.action !== 'keep' && step.state !== 'done'));
+    (isWithdrawn || isUndoneByHand || !awaitsJob);
   return ports.length === 0 ? undefined : { ports, current, older, mayFail };
 }
 
-/** The ports of a stack's service that speak HTTP, each with what to name in a greeting. */
+/** The ports of a service that speak HTTP, each with what to name in a greeting. */
 export function webPortsOf(
   view: ClusterView,
   service: Readonly<Service>,

@@ -118,8 +118,12 @@ export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: n
 function lastGood(view: ClusterView, name: string, history: readonly HistoryEntry[]): HistoryEntry {
   const entry = lastGoodEntry(history, (spec) => withEarlierImage(view, spec) !== spec);
   if (entry !== undefined) return entry;
+  const { restores } = history.at(-1)!;
+  const [since, choice] = restores
+    ? [` before revision ${restores}, which it has returned to`, ', and choose one with --to']
+    : ['', ''];
   throw refusal(
-    `service ${name} has no earlier revision that succeeded. See "enxame rollout history ${name}"`,
+    `service ${name} has no earlier revision that succeeded${since}. See "enxame rollout history ${name}"${choice}`,
   );
 }
 
