@@ -2,7 +2,15 @@
  * Describes the effects of a change that users will notice, such as downtime, which the list of changed fields does not
  * show.
  */
-import { isJob, scaleRangeOf, serviceLabels, settingsOf, withinRange, type ServiceSpec } from '#libs/model';
+import {
+  endsExclusive,
+  isJob,
+  scaleRangeOf,
+  serviceLabels,
+  settingsOf,
+  withinRange,
+  type ServiceSpec,
+} from '#libs/model';
 import { mountedDataOf } from '../convert/service-data.js';
 import type { DataPlan } from './data.js';
 import type { Difference } from './differences.js';
@@ -150,8 +158,7 @@ function lostNames({ before, after, differences }: ServiceChange): string[] {
 /** The replicas that such a change adds cannot serve meanwhile, because they wait for the old task to exit. */
 const leavesSoleWriter = ({ goesBack = false, before, after }: ServiceChange): boolean =>
   (goesBack || !serviceLabels.volumes.isExclusive.isSetOn(after)) &&
-  settingsOf(before).volumes.isExclusive &&
-  !settingsOf(after).volumes.isExclusive &&
+  endsExclusive(before, after) &&
   mountedDataOf(before).some(({ isWritable }) => isWritable);
 
 /** `count` is the number of tasks that can serve during the change. */

@@ -1,10 +1,10 @@
 /** Plans the effects of a deployment on volumes and host paths. */
 import {
+  becomesExclusive,
   firstFilesDirectory,
   isJob,
   secondWriterWarning,
   serviceLabels,
-  settingsOf,
   type ServiceSpec,
 } from '#libs/model';
 import { ComposeError } from '../contract.js';
@@ -200,8 +200,7 @@ function startsWriting({ spec, live }: ServicePlan, data: string): boolean {
 
 /** True if one service declares its volumes exclusive from now on, and the other gives up one that they have shared. */
 export function claimsVolume({ before, after }: SpecChange, giver: SpecChange): boolean {
-  if (!before || !after || settingsOf(before).volumes.isExclusive || !settingsOf(after).volumes.isExclusive)
-    return false;
+  if (!after || !becomesExclusive(before, after)) return false;
   return mountedDataOf(after).some(
     ({ kind, name }) =>
       kind === 'volume' && writes(after, name) && writes(giver.before, name) && !writes(giver.after, name),

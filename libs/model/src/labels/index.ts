@@ -1,5 +1,6 @@
 /** Every `enxame.*` service label, declared once. Other code reads `settingsOf(spec)` and takes names from `serviceLabels`. */
 export { overlapPolicies } from './cron.js';
+export * from './exclusive.js';
 export type { HttpSite } from './http.js';
 export { invalidLabel, type Label, type LabelGroup, type Labelled } from './label.js';
 export { bindingKey, formatBindings } from './ports.js';

@@ -3,6 +3,7 @@
  * `kept-fields.ts`.
  */
 import {
+  becomesExclusive,
   declaredLabels,
   formatBindings,
   serviceLabels,
@@ -97,9 +98,11 @@ function withPortLimitsOf(current: Readonly<ServiceSpec>, earlier: Readonly<Serv
  * rollback that leaves the task template unchanged is meant to undo labels, so it restores the earlier ones.
  */
 function withRolloutLabelsOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSpec>): ServiceSpec {
+  // A volume that the spec does not show is the likely reason why the label was dropped for this rollout.
+  const mayHaveVolumes = becomesExclusive(current, earlier);
   const canHaveThem =
     !serviceLabels.cron.schedule.isSetOn(earlier) &&
-    (sideBySideRefusal(earlier) ?? exclusiveRefusal(earlier, [])) === undefined;
+    (sideBySideRefusal(earlier) ?? exclusiveRefusal(earlier, mayHaveVolumes)) === undefined;
   return canHaveThem && !hasSameTasks(current, earlier)
     ? withLabels(earlier, labelsWith('keep', current))
     : earlier;

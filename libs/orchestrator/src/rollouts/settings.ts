@@ -11,7 +11,6 @@ import {
   type RolloutProgress,
   type RuleInput,
   type ServiceSpec,
-  type Task,
 } from '#libs/model';
 import { hasWritableData } from '../task-data.js';
 import { holdsAnonymousVolumes } from '../task-predicates.js';
@@ -60,15 +59,15 @@ export function sideBySideRefusal(spec: Readonly<ServiceSpec>): string | undefin
 }
 
 /**
- * Returns why the exclusive label forbids running two versions side by side, if it does. Checks the tasks as well as
- * the spec, because only a task's node knows about its image's `VOLUME`.
+ * Returns why the exclusive label forbids running two versions side by side, if it does. The spec alone cannot tell,
+ * because only a task's node knows about its image's `VOLUME`.
  */
 export function exclusiveRefusal(
   spec: Readonly<ServiceSpec>,
-  tasks: readonly Readonly<Task>[],
+  hasAnonymousVolumes: boolean,
 ): string | undefined {
   if (!settingsOf(spec).volumes.isExclusive || hasDeployDefaults(spec)) return undefined;
-  if (!hasWritableData(spec.TaskTemplate) && !tasks.some(holdsAnonymousVolumes)) return undefined;
+  if (!hasWritableData(spec.TaskTemplate) && !hasAnonymousVolumes) return undefined;
   const { name } = serviceLabels.volumes.isExclusive;
   return `the old and the new version would write to the same volume (or the image's VOLUME), which ${name} forbids. Remove the label ${labels.strategy.name}, or set ${name}=false if sharing is safe`;
 }
@@ -94,7 +93,8 @@ export function* rolloutRule({ view, spec, before }: RuleInput): Objections {
   const templateOf = ({ TaskTemplate }: ServiceSpec): string => canonical(shownTaskSpec(TaskTemplate));
   const replaced =
     strategy && before && templateOf(before.spec) !== templateOf(spec) ? view.tasksOfService(before.id) : [];
-  const refusal = strategy && (sideBySideRefusal(spec) ?? exclusiveRefusal(spec, replaced));
+  const refusal =
+    strategy && (sideBySideRefusal(spec) ?? exclusiveRefusal(spec, replaced.some(holdsAnonymousVolumes)));
   if (refusal) yield labels.strategy.invalid(spec, refusal);
   if (strategy === 'blue-green' && labels.steps.isSetOn(spec))
     yield `label ${labels.steps.name} has no effect without ${labels.strategy.name}=canary`;

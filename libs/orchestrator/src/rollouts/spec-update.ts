@@ -2,10 +2,10 @@
  * Builds the changes that store a new spec, together with its rollout, its history entry and the spec to roll back to.
  */
 import {
+  endsExclusive,
   isJob,
   isWanted,
   serviceLabels,
-  settingsOf,
   shownServiceSpec,
   type Change,
   type ClusterView,
@@ -212,9 +212,7 @@ export const leavesSoleWriter = (
   { id, spec }: Readonly<Service>,
   target: ServiceSpec,
 ): boolean =>
-  settingsOf(spec).volumes.isExclusive &&
-  !settingsOf(target).volumes.isExclusive &&
-  (hasWritableData(spec.TaskTemplate) || usesAnonymousVolumes(view, id));
+  endsExclusive(spec, target) && (hasWritableData(spec.TaskTemplate) || usesAnonymousVolumes(view, id));
 
 /** The same holds in an update, unless the new spec accepts sharing, or asks for both versions side by side. */
 export const updatesSoleWriter = (

@@ -12,7 +12,7 @@ import {
   type Task,
 } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
-import { endedByItself } from '../task-predicates.js';
+import { endedByItself, holdsAnonymousVolumes } from '../task-predicates.js';
 import { TemplateComparison } from '../template.js';
 import { hasWaited, ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
@@ -50,7 +50,7 @@ export function planTrial(board: ServiceBoard): boolean {
   if (failed !== undefined) return abandon(board, failureOf(failed));
   const ports = judgePorts(board, 'during');
   if (ports.is === 'failed') return abandon(board, ports.failure);
-  const refusal = exclusiveRefusal(board.service.spec, board.tasks());
+  const refusal = exclusiveRefusal(board.service.spec, board.tasks().some(holdsAnonymousVolumes));
   if (refusal !== undefined) return abandon(board, { reason: `an exclusive volume: ${refusal}` });
   const percent = rollout.strategy === 'canary' ? rollout.steps[rollout.step]! : 100;
   const awaited = planSides(board, newTasks(board).length === 0 && awaitsOldPorts(board) ? 0 : percent);

@@ -3,6 +3,9 @@
  * rejected.
  */
 import {
+  becomesExclusive,
+  endsExclusive,
+  isExclusive,
   isJob,
   satisfiesConstraints,
   secondWriterWarning,
@@ -35,8 +38,6 @@ const isStopped = (spec: ServiceSpec): boolean =>
   !serviceLabels.scale.range.isSetOn(spec) &&
   !serviceLabels.cron.schedule.isSetOn(spec);
 
-const isExclusive = (spec: ServiceSpec): boolean => settingsOf(spec).volumes.isExclusive;
-
 export function* volumeRule(input: RuleInput): Objections {
   const { view, spec, before } = input;
   yield* trialWarning({ view, spec, before });
@@ -63,10 +64,8 @@ export function* volumeRule(input: RuleInput): Objections {
     );
     const beginsToWrite =
       isWritable && !isStopped(spec) && (!wasWritable || isStopped(stored!) || isHalted(before!));
-    const becomesExclusive =
-      isWritable && !isStopped(spec) && isExclusive(spec) && stored && !isExclusive(stored);
-    if ((beginsToWrite || becomesExclusive) && writers.length > 0)
-      yield sharingWarning(volume, writers, spec);
+    const isClaimed = isWritable && !isStopped(spec) && becomesExclusive(stored, spec);
+    if ((beginsToWrite || isClaimed) && writers.length > 0) yield sharingWarning(volume, writers, spec);
     if (wasWritable === undefined && !isPerNode(spec)) yield* splitWarning({ view, spec }, volume);
     if (!isPerNode(spec) && needsSeveralNodes(spec))
       yield `volume ${volume} is pinned to one node, so the tasks of ${spec.Name} that need other nodes will wait. For a separate directory on each node, add the label ${perNode}`;
@@ -109,10 +108,9 @@ function* trialWarning({ view, spec, before }: RuleInput): Objections {
   const label = serviceLabels.volumes.isExclusive;
   if (label.isSetOn(spec) && !isExclusive(spec)) return;
   if (
-    isExclusive(before.spec) &&
+    endsExclusive(before.spec, spec) &&
     hasWritableData(before.spec.TaskTemplate) &&
-    hasWritableData(spec.TaskTemplate) &&
-    !isExclusive(spec)
+    hasWritableData(spec.TaskTemplate)
   )
     yield `in a ${strategy} rollout, the new version writes beside the old one, which declares its volumes exclusive. First update without ${serviceLabels.rollout.strategy.name}, or add ${label.name}=false if sharing is safe`;
   else if (usesAnonymousVolumes(view, before.id))

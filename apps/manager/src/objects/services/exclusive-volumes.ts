@@ -1,14 +1,16 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
 import { exclusiveVolumeOf, mountedDataOf, replicasMaxOf, writes as writesData } from '#libs/compose/changes';
 import {
+  becomesExclusive,
   compareTaskStates,
+  endsExclusive,
   EnxameError,
   isCommandRun,
+  isExclusive,
   isJob,
   isTerminal,
   isWanted,
   serviceLabels,
-  settingsOf,
   type ClusterView,
   type Objections,
   type RuleInput,
@@ -21,8 +23,6 @@ import { fixedVolumesOf, isHalted, isScheduled, jobsBefore, pinsVolumes } from '
 /** Host paths and remote volumes count as volumes here. A job works beside its database on purpose. */
 export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
   spec !== undefined && !isJob(spec) && writesData(spec, volume);
-
-export const isExclusive = (spec: ServiceSpec): boolean => settingsOf(spec).volumes.isExclusive;
 
 /** The volumes that `spec` writes to, and `other` does not. */
 export const writtenOnlyBy = (spec: ServiceSpec, other: ServiceSpec | undefined): string[] =>
@@ -39,12 +39,14 @@ type SpecChange = Partial<Record<'before' | 'after', ServiceSpec | undefined>>;
 export function sharedInTurn(first: SpecChange, second: SpecChange): string | undefined {
   const { before, after } = first;
   if (!before || !after || !second.after || after.Name === second.after.Name) return undefined;
-  const becomesExclusive = isExclusive(second.after) && second.before && !isExclusive(second.before);
-  const endsExclusive = isExclusive(before) && !isExclusive(after);
+  const [isClaimed, isReleased] = [
+    becomesExclusive(second.before, second.after),
+    endsExclusive(before, after),
+  ];
   return writtenOnlyBy(before, undefined).find(
     (volume) =>
       writes(second.after, volume) &&
-      (writes(after, volume) ? endsExclusive && !writes(second.before, volume) : becomesExclusive),
+      (writes(after, volume) ? isReleased && !writes(second.before, volume) : isClaimed),
   );
 }
 
@@ -64,7 +66,7 @@ export function rivalsOf(view: ClusterView, spec: ServiceSpec): Rival[] {
 /** The writers that should stop before `spec` starts: its rivals, and all others if it makes its volumes exclusive. */
 export function earlierWritersOf(view: ClusterView, spec: ServiceSpec): Rival[] {
   const live = view.serviceByName(spec.Name)?.spec;
-  return live && isExclusive(spec) && !isExclusive(live) ? otherWriters(view, spec) : rivalsOf(view, spec);
+  return becomesExclusive(live, spec) ? otherWriters(view, spec) : rivalsOf(view, spec);
 }
 
 function otherWriters(view: ClusterView, spec: ServiceSpec, running?: ServiceSpec): Rival[] {

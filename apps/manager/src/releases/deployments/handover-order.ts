@@ -1,10 +1,9 @@
 /** Orders the steps in which a route, a port or a volume passes from one service to another. Pure. */
 import { replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
-import { EnxameError, type ClusterView, type ServiceSpec } from '#libs/model';
+import { becomesExclusive, EnxameError, isExclusive, type ClusterView, type ServiceSpec } from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import {
   earlierWritersOf,
-  isExclusive,
   rivalsOf,
   sharedInTurn,
   writes,
@@ -235,7 +234,7 @@ export function requireWritersInTurn(
   }
   const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
   for (const { name, before, after: next } of changes)
-    if (before && !isExclusive(before) && isExclusive(next))
+    if (becomesExclusive(before, next))
       for (const { service, volume } of earlierWritersOf(view, next))
         if (
           writes(before, volume) &&
