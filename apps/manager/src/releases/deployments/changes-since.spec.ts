@@ -26,6 +26,16 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('run 60')).to.equal(undefined);
   });
 
+  it('is reported until the task that follows a crash has outlived the monitor time', () => {
+    troubleAfter('run 120', 'crash web');
+    const seen = Array.from({ length: 30 }, () => troubleAfter('run 0.5')?.split('.')[0]);
+    expect([...new Set(seen)]).to.deep.equal([
+      'service shop_web has no running task',
+      'service shop_web has only just restarted after a crash',
+      undefined,
+    ]);
+  });
+
   it('is reported once two replicas have each crashed soon after their start', () => {
     troubleAfter('deploy api:2,replicas=2 web:1,site,after=api', 'run 40');
     expect(troubleAfter('crash api', 'run 8')).to.contain('shop_api keeps crashing');

@@ -6,8 +6,9 @@ import {
   type ClusterView,
   type Service,
   type ServiceSpec,
+  type Task,
 } from '#libs/model';
-import { isScheduled, latestRollout, TemplateComparison } from '#libs/orchestrator';
+import { isScheduled, latestRollout, TemplateComparison, updateRules } from '#libs/orchestrator';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
@@ -61,6 +62,7 @@ function taskTrouble(
 ): string | undefined {
   const hasCrashed = hasCrashedSince(view, service, version);
   if (hasCrashed && keepsCrashing(view, service, version, nowMs)) return 'keeps crashing';
+  if (hasCrashed && hasJustRestarted(view, service, nowMs)) return 'has only just restarted after a crash';
   const { running, resting, wanted } = replicasOf(view, service);
   const mayBeWaking = !hasCrashed && scaleRangeOf(service.spec)?.min === 0;
   return wanted > 0 &&
@@ -69,6 +71,15 @@ function taskTrouble(
     doubtAbout(view, service, Infinity) !== undefined
     ? 'has no running task'
     : undefined;
+}
+
+/** A sole task counts as running before its program listens, so only the monitor time shows that the outage is over. */
+function hasJustRestarted(view: ClusterView, { id, spec }: Readonly<Service>, nowMs: number): boolean {
+  const running = view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
+  const { monitorMs } = updateRules(spec.UpdateConfig);
+  const isNew = ({ cause, updatedAtMs, status }: Readonly<Task>): boolean =>
+    cause === 'restart' && Math.abs(nowMs - updatedAtMs) + (status.upMs ?? 0) < monitorMs;
+  return running.length > 0 && running.every(isNew);
 }
 
 /** The deployment has judged the earlier requests itself. Errors that it has accepted count only once nothing succeeds. */
