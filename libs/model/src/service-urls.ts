@@ -59,3 +59,14 @@ export function hostNamesOf(spec: ServiceSpec): string[] {
     ...(settingsOf(spec).compose.aliases ?? []),
   ].map((name) => name.toLowerCase());
 }
+
+/** Nothing declares the protocol of a published port, and other programs, such as Redis, report HTTP as an attack. */
+const usualHttpPorts = [80, 3000, 5000, 8000, 8080];
+
+/** The targets of the published ports that are taken to belong to a web server. */
+export function publishedHttpPortsOf({ EndpointSpec }: ServiceSpec): number[] {
+  const targets = (EndpointSpec?.Ports ?? []).flatMap(({ Protocol = 'tcp', TargetPort = 0 }) =>
+    Protocol === 'tcp' && usualHttpPorts.includes(TargetPort) ? TargetPort : [],
+  );
+  return [...new Set(targets)];
+}

@@ -265,7 +265,10 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
         'network_mode: host',
         'ports: [{target: 1, mode: host}]',
       ].map((key) => [route + key]),
-      ['ports: [80:80]'],
+      ['ports: [8101:3000]', 'start-first'],
+      ['ports: [80:6379]'],
+      ['ports: [80:80/udp]'],
+      ['ports: [{target: 80, mode: host}]'],
     ])
       expect(specOf(withWeb(keys!, 'volumes: {data: }')).UpdateConfig?.Order, keys).to.equal(order);
   });

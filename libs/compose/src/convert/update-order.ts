@@ -1,10 +1,11 @@
 /**
- * Makes start-first the default for a website or an HTTP back end with one replica, where that is safe. With stop-first,
+ * Makes start-first the default for a web server with one replica, where that is safe. With stop-first,
  * the site would drop requests at each release.
  */
 import {
   hostNamesOf,
   hostNetwork,
+  publishedHttpPortsOf,
   serviceLabels,
   settingsOf,
   urlsOf,
@@ -34,8 +35,8 @@ export function startFirstDefaults(
 ): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
   const { Mode, UpdateConfig: update, RollbackConfig: rollback, TaskTemplate: template } = spec;
   const isCalled = hostNamesOf(spec).some((name) => called.has(name));
-  if (!(hasRoute(spec) || isCalled) || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined)
-    return {};
+  const isWebServer = hasRoute(spec) || isCalled || publishedHttpPortsOf(spec).length > 0;
+  if (!isWebServer || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined) return {};
   // With these settings the old and the new task cannot share a node. If only one node fits, the new task would wait
   // forever or fail.
   const needsNodeToItself =

@@ -10,6 +10,7 @@ import {
   anyPort,
   isJob,
   isWanted,
+  publishedHttpPortsOf,
   settingsOf,
   stackLabel,
   type ClusterView,
@@ -35,8 +36,6 @@ import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
 
 const [peersMax, portsMax] = [3, 4];
-/** Nothing declares the protocol of a published port, and other programs, such as Redis, report HTTP as an attack. */
-const usualHttpPorts = new Set([80, 3000, 5000, 8000, 8080]);
 
 export type Ask = (
   task: Readonly<Task>,
@@ -258,7 +257,11 @@ export function webPortsOf(
   const deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1);
   const { named = [], configured = [] } = deployment ? addressesIn(view, service, deployment) : {};
   const called = httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
-  return [...(called.size > 0 ? called : publishedHttpPortsOf(service))].slice(0, portsMax);
+  return (
+    called.size > 0
+      ? [...called]
+      : publishedHttpPortsOf(service.spec).map((port): [number, string] => [port, 'localhost'])
+  ).slice(0, portsMax);
 }
 
 export const rootWarning = 'GET / gets a 5xx status';
@@ -337,10 +340,3 @@ export function routedPortsOf(
     }),
   );
 }
-
-const publishedHttpPortsOf = ({ spec }: Readonly<Service>): Map<number, string> =>
-  new Map(
-    (spec.EndpointSpec?.Ports ?? [])
-      .filter(({ Protocol = 'tcp', TargetPort = 0 }) => Protocol === 'tcp' && usualHttpPorts.has(TargetPort))
-      .map(({ TargetPort = 0 }) => [TargetPort, 'localhost']),
-  );
