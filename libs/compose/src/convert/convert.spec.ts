@@ -345,6 +345,21 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     );
   });
 
+  it("warns that a hook does not see each replica's or node's volume", () => {
+    const warningsFor = (keys: string, volume = '{}'): string =>
+      warningsOf(
+        stackOf(
+          withWeb(
+            `volumes: [data:/a]\npre_start: [{command: migrate}]\n${keys}`,
+            `volumes: {data: ${volume}}`,
+          ),
+        ),
+      ).join();
+    expect(warningsFor('', '{name: "a{{.Task.Slot}}"}')).to.contain("does not give it each replica's data");
+    expect(warningsFor('deploy: {mode: global}')).to.contain("only one node's copy of volume shop_data");
+    expect(warningsFor('deploy: {replicas: 3}')).not.to.contain('the hook');
+  });
+
   it('tells the cluster which volumes a later service mounts together', () => {
     const { services } = stackOf(
       withWeb(

@@ -4,7 +4,7 @@ import { environmentOf } from './container.js';
 import { compact, type Field } from './field.js';
 import { imageOf } from './image.js';
 import type { Resources } from './resources.js';
-import { mountedDataOf, pinLabelOf } from './service-data.js';
+import { isPerNode, mountedDataOf, pinLabelOf } from './service-data.js';
 import { imageLabel, type StackService } from './stack.js';
 
 /** Returns the jobs in their order, followed by the service. */
@@ -27,6 +27,21 @@ export function withHooks(owner: StackService, service: Field, resources: Resour
   return [...jobs, { ...owner, after }];
 }
 
+/** A migration that misses the service's data still completes, so nothing else would tell. */
+function unseenDataOf(owner: ServiceSpec): string[] {
+  const data = mountedDataOf(owner);
+  const template = data.find(({ name }) => /\{\{.*\.(Task|Service|Node)\b/.test(name));
+  const copied = isPerNode(owner) && data.find(({ kind, isWritable }) => kind === 'volume' && isWritable);
+  return [
+    data.some(({ kind }) => kind === 'anonymous') &&
+      "the hook does not share the service's anonymous volumes, and gets new ones. Name the volumes that it needs",
+    template &&
+      `the hook runs once, as a job of its own, so ${template.name} does not give it each replica's data. Migrate that data when the service starts`,
+    copied &&
+      `the hook runs once, so it sees only one node's copy of volume ${copied.name}. Migrate the other copies when the service starts`,
+  ].flatMap((warning) => warning || []);
+}
+
 /** The job has the service's mounts, networks, secrets and placement, but not its names, ports and routes. */
 function jobOf(
   hook: Field,
@@ -40,10 +55,7 @@ function jobOf(
   const image = hook.get('image');
   if (hook.get('per_replica').flag())
     hook.get('per_replica').ignore('the hook runs once for the service, not once per replica');
-  if (mountedDataOf(owner).some(({ kind }) => kind === 'anonymous'))
-    hook.warn(
-      "the hook does not share the service's anonymous volumes, and gets new ones. Name the volumes that it needs",
-    );
+  for (const warning of unseenDataOf(owner)) hook.warn(warning);
   const ContainerSpec = compact({
     ...container,
     Image: image.isSet ? imageOf(image) : container.Image,
