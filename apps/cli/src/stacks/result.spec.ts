@@ -176,6 +176,15 @@ describe('the advice after a failed deployment', () => {
     );
   });
 
+  it('says that it would go further back after a deployment that changed nothing', () => {
+    const history = [
+      { number: 1, state: 'succeeded' },
+      { number: 2, state: 'succeeded' },
+      { number: 3, state: 'failed' },
+    ] as const;
+    expect(undoAdvice('shop', history, true)).to.include('would take back deployment 2 too');
+  });
+
   it('passes over a version that failed after its success', () => {
     const history = [
       { number: 1, state: 'succeeded' },

@@ -145,6 +145,7 @@ export async function printFailure(
     await Promise.all(steps.filter(({ state }) => state === 'rolled-back').map(hasReturned))
   ).every(Boolean);
   const isDeclined = notes.some((note) => /^Nothing (else )?was undone.* migrated/.test(note));
+  const isUnchanged = steps.every(({ action }) => action === 'keep');
   const isRemoved = await wasRemoved(api, deployment);
   const canUndo =
     !isRemoved &&
@@ -175,7 +176,7 @@ export async function printFailure(
       : wayOutOfUndo(deployment, items)),
     ...notes,
     ...(canUndo
-      ? [isDeclined ? 'Deploy a version that fits the migrated data.' : undoAdvice(stack, items)]
+      ? [isDeclined ? 'Deploy a version that fits the migrated data.' : undoAdvice(stack, items, isUnchanged)]
       : []),
     ...(canUndo ? dataAdvice(deployment, items) : []),
     ...(snapshot !== undefined && snapshot.dataOf === undefined && deployment.state !== 'running'
@@ -209,6 +210,7 @@ const anotherVersion = (stack: string): string =>
 export function undoAdvice(
   stack: string,
   history: readonly Pick<Deployment, 'number' | 'state' | 'restores' | 'reason' | 'hasFailedLater'>[],
+  isUnchanged = false,
 ): string {
   const served = history.findLast(({ state }) => state === 'succeeded')?.number;
   const working = history.findLast(
@@ -222,6 +224,8 @@ export function undoAdvice(
     )
   )
     return `Deployment ${served} was the last to succeed, but its requests have failed too. ${anotherVersion(stack)}`;
+  if (isUnchanged && history.at(-2)?.number === served)
+    return `This deployment changed nothing, so an undo would take back deployment ${served} too. To see its plan, run: enxame stack undo ${stack} --dry-run`;
   return history.some(({ state, restores }) => state === 'failed' && restores === served)
     ? `Deployment ${served} was the last to succeed, but an undo to it has failed. ${anotherVersion(stack)}`
     : `To return to the last version that succeeded, run: enxame stack undo ${stack}`;

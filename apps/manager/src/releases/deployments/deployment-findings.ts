@@ -155,6 +155,8 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
       ),
   );
   if (other === undefined || (isWithData && !hasOwnSnapshot(view, stack, other.number))) return [];
+  // The stack runs that version already, and an undo would leave it.
+  if (!failedContent && other === history.at(-2) && steps.every(({ action }) => action === 'keep')) return [];
   const options = `${failedContent || foundDead.some(({ number }) => number > other.number) ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
   const hasMigrated = history.some(
     (each) => each.number > other.number && each.steps.some(({ isJob, hasWritten }) => isJob && hasWritten),
