@@ -27,6 +27,13 @@ export function mountedDataOf({ Name, TaskTemplate }: ServiceSpec): ServiceData[
   });
 }
 
+/** What the service writes to, and another task can mount by the same name. */
+export function sharableDataOf(spec: ServiceSpec): ServiceData[] {
+  return mountedDataOf(spec).filter(
+    ({ kind, name, isWritable }) => isWritable && kind !== 'anonymous' && !name.includes('{{'),
+  );
+}
+
 function identify(
   { Type, Source, Target, VolumeOptions }: Mount,
   service: string,

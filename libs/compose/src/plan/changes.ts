@@ -3,13 +3,13 @@
  * load the YAML parser.
  */
 import { hostNamesOf, isJob, serviceLabels, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
-import { mountedDataOf, replicasMaxOf } from '../convert/service-data.js';
+import { mountedDataOf, replicasMaxOf, sharableDataOf } from '../convert/service-data.js';
 import { claimsVolume, writes } from './data.js';
 import { addressesOf } from './other-services.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
 import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange } from './sites.js';
 
-export { mountedDataOf, replicasMaxOf, writes };
+export { mountedDataOf, replicasMaxOf, sharableDataOf, writes };
 export { hasRoute } from '../convert/update-order.js';
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';

@@ -9,7 +9,13 @@ import {
 } from '#libs/model';
 import { ComposeError } from '../contract.js';
 import { byText } from '../convert/field.js';
-import { isPerNode, mountedDataOf, replicasMaxOf, type ServiceData } from '../convert/service-data.js';
+import {
+  isPerNode,
+  mountedDataOf,
+  replicasMaxOf,
+  sharableDataOf,
+  type ServiceData,
+} from '../convert/service-data.js';
 import type { StackService } from '../convert/stack.js';
 import { isActive, type ClusterState, type LiveService } from './cluster.js';
 import type { ServicePlan } from './service-plan.js';
@@ -201,9 +207,8 @@ function startsWriting({ spec, live }: ServicePlan, data: string): boolean {
 /** True if one service declares its volumes exclusive from now on, and the other gives up one that they have shared. */
 export function claimsVolume({ before, after }: SpecChange, giver: SpecChange): boolean {
   if (!after || !becomesExclusive(before, after)) return false;
-  return mountedDataOf(after).some(
-    ({ kind, name }) =>
-      kind === 'volume' && writes(after, name) && writes(giver.before, name) && !writes(giver.after, name),
+  return sharableDataOf(after).some(
+    ({ name }) => writes(after, name) && writes(giver.before, name) && !writes(giver.after, name),
   );
 }
 

@@ -2,13 +2,13 @@
 import {
   addressesInFile,
   hostNamesOf,
+  isExclusive,
   isJob,
-  settingsOf,
   urlsOf,
   type NamedUrl,
   type ServiceSpec,
 } from '#libs/model';
-import { mountedDataOf } from '../convert/service-data.js';
+import { sharableDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import type { SpecChange } from './sites.js';
 
@@ -63,10 +63,8 @@ export const staleAddressLine = (host: string, { Name }: ServiceSpec): string =>
 
 /** A job works beside its database on purpose, but a service with exclusive volumes has asked for one writer. */
 export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string | undefined {
-  if (!isJob(job) || isJob(owner) || !settingsOf(owner).volumes.isExclusive) return undefined;
-  return mountedDataOf(owner).find(
-    ({ kind, name }) => kind === 'volume' && writes(owner, name) && writes(job, name),
-  )?.name;
+  if (!isJob(job) || isJob(owner) || !isExclusive(owner)) return undefined;
+  return sharableDataOf(owner).find(({ name }) => writes(owner, name) && writes(job, name))?.name;
 }
 
 /** The same for a service that is about to change. Its next version may be the first to declare the volume exclusive. */

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Stage } from '../../releases/deployments/testing/stage.js';
 import { abortTarget } from '../../releases/rollouts/rollout-commands.js';
 import { rootAccess } from '../../api/routing/index.js';
-import { jobWriterObjections } from './exclusive-volumes.js';
+import { jobWriterObjections, secondReplicaRule } from './exclusive-volumes.js';
 import { planRestore, rollbackTarget } from './service-changes.js';
 
 function staged(...lines: string[]): Stage {
@@ -37,6 +37,41 @@ describe('a job that is started by hand', () => {
     ).world;
     expect([...jobWriterObjections(view, view.serviceByName('shop_migrate')!.spec)]).to.deep.equal([]);
   });
+});
+
+describe('an exclusive host path', () => {
+  const web = 'bind,exclusive,after=migrate,needs=migrate:completed';
+
+  it('is not written by its service while a migration runs', () => {
+    const stage = staged(
+      `deploy migrate:done1,job,bind web:1,${web}`,
+      'run 20',
+      `deploy migrate:endless,job,bind web:2,${web}`,
+      'run 10',
+    );
+    expect(stage.run('show')).to.equal('migrate: demo:endless running\nweb: demo:1 pending');
+  });
+
+  it('gets no second replica if its service is pinned', () => {
+    const before = staged('deploy web:1,bind,exclusive', 'run 20').world.view.serviceByName('shop_web')!;
+    const Labels = { ...before.spec.Labels, 'enxame.volumes': 'pinned' };
+    const spec = { ...before.spec, Labels, Mode: { Replicated: { Replicas: 2 } } };
+    expect([...secondReplicaRule({ spec, before } as never)].join()).to.include(
+      '/srv/uploads, which is exclusive',
+    );
+  });
+
+  for (const [services, isWarned] of [
+    ['web:1,bind,exclusive,replicas=2', true],
+    ['web:1,bind,exclusive worker:1,bind', true],
+    ['web:1,bind worker:1,bind,exclusive', true],
+    ['web:1,bind,exclusive,global', false],
+    ['web:1,bind,replicas=2 worker:1,bind', false],
+  ] as const)
+    it(`gets ${isWarned ? 'a' : 'no'} warning in ${services}`, () => {
+      const warnings = staged(`deploy ${services}`, 'run 20').run('warnings');
+      expect(warnings.includes('although it is declared exclusive')).to.equal(isWarned);
+    });
 });
 
 describe('going back from a migration that runs', () => {

@@ -1,5 +1,11 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
-import { exclusiveVolumeOf, mountedDataOf, replicasMaxOf, writes as writesData } from '#libs/compose/changes';
+import {
+  exclusiveVolumeOf,
+  mountedDataOf,
+  replicasMaxOf,
+  sharableDataOf,
+  writes as writesData,
+} from '#libs/compose/changes';
 import {
   becomesExclusive,
   compareTaskStates,
@@ -29,6 +35,12 @@ export const writtenOnlyBy = (spec: ServiceSpec, other: ServiceSpec | undefined)
   mountedDataOf(spec).flatMap(({ kind, name }) =>
     kind !== 'template' && writes(spec, name) && !writes(other, name) ? name : [],
   );
+
+/** The host paths and remote volumes that `spec` writes to. */
+const outsideDataOf = (spec: ServiceSpec): string[] =>
+  sharableDataOf(spec).flatMap(({ kind, name }) => (kind === 'volume' ? [] : name));
+
+const allowSharing = `set ${serviceLabels.volumes.isExclusive.name}=false if sharing is safe`;
 
 type SpecChange = Partial<Record<'before' | 'after', ServiceSpec | undefined>>;
 
@@ -127,12 +139,28 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
 export function* secondReplicaRule({ spec, before }: RuleInput): Objections {
   if (before === undefined || replicasMaxOf(before.spec) !== 1 || replicasMaxOf(spec) <= 1) return;
   if (isJob(spec) || !isExclusive(spec) || !pinsVolumes(spec)) return;
-  for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate))
-    if (isWritable)
-      yield new EnxameError(
-        'failed-precondition',
-        `a second replica would write to volume ${volume}, which is exclusive. Keep one replica, or set ${serviceLabels.volumes.isExclusive.name}=false if sharing is safe`,
-      );
+  const local = [...fixedVolumesOf(spec.TaskTemplate)].flatMap(([name, isWritable]) =>
+    isWritable ? name : [],
+  );
+  for (const volume of [...local, ...outsideDataOf(spec)])
+    yield new EnxameError(
+      'failed-precondition',
+      `a second replica would write to volume ${volume}, which is exclusive. Keep one replica, or ${allowSharing}`,
+    );
+}
+
+/** The orchestrator's `volumeRule` gives these warnings for local volumes. */
+export function* outsideWriterRule({ view, spec, before }: RuleInput): Objections {
+  const outside = isJob(spec) ? [] : outsideDataOf(spec);
+  if (outside.length === 0) return;
+  const sharedBy = (each: ServiceSpec | undefined): string[] =>
+    each?.Mode?.Replicated && replicasMaxOf(each) > 1 && isExclusive(each) ? outsideDataOf(each) : [];
+  for (const volume of sharedBy(spec))
+    if (!sharedBy(before?.spec).includes(volume))
+      yield `its replicas may write to ${volume} at the same time, although it is declared exclusive. Give it one replica, or ${allowSharing}`;
+  for (const { service, volume, isExclusive: isDeclared } of earlierWritersOf(view, spec))
+    if (isDeclared && outside.includes(volume) && writes(service.spec, volume))
+      yield `${service.spec.Name} and ${spec.Name} may write to ${volume} at the same time, although it is declared exclusive. Mount it read-only in one of them, or ${allowSharing}`;
 }
 
 /** A service that was stopped for a repair with `enxame run --write` must not start beside it. */

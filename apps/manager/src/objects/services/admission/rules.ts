@@ -8,7 +8,12 @@ import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#l
 import { placementLabelRule } from '#libs/scheduler';
 import { scaleRouteRule } from '../../../scheduling/autoscaling/label-rules.js';
 import { certificateRule } from '../../../traffic/certificates/own-certificate.js';
-import { lingeringWriterRule, repairRule, secondReplicaRule } from '../exclusive-volumes.js';
+import {
+  lingeringWriterRule,
+  outsideWriterRule,
+  repairRule,
+  secondReplicaRule,
+} from '../exclusive-volumes.js';
 import { constraintRule } from '../service-rules.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import {
@@ -68,5 +73,6 @@ export const claimRules: readonly ServiceRule[] = [
   dependencyRule,
   volumeRule,
   lingeringWriterRule,
+  outsideWriterRule,
   repairRule,
 ];

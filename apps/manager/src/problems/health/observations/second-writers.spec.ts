@@ -8,12 +8,13 @@ interface User {
   isReadOnly?: boolean;
   isJob?: boolean;
   state?: string;
+  mount?: object;
 }
 
 function findingsOf(users: Record<string, User>): string[] {
   const all = Object.entries(users).map(([id, user]) => {
-    const { nodes, exclusive, isReadOnly, isJob, state = 'running' } = user;
-    const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data', ReadOnly: isReadOnly }];
+    const { nodes, exclusive, isReadOnly, isJob, state = 'running', mount } = user;
+    const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data', ReadOnly: isReadOnly, ...mount }];
     const taskTemplate = { ContainerSpec: { Image: 'db', Mounts } };
     const spec = {
       Name: id,
@@ -38,11 +39,20 @@ function findingsOf(users: Record<string, User>): string[] {
 
 describe('the writers of an exclusive volume', () => {
   const db = { nodes: ['a'], exclusive: 'true' };
+  const path = { Type: 'bind', Source: '/srv/db' };
+  const nfs = { VolumeOptions: { DriverConfig: { Options: { type: 'nfs', device: ':/db' } } } };
   const cases: [title: string, users: Record<string, User>, found: string[]][] = [
     ['two replicas on one node', { db: { ...db, nodes: ['a', 'a'] } }, ['2 tasks of db']],
     ['a second service', { db, tool: { nodes: ['a'] } }, ['2 tasks of db and tool']],
     ['two services that both declare it', { db, tool: db }, ['2 tasks of db and tool']],
     ['replicas with a directory each', { db: { ...db, nodes: ['a', 'b'] } }, []],
+    [
+      'a host path on one node',
+      { db: { ...db, mount: path }, tool: { nodes: ['a'], mount: path } },
+      ['2 tasks of db and tool'],
+    ],
+    ['a host path on two nodes', { db: { ...db, nodes: ['a', 'b'], mount: path } }, []],
+    ['a remote volume on two nodes', { db: { ...db, nodes: ['a', 'b'], mount: nfs } }, ['2 tasks of db']],
     ['a reader', { db, tool: { nodes: ['a'], isReadOnly: true } }, []],
     ['a job', { db, tool: { nodes: ['a'], isJob: true } }, []],
     ['a task that waits for its turn', { db, tool: { nodes: ['a'], state: 'ready' } }, []],

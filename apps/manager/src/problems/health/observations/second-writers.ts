@@ -2,22 +2,34 @@
  * Finds the volumes that are declared exclusive and have several writers all the same. Admission only warns of most ways
  * to get there, and the stock CLI does not print every warning. Pure.
  */
-import { isJob, isWanted, serviceLabels, settingsOf, type ClusterView, type Task } from '#libs/model';
+import { sharableDataOf, writes } from '#libs/compose/changes';
+import {
+  isExclusive,
+  isJob,
+  isWanted,
+  serviceLabels,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+} from '#libs/model';
 import { fixedVolumesOf, servicesMounting } from '#libs/orchestrator';
 import { aboutService, listed, problem, type Identified } from '#libs/status';
 
 export function secondWriters(view: ClusterView): Identified[] {
   const reported = new Set<string>();
   return [...view.services.all()]
-    .filter(({ spec }) => !isJob(spec) && settingsOf(spec).volumes.isExclusive)
+    .filter(({ spec }) => !isJob(spec) && isExclusive(spec))
     .flatMap(({ id, spec }) =>
-      [...fixedVolumesOf(spec.TaskTemplate).keys()].flatMap((volume) => {
-        const byNode = new Map<unknown, Readonly<Task>[]>();
-        for (const task of writersOf(view, volume)) {
-          if (!byNode.has(task.nodeId)) byNode.set(task.nodeId, []);
-          byNode.get(task.nodeId)!.push(task);
+      writersByVolume(view, spec).flatMap(({ volume, writers, isRemote }) => {
+        const byPlace = new Map<unknown, Readonly<Task>[]>();
+        for (const task of writers) {
+          const place = isRemote || task.nodeId;
+          if (!byPlace.has(place)) byPlace.set(place, []);
+          byPlace.get(place)!.push(task);
         }
-        const tasks = [...byNode.values()].find(
+        const tasks = [...byPlace.values()].find(
           (all) => all.length > 1 && all.some(({ serviceId }) => serviceId === id),
         );
         if (tasks === undefined || reported.has(volume)) return [];
@@ -32,14 +44,47 @@ export function secondWriters(view: ClusterView): Identified[] {
     );
 }
 
+interface Writers {
+  volume: string;
+  writers: Readonly<Task>[];
+  /** All nodes see the same files. */
+  isRemote?: boolean;
+}
+
+/** Only local volumes have an index, so the others cost a search through all services. */
+function writersByVolume(view: ClusterView, spec: ServiceSpec): Writers[] {
+  const local = [...fixedVolumesOf(spec.TaskTemplate).keys()].map((volume) => ({
+    volume,
+    writers: tasksOf(
+      view,
+      servicesMounting(view, volume),
+      (template) => fixedVolumesOf(template).get(volume) === true,
+    ),
+  }));
+  const outside = sharableDataOf(spec)
+    .filter(({ kind }) => kind !== 'volume')
+    .map(({ kind, name: volume }) => ({
+      volume,
+      writers: tasksOf(
+        view,
+        [...view.services.all()].filter((each) => writes(each.spec, volume)),
+        (TaskTemplate) => writes({ ...spec, TaskTemplate }, volume),
+      ),
+      isRemote: kind === 'shared',
+    }));
+  return [...local, ...outside];
+}
+
 /** A job works beside its database on purpose. */
-function writersOf(view: ClusterView, volume: string): Readonly<Task>[] {
-  return servicesMounting(view, volume)
+function tasksOf(
+  view: ClusterView,
+  services: readonly Readonly<Service>[],
+  isWriter: (template: TaskSpec) => boolean,
+): Readonly<Task>[] {
+  return services
     .flatMap(({ id, spec }) => (isJob(spec) ? [] : view.tasksOfService(id)))
     .filter((task) => {
       const template = view.revisions.get(task.revisionId)?.taskTemplate;
-      return (
-        isWanted(task) && task.status.state === 'running' && template && fixedVolumesOf(template).get(volume)
-      );
+      return isWanted(task) && task.status.state === 'running' && template && isWriter(template);
     });
 }
