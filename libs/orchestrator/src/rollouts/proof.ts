@@ -112,17 +112,18 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
 
 /**
  * The crashes of the rollout's task after its proof, and of its restarts. One crash may be chance, so the next task
- * decides. A deployment judges such crashes itself once no old task is left, and a rollback must arrive.
+ * decides. A deployment judges that next task itself once no old task is left, and a rollback must arrive.
  */
-function lateCrashesIn(board: ServiceBoard, { tasks }: Slot): Readonly<Task>[] {
-  const { input, service } = board;
+function lateCrashesIn(board: ServiceBoard, slot: Slot): Readonly<Task>[] {
+  const [{ input, service }, { tasks }] = [board, slot];
   const hasCrashed = (task: Readonly<Task>): boolean =>
     endedByItself(task) && (task.status.state === 'failed' || takesRequests(input.view, service));
   const first = tasks.findIndex((task) => isOfRollout(board, task) && hasCrashed(task));
   if (first < 0 || latestOf(service).kind === 'rollback') return [];
   const isOld = (task: Readonly<Task>): boolean =>
     isWanted(task) && board.isRunning(task) && !board.isCurrent(task);
-  if (input.isBeingDeployed?.(input.view, service) && !board.tasks().some(isOld)) return [];
+  if (input.isBeingDeployed?.(input.view, service) && !board.isFinished(slot) && !board.tasks().some(isOld))
+    return [];
   return tasks.slice(first).filter((task) => board.isCurrent(task) && hasCrashed(task));
 }
 

@@ -54,3 +54,17 @@ describe('a new service that crashes after its proof, while its deployment still
     expect(stage.run('show')).to.include('demo:1 running').and.not.include('demo:2 running');
   });
 });
+
+describe('a late crash that is not restarted, after the last old task has stopped', () => {
+  it('rolls the update back, because the service would run out of tasks', () => {
+    const stage = new Stage();
+    const deploy = (tag: number): string => `deploy web:${tag},site,no-restart,replicas=2,one-by-one`;
+    for (const line of [deploy(1), 'run 30', deploy(2), 'run 8']) stage.run(line);
+    expect(stage.run('show')).to.equal('web: demo:2 running, demo:2 running');
+    const { view } = stage.world;
+    const tasks = view.tasksOfService(view.serviceByName('shop_web')!.id);
+    stage.world.failTask(tasks.find(({ slot, status }) => slot === 1 && status.state === 'running')!);
+    stage.run('run 60');
+    expect(stage.run('show')).to.include('web: demo:1 running, demo:1 running');
+  });
+});
