@@ -37,7 +37,8 @@ export function awaitedBy(
     if (heir !== undefined) return [heir.name];
     const others = steps.filter(({ stage }) => stage !== 'make-way');
     const waitsOf = (each: Step): string[] => [
-      ...awaitedBy(deployment, each, others, view),
+      // A job stops its volume's owner only after this removal.
+      ...awaitedBy(deployment, each, others, view).filter((wait) => wait !== writerWait),
       // A dependency that runs may still crash, and a removal cannot be rolled back.
       ...(each.after ?? []).flatMap(({ name }) => (serviceStepOf(name, steps).state === 'ready' ? name : [])),
     ];
