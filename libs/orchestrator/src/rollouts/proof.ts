@@ -98,6 +98,7 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
   if (before && !hasRunFor(board, last!, proofAfter(lifetimeMsOf(before), proofMs))) return last!;
   if (last) {
     if (hasProvenTask(board, wanted, proofAfter(lifetimeMsOf(last), proofMs))) return 'proven';
+    if (board.isFinished(slot)) return last;
     return wanted.length > 0 ? 'restarted' : judgeUnproven(board, slot);
   }
   if (slot.tasks.some((task) => isOfRollout(board, task) && endedByItself(task))) return 'proven';
