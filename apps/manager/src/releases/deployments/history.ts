@@ -13,6 +13,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import { failingRelease } from './failing-releases.js';
+import { isStillFailing } from './failing-sites.js';
 import { isUp } from './judge-service.js';
 import { endedPause } from './paused-schedules.js';
 import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
@@ -213,16 +214,15 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
     : new EnxameError('failed-precondition', `deployment ${number} of ${stack} did not succeed. ${hint}`);
 }
 
-/** True if the deployment succeeded, and a later change by other means has left one of its services down, or removed them all. */
+/** True if the deployment succeeded, and a later change by other means has left one of its services down or failing, or removed them all. */
 function isBrokenSince(view: ClusterView, { stack, state, content }: Readonly<Deployment>): boolean {
   if (state === 'succeeded' && content.services.length > 0 && isRemoved(view, stack)) return true;
   return (
     state === 'succeeded' &&
     content.services.some(({ spec }) => {
       const live = view.serviceByName(spec.Name);
-      return (
-        live !== undefined && !runsOnce(view, spec) && !isUp(view, live) && !isSameSpec(view, live.spec, spec)
-      );
+      if (live === undefined || runsOnce(view, spec) || isSameSpec(view, live.spec, spec)) return false;
+      return !isUp(view, live) || isStillFailing(view, live);
     })
   );
 }
