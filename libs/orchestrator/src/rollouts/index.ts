@@ -7,6 +7,7 @@ export {
   specOfRevision,
   type HistoryEntry,
 } from './history.js';
+export { mayReturnFromUndo, pausedUndo } from './failed-undo.js';
 export { heldSpecOf, isHeldAgain } from './held-spec.js';
 export {
   archiveAll,

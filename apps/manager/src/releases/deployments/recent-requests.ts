@@ -17,6 +17,7 @@ import {
 } from '#libs/model';
 import { isScheduled, isWorker } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen } from './deployment-table.js';
+import { isUndoneByHand } from './failing-undo.js';
 import {
   countMin,
   hasRecovered,
@@ -91,7 +92,9 @@ export class RecentRequests {
       }
       const hasErrors = batch.errors + total(before, 'errors') > 0;
       const isSettled =
-        changingSinceMs(view, service) === Infinity && !(hasErrors && lacksBackEnd(view, service));
+        changingSinceMs(view, service) === Infinity &&
+        !isUndoneByHand(view, service) &&
+        !(hasErrors && lacksBackEnd(view, service));
       this.#services.set(service.id, {
         revisionId: service.revisionId,
         sites: sitesOf(service),

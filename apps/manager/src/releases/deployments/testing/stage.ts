@@ -411,7 +411,7 @@ export class Stage {
       case 'quietly':
         for (let tick = 0; tick < (Number(first) * 1_000) / tickMs; tick++) {
           world.runFor(tickMs);
-          if (this.visitors) world.commit(this.visitors.visit(world.view, world.leaderMs));
+          if (this.visitors) world.commit(this.visitors.visit(world.view, world.leaderMs, world.newId));
           this.#commit([]);
         }
         if (name === 'quietly')

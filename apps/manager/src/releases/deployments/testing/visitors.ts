@@ -4,6 +4,7 @@ import {
   isWanted,
   type Change,
   type ClusterView,
+  type IdSource,
   type NodeId,
   type RevisionId,
   type RevisionTraffic,
@@ -11,6 +12,7 @@ import {
 } from '#libs/model';
 import type { BackEndChecks } from '../back-end-checks.js';
 import { planFailingSites } from '../failing-sites.js';
+import { planFailingUndo } from '../failing-undo.js';
 import { RecentRequests } from '../recent-requests.js';
 
 export type Answer = 'ok' | 'error' | 'none' | 'avoided' | 'abandoned' | 'not-found';
@@ -28,7 +30,7 @@ export class Visitors {
     readonly answer: (web: string, api: string) => Answer,
   ) {}
 
-  visit(view: ClusterView, nowMs: number): Change[] {
+  visit(view: ClusterView, nowMs: number, newId?: IdSource): Change[] {
     const site = view.serviceByName('shop_web');
     if (site === undefined) return [];
     const running = [...view.tasks.all()].filter((task) => isWanted(task) && task.status.state === 'running');
@@ -65,6 +67,10 @@ export class Visitors {
     }
     const services = { [site.id]: { open: 0, held: 0, revisions, routes: { web: route } } };
     this.requests.add(view, 'n1' as NodeId, { periodMs: 500, services }, nowMs);
-    return planFailingSites({ view, nowMs, requests: this.requests }, [site.id]);
+    const input = { view, nowMs, requests: this.requests };
+    return [
+      ...planFailingSites(input, [site.id]),
+      ...(newId ? planFailingUndo({ ...input, newId }, site.id) : []),
+    ];
   }
 }
