@@ -179,8 +179,13 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
       ? `is down while ${which}, unless another node has its host port free`
       : undefined;
   }
+  const mayOverlap = !change.goesBack && !change.hasAnonymousVolumes && mountedDataOf(after).length === 0;
+  const advice =
+    mayOverlap && order === undefined && after.EndpointSpec?.Ports?.length && hostPortsOf(after).length === 0
+      ? '. To avoid that, set update_config.order: start-first'
+      : '';
   if (replacesTasks)
-    return `is down while ${which} (${order === 'start-first' ? 'its data has one writer at a time' : 'stop-first'})`;
+    return `is down while ${which} (${order === 'start-first' ? 'its data has one writer at a time' : 'stop-first'})${advice}`;
   return count === 1 && !after.Mode?.Global && hasNewConstraint(change)
     ? 'is down while its only task moves, if its node does not meet the new constraints'
     : undefined;

@@ -94,6 +94,11 @@ describe('the consequences of a plan', () => {
     ['deploy: {replicas: 1}', 'deploy: {replicas: 3}', []],
     ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
     ['user: a', 'user: b', [only]],
+    [
+      'ports: [81:9000]',
+      'user: b\nports: [81:9000]',
+      [`${only}. To avoid that, set update_config.order: start-first`],
+    ],
     ['ports: [8080:80]', hostPort, [only, 'publishes 8080/tcp only on the nodes that run its tasks']],
     [`user: a\n${hostPort}`, `user: b\n${hostPort}`, [only, moves]],
     [`user: a\n${on('a')}`, `user: b\n${on('a')}`, [only]],
