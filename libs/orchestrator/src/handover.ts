@@ -21,10 +21,10 @@ import { isStoppedForData } from './volumes/task-volumes.js';
 /** After this time a task leaves a drained node even if its successor has not started. SwarmKit waits equally long. */
 export const movePatienceMs = 60_000;
 /**
- * How long to wait for a node that is down. A node whose agent was killed is declared down after 10 s or
- * more, so the agent gets about a minute in all to come back.
+ * How long to wait for a node that is down. It must outlast the removal gate's minute, which starts when the node falls
+ * silent. Otherwise the gate would hold up a task that has already left the load balancers, with nothing serving.
  */
-const downGatewayPatienceMs = 50_000;
+const downGatewayPatienceMs = 60_000;
 
 export function planHandovers(board: ServiceBoard): void {
   const dependencies = new DependencyGate(board);
