@@ -21,7 +21,9 @@ import {
   dependenciesOf,
   findDependency,
   isScheduled,
+  latestRollout,
   mayBeRunning,
+  undoesProven,
   withDigest,
   type HeldService,
   type NodeReference,
@@ -320,6 +322,12 @@ export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Servic
   const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
   return steps.some(({ objectId }) => objectId === id);
 }
+
+/** True while `enxame rollout undo` leaves a proven version. */
+export const isUndoneByHand = (view: ClusterView, service: Readonly<Service>): boolean =>
+  undoesProven(service) &&
+  latestRollout(view, service).state === 'running' &&
+  !isBeingDeployed(view, service);
 
 /** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
 export function withheldSitesOf(

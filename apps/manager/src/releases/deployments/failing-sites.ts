@@ -14,12 +14,15 @@ import { reachedFrom } from './handover-order.js';
 import type { RecentRequests } from './recent-requests.js';
 import { countMin, hasSuccess, roundMs, total, type Batch } from './request-shares.js';
 import { isRouted } from './route-outcome.js';
+import { isSameSpec, runsOnce } from './stack-content.js';
 
 interface FailingSite extends ObjectMeta {
   id: ServiceId;
   revisionId: RevisionId;
   /** The stack's latest deployment, which had succeeded. */
   deployment: number;
+  /** The failures began after one of the stack's services was changed by other means. */
+  followsChange?: true | undefined;
 }
 
 /** Written by the deployment loop. Earlier versions ignore it. */
@@ -60,6 +63,20 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
   return !later.some((row) => row.data?.action === 'restore' || mayHaveCured(row));
 }
 
+/** The services of a release that have been changed by other means. */
+export const changedServices = (view: ClusterView, { content }: Readonly<Deployment>): Readonly<Service>[] =>
+  content.services.flatMap(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    return live && !runsOnce(view, spec) && !isSameSpec(view, live.spec, spec) ? live : [];
+  });
+
+/** True if a site of the release fails its requests, and did not before a change by other means. */
+export const failsAfterChange = (view: ClusterView, { number, content }: Readonly<Deployment>): boolean =>
+  content.services.some(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    return live && failingAfter(view, live) === number && failingSites.rows(view).get(live.id)!.followsChange;
+  });
+
 /** When the stack last changed. A deployment that only checks it must not start the count of failures again. */
 function changedAtMs(view: ClusterView, latest: Readonly<Deployment>, nowMs: number): number {
   const { updatedAtMs } =
@@ -90,14 +107,16 @@ export function planFailingSites(
       const known = failingAfter(view, service);
       // One more failure shows that a later deployment was no cure.
       if (failures >= (known === undefined ? countMin : 1)) {
-        const fields = { revisionId, deployment: latest.number };
+        const isChanged = (): true | undefined => changedServices(view, latest).length > 0 || undefined;
+        const followsChange = row?.deployment === latest.number ? row.followsChange : isChanged();
+        const fields = { revisionId, deployment: latest.number, followsChange };
         if (known === latest.number) return [];
         return row ? failingSites.patch(row, fields) : failingSites.put({ id, ...fields });
       }
     }
-    const isOver =
-      row &&
-      (row.revisionId !== revisionId || hasSuccess(recent.slice(0, 1)) || nowMs - row.updatedAtMs > lifeMs);
+    // A change by hand keeps the row, which shows that the release was failing before it.
+    const isReplaced = row?.revisionId !== revisionId && row?.deployment !== latest?.number;
+    const isOver = row && (isReplaced || hasSuccess(recent.slice(0, 1)) || nowMs - row.updatedAtMs > lifeMs);
     return isOver ? failingSites.delete(id) : [];
   });
 }

@@ -36,16 +36,50 @@ describe('an undo by hand, on a site with visitors', () => {
     });
 });
 
+describe('a failing undo by hand of a service with data', () => {
+  function undone(first: string, second: string): Stage {
+    const stage = new Stage();
+    const hasFault = (): boolean =>
+      stage.world.view.serviceByName('shop_web')!.spec.TaskTemplate.ContainerSpec!.Args![0] === 'a';
+    for (const line of [
+      `deploy web:${first},site,volume,arg=a`,
+      'run 30',
+      `deploy web:${second},site,volume,arg=b`,
+      'run 30',
+    ])
+      stage.run(line);
+    stage.visitors = new Visitors(4, () => (hasFault() ? 'error' : 'ok'));
+    for (const line of ['run 10', 'undo-service web', 'run 30']) stage.run(line);
+    return stage;
+  }
+  const webOf = ({ world }: Stage) => world.view.serviceByName('shop_web')!;
+
+  it('is taken back if the image is the same', () => {
+    expect(webOf(undone('1', '1')).spec.TaskTemplate.ContainerSpec!.Args).to.deep.equal(['b']);
+  });
+
+  it('otherwise names a command that returns', () => {
+    const stage = undone('1', '2');
+    expect(webOf(stage).updateStatus?.message).to.include('run "enxame rollout undo shop_web --to 2"');
+    for (const line of ['undo-service web to=2', 'run 30']) stage.run(line);
+    expect(stage.run('show')).to.equal('web: demo:2 running');
+  });
+});
+
 describe("a stack's undo after a change by hand", () => {
-  for (const [answer, target] of [
-    ['error', 2],
-    ['ok', 1],
-  ] as const)
-    it(`returns to deployment ${target} if the changed site answers with ${answer}`, () => {
+  for (const [change, bad, target] of [
+    ['web:3', ['3'], 2],
+    ['api:3', ['3'], 2],
+    ['web:3', [], 1],
+    ['web:3', ['2', '3'], 1],
+    ['api:3', ['2', '3'], 1],
+  ] as [string, string[], number][])
+    it(`returns to deployment ${target} after ${change}, if the versions [${bad}] fail`, () => {
       const stage = new Stage();
-      stage.visitors = new Visitors(4, (tag) => (tag === '3' ? answer : 'ok'));
-      for (const line of ['deploy web:1,site', 'deploy web:2,site', 'update web:3'])
-        for (const each of [line, 'run 30']) stage.run(each);
+      for (const tag of [1, 2])
+        for (const line of [`deploy api:${tag} web:${tag},site`, 'run 30']) stage.run(line);
+      stage.visitors = new Visitors(4, (...tags) => (tags.some((tag) => bad.includes(tag)) ? 'error' : 'ok'));
+      for (const line of ['run 20', `update ${change}`, 'run 30']) stage.run(line);
       expect(undoTarget(stage.world.view, 'shop').number).to.equal(target);
     });
 });

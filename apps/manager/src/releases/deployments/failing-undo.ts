@@ -1,15 +1,11 @@
 /** `enxame rollout undo` has no deployment to judge it, so this fails it if the earlier version fails every request. Pure. */
-import type { Change, ClusterView, IdSource, Service, ServiceId, Task } from '#libs/model';
-import { latestRollout, mayReturnFromUndo, pausedUndo, rolloutRules, undoesProven } from '#libs/orchestrator';
+import type { Change, ClusterView, IdSource, ServiceId, Task } from '#libs/model';
+import { latestRollout, mayReturnFromUndo, pausedUndo, rolloutRules } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
-import { isBeingDeployed } from './deployment-table.js';
+import { isUndoneByHand } from './deployment-table.js';
+import { mayHaveUpgradedData } from './paused-update.js';
 import type { Requests } from './request-outcome.js';
 import { hasSuccess, shares, total, whyBroken } from './request-shares.js';
-
-export const isUndoneByHand = (view: ClusterView, service: Readonly<Service>): boolean =>
-  undoesProven(service) &&
-  latestRollout(view, service).state === 'running' &&
-  !isBeingDeployed(view, service);
 
 export function planFailingUndo(
   {
@@ -32,8 +28,14 @@ export function planFailingUndo(
   const reason = 'a 5xx status for every request to the earlier version';
   const isOld = ({ revisionId, status }: Readonly<Task>): boolean =>
     revisionId !== service.revisionId && status.state === 'running';
-  const back = mayReturnFromUndo(view, view.tasksOfService(id), isOld)
-    ? planAutomaticRollback({ view, nowMs, newId }, service, { reason })
-    : undefined;
-  return back?.refusals.length === 0 ? back.changes : [pausedUndo(service, reason, nowMs)];
+  const tasks = view.tasksOfService(id);
+  const back =
+    mayReturnFromUndo(view, tasks, isOld) || !mayHaveUpgradedData(view, service, tasks)
+      ? planAutomaticRollback({ view, nowMs, newId }, service, { reason })
+      : undefined;
+  if (back?.refusals.length === 0) return back.changes;
+  const obstacle =
+    back?.refusals[0]!.message ??
+    `its image may have changed the data. To return anyway, run "enxame rollout undo ${service.spec.Name} --to ${latestRollout(view, service).from!.number}"`;
+  return [pausedUndo(service, `${reason}. Cannot roll back: ${obstacle}`, nowMs)];
 }

@@ -13,7 +13,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import { failingRelease } from './failing-releases.js';
-import { isStillFailing } from './failing-sites.js';
+import { changedServices, failsAfterChange } from './failing-sites.js';
 import { isUp } from './judge-service.js';
 import { endedPause } from './paused-schedules.js';
 import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
@@ -215,16 +215,11 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
 }
 
 /** True if the deployment succeeded, and a later change by other means has left one of its services down or failing, or removed them all. */
-function isBrokenSince(view: ClusterView, { stack, state, content }: Readonly<Deployment>): boolean {
-  if (state === 'succeeded' && content.services.length > 0 && isRemoved(view, stack)) return true;
-  return (
-    state === 'succeeded' &&
-    content.services.some(({ spec }) => {
-      const live = view.serviceByName(spec.Name);
-      if (live === undefined || runsOnce(view, spec) || isSameSpec(view, live.spec, spec)) return false;
-      return !isUp(view, live) || isStillFailing(view, live);
-    })
-  );
+function isBrokenSince(view: ClusterView, row: Readonly<Deployment>): boolean {
+  if (row.state !== 'succeeded') return false;
+  if (row.content.services.length > 0 && isRemoved(view, row.stack)) return true;
+  const changed = changedServices(view, row);
+  return changed.some((live) => !isUp(view, live)) || (changed.length > 0 && failsAfterChange(view, row));
 }
 
 /** True if the deployment succeeded, and one of its services has since been changed or removed by other means. */

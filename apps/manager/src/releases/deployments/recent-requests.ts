@@ -16,8 +16,7 @@ import {
   type TrafficReport,
 } from '#libs/model';
 import { isScheduled, isWorker } from '#libs/orchestrator';
-import { historyOf, holdOnRollout, isOpen } from './deployment-table.js';
-import { isUndoneByHand } from './failing-undo.js';
+import { historyOf, holdOnRollout, isOpen, isUndoneByHand } from './deployment-table.js';
 import {
   countMin,
   hasRecovered,

@@ -345,7 +345,8 @@ export class Stage {
           { op: 'delete', table: 'secrets', id: view.secretByName(`${stack}_${first}`)!.id },
         ]);
       case 'undo-service': {
-        const { changes, refusals } = planRestore(context, service(), undoTarget(view, service()));
+        const to = options.get('to')?.map(Number)[0];
+        const { changes, refusals } = planRestore(context, service(), undoTarget(view, service(), to));
         if (refusals.length > 0) throw refusals[0];
         return this.#commit(changes);
       }
