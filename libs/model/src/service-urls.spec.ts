@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { addressesInFile } from './service-urls.js';
+import type { ContainerSpec } from './docker-spec.js';
+import { addressesInFile, publishedHttpPortsOf } from './service-urls.js';
 
 const found = (text: string): string[] =>
   addressesInFile(text).map(({ isHttp, host, port }) => `${isHttp ? 'http ' : ''}${host}:${port}`);
@@ -32,4 +33,31 @@ describe('the addresses in a config', () => {
       { seed: 1 },
     );
   });
+});
+
+describe('a published port', () => {
+  const check = (command: string): Partial<ContainerSpec> => ({
+    Healthcheck: { Test: ['CMD-SHELL', command] },
+  });
+  const cases: [published: number, target: number, container: Partial<ContainerSpec>, isHttp: boolean][] = [
+    [7000, 8081, {}, true],
+    [80, 2368, {}, true],
+    [8080, 6379, {}, false],
+    [7000, 7000, { Env: ['PORT=7000'] }, true],
+    [7000, 7000, { Env: ['PORT=7001', 'DB_PORT=7000'] }, false],
+    [7000, 7000, check('curl -f localhost:7000/up'), true],
+    [7000, 7000, check(`node -e "fetch('http://127.0.0.1:7000')"`), true],
+    [7000, 7000, check('curl -k https://localhost:7000'), false],
+    [7000, 7000, check('curl http://localhost:7001'), false],
+    [7000, 7000, check('grpc_health_probe -addr=localhost:7000'), false],
+  ];
+  for (const [PublishedPort, TargetPort, container, isHttp] of cases)
+    it(`${PublishedPort}:${TargetPort} ${isHttp ? 'belongs' : 'does not belong'} to a web server with ${JSON.stringify(container)}`, () => {
+      const ports = publishedHttpPortsOf({
+        Name: 'web',
+        TaskTemplate: { ContainerSpec: { Image: 'demo', ...container } },
+        EndpointSpec: { Ports: [{ PublishedPort, TargetPort }] },
+      });
+      expect(ports).to.deep.equal(isHttp ? [TargetPort] : []);
+    });
 });

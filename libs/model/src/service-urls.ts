@@ -60,13 +60,33 @@ export function hostNamesOf(spec: ServiceSpec): string[] {
   ].map((name) => name.toLowerCase());
 }
 
-/** Nothing declares the protocol of a published port, and other programs, such as Redis, report HTTP as an attack. */
-const usualHttpPorts = [80, 3000, 5000, 8000, 8080];
+const isUsualHttpPort = (port: number): boolean =>
+  [80, 3000, 3001, 4000, 5000, 8888, 9000].includes(port) || (port >= 8000 && port < 8100);
 
-/** The targets of the published ports that are taken to belong to a web server. */
-export function publishedHttpPortsOf({ EndpointSpec }: ServiceSpec): number[] {
-  const targets = (EndpointSpec?.Ports ?? []).flatMap(({ Protocol = 'tcp', TargetPort = 0 }) =>
-    Protocol === 'tcp' && usualHttpPorts.includes(TargetPort) ? TargetPort : [],
+/** The ports that the variable `PORT` names, as web frameworks expect, or an HTTP request in the health check. */
+function declaredHttpPortsOf({ TaskTemplate }: ServiceSpec): number[] {
+  const { Env = [], Healthcheck } = TaskTemplate.ContainerSpec ?? {};
+  const check = Healthcheck?.Test?.join(' ') ?? '';
+  const urls = /http:\/\/|\b(curl|wget)\b/.test(check)
+    ? check.matchAll(/(?<!https:\/\/)\b(?:localhost|127\.0\.0\.1|0\.0\.0\.0):(\d+)/g)
+    : [];
+  return [...urls, ...Env.map((each) => /^PORT=(\d+)$/.exec(each))].flatMap((match) =>
+    match ? Number(match[1]) : [],
+  );
+}
+
+/**
+ * The targets of the published ports that are taken to belong to a web server. Nothing declares a port's protocol, and
+ * not every port can be tried, because other programs, such as Redis, report HTTP as an attack.
+ */
+export function publishedHttpPortsOf(spec: ServiceSpec): number[] {
+  const declared = declaredHttpPortsOf(spec);
+  const targets = (spec.EndpointSpec?.Ports ?? []).flatMap(
+    ({ Protocol = 'tcp', TargetPort = 0, PublishedPort }) =>
+      Protocol === 'tcp' &&
+      (isUsualHttpPort(TargetPort) || declared.includes(TargetPort) || PublishedPort === 80)
+        ? TargetPort
+        : [],
   );
   return [...new Set(targets)];
 }

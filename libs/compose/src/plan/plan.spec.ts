@@ -95,8 +95,8 @@ describe('the consequences of a plan', () => {
     ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
     ['user: a', 'user: b', [only]],
     [
-      'ports: [81:9000]',
-      'user: b\nports: [81:9000]',
+      'ports: [81:5432]',
+      'user: b\nports: [81:5432]',
       [`${only}. To avoid that, set update_config.order: start-first`],
     ],
     ['ports: [8080:80]', hostPort, [only, 'publishes 8080/tcp only on the nodes that run its tasks']],
