@@ -68,6 +68,8 @@ export interface NodeHealth {
    * first success instead of testing again.
    */
   spoke?: string[];
+  /** By port, the status behind the last answer to `root`. Absent up to 0.9.0. */
+  rootStatuses?: Record<string, number>;
 }
 
 export interface ListeningPort {

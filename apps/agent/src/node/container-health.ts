@@ -4,7 +4,7 @@ import { isConnected } from '#libs/network';
 import type { ContainerRuntime } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
-import { greet, spokenBy } from './protocol-greeting.js';
+import { greet, rootStatusesOf, spokenBy } from './protocol-greeting.js';
 
 const containersPerTurn = 10;
 
@@ -30,7 +30,7 @@ export class ContainerHealth {
   async listeners(
     containerId: string,
     greetings: string[] = [],
-  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'isConnected'>> {
+  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'rootStatuses' | 'isConnected'>> {
     const container = this.#runtime.get(containerId as ContainerId);
     // The process may have exited.
     const listeners = container ? await listenersOf(this.#runtime, container).catch(() => []) : [];
@@ -42,7 +42,7 @@ export class ContainerHealth {
     };
     if (container === undefined || greetings.length === 0) return seen;
     const speaks = await greet(container, listeners, greetings, this.#source);
-    return { ...seen, speaks, spoke: spokenBy(container) };
+    return { ...seen, speaks, spoke: spokenBy(container), rootStatuses: rootStatusesOf(container) };
   }
 
   async report(): Promise<Pick<NodeHealth, 'memoryKills' | 'pausedTasks'>> {

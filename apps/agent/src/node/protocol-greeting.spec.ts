@@ -6,7 +6,7 @@ import { createServer as httpServer } from 'node:http';
 import { createServer as h2cServer } from 'node:http2';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { createServer as tlsServer } from 'node:tls';
-import { greet, speaks, spokenBy } from './protocol-greeting.js';
+import { greet, rootStatusesOf, speaks, spokenBy } from './protocol-greeting.js';
 
 let identity: { key?: string; cert: string };
 const tls = (): Server => tlsServer(identity);
@@ -140,6 +140,19 @@ describe('a greeting', () => {
     sockets.at(-1)!.end('HTTP/1.1 404 Not Found\r\n\r\n');
     expect([await again, sockets.length]).to.deep.equal([{ [`http:${port}`]: true }, 2]);
     server.close();
+  });
+
+  it('reports the status of the page to which / redirects', async () => {
+    const server = httpServer(({ url }, response) =>
+      response.writeHead(url === '/' ? 302 : 404, { location: '/home' }).end(),
+    );
+    const port = await listening(server);
+    const container = { config: { network: { mode: 'host' } }, health: {} } as ContainerState;
+    const ask = () => greet(container, [{ port, isLoopback: false }], [`root:${port}:a.test/`], '');
+    // A loaded machine may miss the greeting's time limit.
+    while (!(await ask())[`root:${port}`]);
+    server.close();
+    expect(rootStatusesOf(container)).to.deep.equal({ [port]: 404 });
   });
 
   it("names the route's host, and notices when a container stops answering", async () => {

@@ -43,6 +43,8 @@ interface Greeted {
   pending?: Promise<Answer>;
   wasReached?: boolean;
   hasSpoken?: boolean;
+  /** Of the last answer to `GET /`. */
+  status?: number;
 }
 
 /** For each container, by `PROTOCOL:PORT`. */
@@ -51,6 +53,16 @@ const greeted = new WeakMap<ContainerState['config'], Map<string, Greeted>>();
 /** As `NodeHealth.spoke`. */
 export function spokenBy({ config }: ContainerState): string[] {
   return [...(greeted.get(config) ?? [])].flatMap(([key, { hasSpoken }]) => (hasSpoken ? key : []));
+}
+
+/** As `NodeHealth.rootStatuses`. */
+export function rootStatusesOf({ config }: ContainerState): Record<string, number> {
+  return Object.fromEntries(
+    [...(greeted.get(config) ?? [])].flatMap(([key, { status }]) => {
+      const [protocol, port = ''] = key.split(':');
+      return protocol === 'root' && status !== undefined ? [[port, status]] : [];
+    }),
+  );
 }
 
 /**
@@ -88,6 +100,7 @@ export async function greet(
       protocol as Protocol,
       { ...to, ...limits, signal: AbortSignal.timeout(waitMsMax.total) },
       site,
+      (status) => (state.status = status),
     );
     const { pending } = state;
     const answer = await Promise.race([pending, sleep(waitMsMax.question, 'late' as const, { ref: false })]);
@@ -110,11 +123,18 @@ type Address = TcpNetConnectOpts & {
   wasReached?: boolean;
 };
 
-export async function speaks(protocol: Protocol, to: Address, site = 'localhost'): Promise<Answer> {
+export async function speaks(
+  protocol: Protocol,
+  to: Address,
+  site = 'localhost',
+  onStatus?: (status: number) => void,
+): Promise<Answer> {
   if (protocol === 'http') return speaksHttp(to, site);
   if (protocol === 'ready' || protocol === 'works' || protocol === 'root') {
     const status = await rootStatus(to, site);
-    return typeof status === 'number' ? status < 500 : status;
+    if (typeof status !== 'number') return status;
+    onStatus?.(status);
+    return status < 500;
   }
   // These greetings are the gateway's own, so a server that refuses one does the same to the gateway.
   const ask = protocol === 'h2c' ? greetH2c : greetTls;

@@ -40,7 +40,7 @@ const [peersMax, portsMax] = [3, 4];
 export type Ask = (
   task: Readonly<Task>,
   greetings: readonly string[],
-) => Promise<Pick<NodeHealth, 'speaks' | 'listeners'>>;
+) => Promise<Pick<NodeHealth, 'speaks' | 'listeners' | 'rootStatuses'>>;
 
 /** A task that runs is asked this often, and so many rounds are kept. */
 const watch = { everyMs: 1_000, rounds: 4 };

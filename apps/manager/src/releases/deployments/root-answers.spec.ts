@@ -7,7 +7,7 @@ import { Visitors } from './testing/visitors.js';
 
 describe('a deployment of a web server whose visitors are not counted', () => {
   let stage: Stage;
-  let answers: Record<string, boolean | null | 'unreachable' | 'tls' | 'closed' | 'older'>;
+  let answers: Record<string, boolean | number | null | 'unreachable' | 'tls' | 'closed' | 'older'>;
   const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
 
   beforeEach(() => {
@@ -21,6 +21,8 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       if (answer === 'closed') return { speaks: {} };
       if (answer === 'older') return { speaks: {}, listeners: [{ port: 80, isLoopback: false }] };
       const [kind] = greeting!.split(':');
+      if (typeof answer === 'number')
+        return { speaks: { [`${kind}:80`]: kind === 'http' || answer < 500 }, rootStatuses: { 80: answer } };
       return { speaks: { [`${kind}:80`]: answer !== 'tls' && (kind === 'http' || answer) } };
     });
   });
@@ -118,9 +120,52 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(latest().reason).to.include('no node of service shop_web says whether it answers');
   });
 
-  it('only warns of a first release on a published port', async () => {
-    expect(await stateAfter(15, deploy('500'))).to.equal('succeeded');
+  it('only warns of a first release on a published port, if a proxy may have sent the error', async () => {
+    answers[1] = 503;
+    expect(await stateAfter(15, deploy('1'))).to.equal('succeeded');
     expect(stage.run('warnings')).to.include('GET / gets a 5xx status');
+  });
+
+  it('fails a first release on a published port for the status 500, also when it is repeated', async () => {
+    answers[1] = 500;
+    for (const _try of [1, 2]) expect(await stateAfter(80, deploy('1'))).to.equal('failed');
+    expect(await stateAfter(15, deploy('2'))).to.equal('succeeded');
+  });
+
+  describe('whose new version has no page at /', () => {
+    beforeEach(() => void (answers[2] = 404));
+
+    it('fails, also when it is repeated, and an undo succeeds', async () => {
+      await stateAfter(15, deploy('1'));
+      for (const _try of [1, 2]) {
+        expect(await stateAfter(80, deploy('2'))).to.equal('failed');
+        expect(latest().reason).to.include('GET / gets the status 404 from service shop_web, and worked');
+      }
+      expect(await stateAfter(15, 'undo')).to.equal('succeeded');
+      expect(stage.run('spec web')).to.equal('spec: demo:1');
+    });
+
+    for (const [answer, state] of [
+      ['not-found', 'failed'],
+      ['ok', 'succeeded'],
+    ] as const)
+      it(`has ${state} if the answer to its visitors is ${answer}`, async () => {
+        stage.visitors = new Visitors(2, (web) => (web === '1' ? 'ok' : answer));
+        await stateAfter(40, 'deploy web:1,site,replicas=2,in-turn');
+        expect(await stateAfter(100, 'deploy web:2,site,replicas=2,in-turn')).to.equal(state);
+        expect(stage.run('warnings')).to.include('GET / gets the status 404');
+      });
+
+    it('succeeds if it never had one, or has lost it on purpose, and an undo may return to it', async () => {
+      const lines = [deploy('2'), deploy('2', ',arg=a'), deploy('1'), deploy('2', ',continue'), deploy('2')];
+      for (const line of [...lines, deploy('1'), 'undo'])
+        expect(await stateAfter(15, line), line).to.equal('succeeded');
+    });
+
+    it('succeeds for a back end', async () => {
+      for (const tag of [1, 2])
+        expect(await stateAfter(20, `deploy api:${tag} web:1,site,arg=http://api`)).to.equal('succeeded');
+    });
   });
 
   it('only warns if an earlier release has succeeded with such errors', async () => {

@@ -24,17 +24,22 @@ import {
 } from './back-end-checks.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { keepsData, type RequestInput } from './request-outcome.js';
-import { countMin, hasSuccess, total } from './request-shares.js';
+import { countMin, hasSuccess, roundMs, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
-/** It is `unasked` if no task's node answers, and `unknown` if there is no web server, or no way to ask it. */
-type Answer = 'works' | 'error' | 'silent' | 'closed' | 'unasked' | 'unknown';
+/**
+ * `throws` is the status 500, `error` any other 5xx, and `missing` 404. It is `unasked` if no task's node answers, and
+ * `unknown` if there is no web server, or no way to ask it.
+ */
+const worstFirst = ['throws', 'error', 'silent', 'closed', 'missing', 'works', 'unasked', 'unknown'] as const;
+type Answer = (typeof worstFirst)[number];
 
-const worstFirst: readonly Answer[] = ['error', 'silent', 'closed', 'works', 'unasked', 'unknown'];
+const isError = (answer: string | undefined): boolean => answer === 'throws' || answer === 'error';
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
 const silenceWarning = 'GET / gets no answer';
+const missingWarning = 'GET / gets the status 404, and had a page before';
 
 interface Question {
   deployment: number | undefined;
@@ -88,17 +93,24 @@ export class RootAnswers {
   }
 
   async #answerOf(task: Readonly<Task>, ports: [port: number, host: string][]): Promise<Answer> {
-    const { speaks = {}, listeners = [] } = await this.#ask(task, greetings('root', ports));
+    const {
+      speaks = {},
+      listeners = [],
+      rootStatuses = {},
+    } = await this.#ask(task, greetings('root', ports));
     const failed = ports.filter(([port]) => speaks[`root:${port}`] === false);
     // Another protocol, such as TLS or gRPC, also counts as a status of 502.
     const { speaks: http = {} } = failed.length > 0 ? await this.#ask(task, greetings('http', failed)) : {};
-    if (failed.some(([port]) => http[`http:${port}`] !== false)) return 'error';
+    const errors = failed.filter(([port]) => http[`http:${port}`] !== false);
+    if (errors.length > 0) return errors.some(([port]) => rootStatuses[port] === 500) ? 'throws' : 'error';
     const all = Object.values(speaks);
     // An older agent ignores the question, which says nothing against an open port.
     const isOpen = ports.some(([port]) => reachablePorts(listeners).includes(port));
     // A closed port is not greeted. Its task may have just replaced one that failed the check.
     if (all.length === 0) return isOpen ? 'unknown' : 'closed';
-    return all.includes(null) ? 'silent' : all.includes(true) ? 'works' : 'unknown';
+    if (all.includes(null)) return 'silent';
+    if (!all.includes(true)) return 'unknown';
+    return ports.every(([port]) => rootStatuses[port] === 404) ? 'missing' : 'works';
   }
 }
 
@@ -107,20 +119,33 @@ const releasesOf = (view: ClusterView, { spec }: Readonly<Service>): readonly Re
 
 type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefined };
 
+const isBackEnd = (view: ClusterView, service: Readonly<Service>): boolean =>
+  !isRouted(view, service) && !service.spec.EndpointSpec?.Ports?.length;
+
+/** True if a deployment since the last success has found a page at `/`. Many programs never have one. */
+function hadPage(view: ClusterView, service: Readonly<Service>): boolean {
+  const releases = releasesOf(view, service);
+  return releases
+    .slice(releases.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .some(({ steps }) => steps.some((step) => step.hadPage && step.name === service.spec.Name));
+}
+
 /** A site's visitors are better evidence, unless `GET /` fails: they may all be a monitor's health checks. */
 function finalAnswerOf(
-  { view, nowMs, requests, answers }: AnswerInput,
+  { view, nowMs, requests, answers, isUndo }: AnswerInput,
   step: Step,
   service: Readonly<Service>,
 ): Answer | 'visited' | undefined {
   // No caller may ever ask a back end for `/`, so it is judged only when it changes.
-  const isBackEnd = !isRouted(view, service) && !service.spec.EndpointSpec?.Ports?.length;
-  if (isBackEnd && !step.hasWritten) return 'unknown';
+  if (isBackEnd(view, service) && !step.hasWritten) return 'unknown';
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
-  const answer = answers ? answers.of(view, service, nowMs) : 'unknown';
+  const found = answers ? answers.of(view, service, nowMs) : 'unknown';
+  const isPageLost = found === 'missing' && !isUndo && !isBackEnd(view, service) && hadPage(view, service);
+  const answer = found === 'missing' && !isPageLost ? 'works' : found;
   const isBad =
-    answer === 'error' ||
+    isPageLost ||
+    isError(answer) ||
     (answer === 'silent' && (hasAnswered(view, service) || !wasReleased(view, service)));
   return isVisited && answer !== undefined && !isBad ? 'visited' : answer;
 }
@@ -139,14 +164,15 @@ export function withEarlierAnswers(
   const live = steps.flatMap((step) => (step.kind === 'service' && view.serviceByName(step.name)) || []);
   const found = live.map((service) => answers.of(view, service, nowMs));
   if (found.includes(undefined) && !isOverdue) return undefined;
-  const working = live.filter((_, at) => found[at] === 'works').map(({ spec }) => spec);
+  const thatGave = (answer: Answer): ServiceSpec[] =>
+    live.filter((_, at) => found[at] === answer).map(({ spec }) => spec);
   return steps.map((step) => {
     const { spec: next } = content.services.find(({ spec }) => spec.Name === step.name) ?? {};
     const isPredecessor = (spec: ServiceSpec): boolean =>
       spec.Name === step.name || publishedPortsOf(spec).some((port) => publishedPortsOf(next).includes(port));
-    return step.stage === 'services' && working.some(isPredecessor)
-      ? { ...step, answeredBefore: true }
-      : step;
+    if (step.stage !== 'services') return step;
+    if (thatGave('works').some(isPredecessor)) return { ...step, answeredBefore: true, hadPage: true };
+    return thatGave('missing').some(isPredecessor) ? { ...step, answeredBefore: true } : step;
   });
 }
 
@@ -154,17 +180,20 @@ export function withEarlierAnswers(
 export function withAnswer(input: AnswerInput, step: Step): Step {
   const [service] = step.state === 'done' ? servicesOf(input.view, [step]) : [];
   const answer = service && finalAnswerOf(input, step, service);
-  if (answer !== 'works' && answer !== 'error' && answer !== 'silent' && answer !== 'visited') return step;
+  if (answer === undefined || answer === 'closed' || answer === 'unasked' || answer === 'unknown')
+    return step;
   const { answersHttp: _answersHttp, warnings = [], ...rest } = step;
   // Silence does not refute an error.
   const kept = warnings.filter(
-    (each) => each !== silenceWarning && (each !== rootWarning || answer === 'silent'),
+    (each) =>
+      each !== silenceWarning && each !== missingWarning && (each !== rootWarning || answer === 'silent'),
   );
-  if (answer === 'error') kept.push(rootWarning);
+  if (isError(answer)) kept.push(rootWarning);
+  if (answer === 'missing') kept.push(missingWarning);
   if (answer === 'silent') kept.push(silenceWarning);
   return {
     ...rest,
-    ...(answer === 'works' && { answersHttp: true }),
+    ...((answer === 'works' || answer === 'missing') && { answersHttp: true }),
     ...(kept.length > 0 && { warnings: kept }),
   };
 }
@@ -183,17 +212,26 @@ const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
       state === 'succeeded' && content.services.some(({ spec }) => spec.Name === service.spec.Name),
   );
 
+/** True if a visitor has got a page since the old tasks gave their last answer. */
+function servesOtherPages({ view, nowMs, requests }: RequestInput, service: Readonly<Service>): boolean {
+  const { recent = [], older = [] } = requests?.of(view, service, nowMs) ?? {};
+  return hasSuccess(recent.filter(({ atMs }) => atMs > (older[0]?.atMs ?? -Infinity) + roundMs));
+}
+
 function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
   const found = finalAnswerOf(input, step, service);
   if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
   // Falling asleep does not cure a version.
   const answer = found === 'unknown' && step.warnings?.includes(rootWarning) ? 'error' : found;
   if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
+  if (answer === 'missing' && servesOtherPages(input, service)) return undefined;
   const { Name: name } = service.spec;
   const hasWorked = hasAnswered(input.view, service);
-  // Nothing declares a published port's protocol or host, and a proxy rightly answers an unknown host with 503.
-  const isNewSite = isRouted(input.view, service) && !wasReleased(input.view, service);
-  const isFault = hasWorked || (isNewSite && answer !== 'closed');
+  // Nothing declares a published port's protocol or host, and a proxy may answer an unknown host with 503, or not at all.
+  const isFirstFault = isRouted(input.view, service)
+    ? answer !== 'closed'
+    : answer === 'throws' && !isBackEnd(input.view, service);
+  const isFault = hasWorked || (isFirstFault && !wasReleased(input.view, service));
   if (rolloutRules(service).failureAction === 'continue' || !isFault) return undefined;
   // A new leader cannot ask until the nodes have connected to it.
   if (answer === 'unasked')
@@ -205,7 +243,7 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
   const [site = ''] = routedPortsOf(input.view, service, 1).values();
   const path = /\/.*/.exec(site)?.[0] ?? '/';
   const advice = input.isUndo ? '' : '. If that is intended, set update_config.failure_action: continue';
-  const what = answer === 'error' ? 'a 5xx status' : 'no answer';
+  const what = isError(answer) ? 'a 5xx status' : answer === 'missing' ? 'the status 404' : 'no answer';
   return {
     reason: `GET ${path} gets ${what} from service ${name}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
     waitMs: waitsMs[step.hasWritten && !input.isUndo && keepsData(input.view, service) ? 'data' : 'usual'],

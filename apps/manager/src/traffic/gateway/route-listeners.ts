@@ -24,7 +24,7 @@ export async function askPorts(
   client: Pick<EngineClient, 'call'>,
   { id, nodeId, networks, status: { container } }: Readonly<Task>,
   greetings: readonly string[] = [],
-): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'isConnected'>> {
+): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'rootStatuses' | 'isConnected'>> {
   if (nodeId === undefined || container === undefined) return { listeners: [] };
   const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&greet=${greetings.join()}&brief=1`;
   const { status, body } = await client.call(
@@ -36,8 +36,14 @@ export async function askPorts(
   );
   if (status >= 400)
     throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
-  const { listeners, speaks, spoke, isConnected } = (body ?? {}) as Partial<NodeHealth>;
-  return { listeners: listeners && seenByClients(listeners, { networks }), speaks, spoke, isConnected };
+  const { listeners, speaks, spoke, rootStatuses, isConnected } = (body ?? {}) as Partial<NodeHealth>;
+  return {
+    listeners: listeners && seenByClients(listeners, { networks }),
+    speaks,
+    spoke,
+    rootStatuses,
+    isConnected,
+  };
 }
 
 /**
