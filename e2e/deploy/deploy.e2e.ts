@@ -52,7 +52,7 @@ services:
     command: sleep 1d
     environment: [B=2, A=1]
     depends_on: [db]
-    ports: ["80"]
+    ports: ["5432"]
     secrets: [token]
     configs: [{source: settings, target: /etc/settings}]${quickly}
   db:
