@@ -81,12 +81,14 @@ export function isBackedUp(spec: ServiceSpec): boolean {
 
 export function secondWriterLines(before: ServiceSpec, after: ServiceSpec): string[] {
   const [from = 0, to = 0] = [before, after].map(({ Mode }) => Mode?.Replicated?.Replicas);
-  const written = mountedDataOf(after).find(({ kind, isWritable }) => kind === 'volume' && isWritable);
+  const written = mountedDataOf(after).find(
+    ({ kind, isWritable }) => (kind === 'volume' || kind === 'host-path') && isWritable,
+  );
   if (from > 1 || to <= 1 || written === undefined) return [];
   const elsewhere =
     settingsOf(after).volumes.policy === 'pinned' ? '' : '. A replica on another node may get other files';
   return [
-    `gets several replicas that write to volume ${written.name}, which damages most databases${elsewhere}`,
+    `gets several replicas that write to ${written.kind === 'volume' ? 'volume ' : ''}${written.name}, which damages most databases${elsewhere}`,
   ];
 }
 

@@ -91,6 +91,13 @@ describe('the consequences of a plan', () => {
       'volumes: ["data:/d"]\ndeploy: {replicas: 2}',
       ['gets several replicas that write to volume shop_data, which damages most databases'],
     ],
+    [
+      'volumes: ["/srv/d:/d"]',
+      'volumes: ["/srv/d:/d"]\ndeploy: {replicas: 2}',
+      [
+        'gets several replicas that write to /srv/d, which damages most databases. A replica on another node may get other files',
+      ],
+    ],
     ['deploy: {replicas: 1}', 'deploy: {replicas: 3}', []],
     ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
     ['user: a', 'user: b', [only]],

@@ -5,7 +5,7 @@ export { volumeRule } from './volume-rule.js';
 export { carriesAnonymousVolumes, planReplicaNodes, usesAnonymousVolumes } from './anonymous-volumes.js';
 export { dataPlacementOf, DataPlanner, heldData } from './data-planner.js';
 export { hostPathClaimsOf, planHostPaths, systemPaths } from './host-paths.js';
-export { isPerNode, needsSeveralNodes, pinsVolumes } from './pins.js';
+export { isPerNode, keepsEarlierPins, needsSeveralNodes, pinsVolumes } from './pins.js';
 export { isLostVolume, lostVolumes, planFound } from './lost-volumes.js';
 export { planVolumeHomes } from './record-homes.js';
 export { servicesAffectedBy, servicesMounting } from './volume-users.js';

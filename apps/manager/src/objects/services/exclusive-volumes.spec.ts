@@ -61,6 +61,15 @@ describe('an exclusive host path', () => {
     );
   });
 
+  for (const MaxReplicas of [0, 1])
+    it(`${MaxReplicas ? 'gets one' : 'gets none'} that drops the pin, with max_replicas_per_node ${MaxReplicas}`, () => {
+      const live = staged('deploy web:1,bind,exclusive', 'run 20').world.view.serviceByName('shop_web')!;
+      const before = { spec: { ...live.spec, Labels: { ...live.spec.Labels, 'enxame.volumes': 'pinned' } } };
+      const TaskTemplate = { ...live.spec.TaskTemplate, Placement: { MaxReplicas } };
+      const spec = { ...live.spec, TaskTemplate, Mode: { Replicated: { Replicas: 2 } } };
+      expect([...secondReplicaRule({ spec, before } as never)]).to.have.length(1 - MaxReplicas);
+    });
+
   for (const [services, isWarned] of [
     ['web:1,bind,exclusive,replicas=2', true],
     ['web:1,bind,exclusive worker:1,bind', true],

@@ -24,7 +24,15 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { fixedVolumesOf, isHalted, isScheduled, jobsBefore, pinsVolumes } from '#libs/orchestrator';
+import {
+  fixedVolumesOf,
+  isHalted,
+  isScheduled,
+  jobsBefore,
+  keepsEarlierPins,
+  needsSeveralNodes,
+  pinsVolumes,
+} from '#libs/orchestrator';
 
 /** Host paths and remote volumes count as volumes here. A job works beside its database on purpose. */
 export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
@@ -138,7 +146,10 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
 /** The replicas of a service that pins its volumes all run on one node. Any other may give each its own directory. */
 export function* secondReplicaRule({ spec, before }: RuleInput): Objections {
   if (before === undefined || replicasMaxOf(before.spec) !== 1 || replicasMaxOf(spec) <= 1) return;
-  if (isJob(spec) || !isExclusive(spec) || !pinsVolumes(spec)) return;
+  // A deployment drops the label from a service with a host path when it gets a second replica.
+  const isPinned =
+    pinsVolumes(spec) || (pinsVolumes(before.spec) && keepsEarlierPins(spec) && !needsSeveralNodes(spec));
+  if (isJob(spec) || !isExclusive(spec) || !isPinned) return;
   const local = [...fixedVolumesOf(spec.TaskTemplate)].flatMap(([name, isWritable]) =>
     isWritable ? name : [],
   );
