@@ -42,7 +42,8 @@ describe('a published port', () => {
   const cases: [published: number, target: number, container: Partial<ContainerSpec>, isHttp: boolean][] = [
     [7000, 8081, {}, true],
     [80, 2368, {}, true],
-    [8080, 6379, {}, false],
+    [8080, 4567, {}, true],
+    [8001, 6379, {}, false],
     [7000, 7000, { Env: ['PORT=7000'] }, true],
     [7000, 7000, { Env: ['PORT=7001', 'DB_PORT=7000'] }, false],
     [7000, 7000, check('curl -f localhost:7000/up'), true],

@@ -82,9 +82,9 @@ function declaredHttpPortsOf({ TaskTemplate }: ServiceSpec): number[] {
 export function publishedHttpPortsOf(spec: ServiceSpec): number[] {
   const declared = declaredHttpPortsOf(spec);
   const targets = (spec.EndpointSpec?.Ports ?? []).flatMap(
-    ({ Protocol = 'tcp', TargetPort = 0, PublishedPort }) =>
+    ({ Protocol = 'tcp', TargetPort = 0, PublishedPort = 0 }) =>
       Protocol === 'tcp' &&
-      (isUsualHttpPort(TargetPort) || declared.includes(TargetPort) || PublishedPort === 80)
+      (isUsualHttpPort(TargetPort) || declared.includes(TargetPort) || [80, 8080].includes(PublishedPort))
         ? TargetPort
         : [],
   );

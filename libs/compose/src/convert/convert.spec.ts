@@ -266,7 +266,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
         'ports: [{target: 1, mode: host}]',
       ].map((key) => [route + key]),
       ['ports: [8101:3000]', 'start-first'],
-      ['ports: [8080:6379]'],
+      ['ports: [8001:6379]'],
       ['ports: [80:80/udp]'],
       ['ports: [{target: 80, mode: host}]'],
     ])

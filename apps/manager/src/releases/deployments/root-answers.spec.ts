@@ -145,16 +145,22 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(stage.run('spec web')).to.equal('spec: demo:1');
     });
 
-    for (const [answer, state] of [
-      ['not-found', 'failed'],
-      ['ok', 'succeeded'],
-    ] as const)
-      it(`has ${state} if the answer to its visitors is ${answer}`, async () => {
+    // The good visits may all be a monitor's health checks.
+    for (const answer of ['not-found', 'ok'] as const)
+      it(`fails if the answer to its visitors is ${answer}`, async () => {
         stage.visitors = new Visitors(2, (web) => (web === '1' ? 'ok' : answer));
         await stateAfter(40, 'deploy web:1,site,replicas=2,in-turn');
-        expect(await stateAfter(100, 'deploy web:2,site,replicas=2,in-turn')).to.equal(state);
+        expect(await stateAfter(100, 'deploy web:2,site,replicas=2,in-turn')).to.equal('failed');
         expect(stage.run('warnings')).to.include('GET / gets the status 404');
       });
+
+    it('fails under a new name, before the old service is pruned', async () => {
+      await stateAfter(15, 'deploy web:1,site=shop');
+      await stateAfter(100, 'deploy front:2,site=shop prune=service:web');
+      const { state, reason } = historyOf(stage.world.view, 'shop')[1]!;
+      expect([state, reason]).to.match(/^failed,GET \/ gets the status 404 from service shop_front/);
+      expect(stage.run('spec web')).to.equal('spec: demo:1');
+    });
 
     it('succeeds if it never had one, or has lost it on purpose, and an undo may return to it', async () => {
       const lines = [deploy('2'), deploy('2', ',arg=a'), deploy('1'), deploy('2', ',continue'), deploy('2')];

@@ -2,7 +2,7 @@
  * No gateway counts the requests to a published port or a back end, and a site may have no visitors. So a deployment asks
  * each such web server for `GET /` when it begins and before it ends, and fails if that has stopped working, or never works on a new site.
  */
-import { publishedPortsOf } from '#libs/compose/changes';
+import { hasSiteThatLacks, publishedPortsOf } from '#libs/compose/changes';
 import {
   isJob,
   reachablePorts,
@@ -24,7 +24,7 @@ import {
 } from './back-end-checks.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { keepsData, type RequestInput } from './request-outcome.js';
-import { countMin, hasSuccess, roundMs, total } from './request-shares.js';
+import { countMin, hasSuccess, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
 /**
@@ -152,7 +152,7 @@ function finalAnswerOf(
 
 /**
  * For a deployment that has yet to begin: records which services answer now, themselves or through the service whose
- * published port they take. Undefined while an answer is due, unless it `isOverdue`.
+ * routes or published port they take. Undefined while an answer is due, unless it `isOverdue`.
  */
 export function withEarlierAnswers(
   { view, nowMs, answers }: AnswerInput,
@@ -169,7 +169,9 @@ export function withEarlierAnswers(
   return steps.map((step) => {
     const { spec: next } = content.services.find(({ spec }) => spec.Name === step.name) ?? {};
     const isPredecessor = (spec: ServiceSpec): boolean =>
-      spec.Name === step.name || publishedPortsOf(spec).some((port) => publishedPortsOf(next).includes(port));
+      spec.Name === step.name ||
+      (hasSiteThatLacks(spec, undefined) && !hasSiteThatLacks(spec, next)) ||
+      publishedPortsOf(spec).some((port) => publishedPortsOf(next).includes(port));
     if (step.stage !== 'services') return step;
     if (thatGave('works').some(isPredecessor)) return { ...step, answeredBefore: true, hadPage: true };
     return thatGave('missing').some(isPredecessor) ? { ...step, answeredBefore: true } : step;
@@ -212,19 +214,12 @@ const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
       state === 'succeeded' && content.services.some(({ spec }) => spec.Name === service.spec.Name),
   );
 
-/** True if a visitor has got a page since the old tasks gave their last answer. */
-function servesOtherPages({ view, nowMs, requests }: RequestInput, service: Readonly<Service>): boolean {
-  const { recent = [], older = [] } = requests?.of(view, service, nowMs) ?? {};
-  return hasSuccess(recent.filter(({ atMs }) => atMs > (older[0]?.atMs ?? -Infinity) + roundMs));
-}
-
 function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
   const found = finalAnswerOf(input, step, service);
   if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
   // Falling asleep does not cure a version.
   const answer = found === 'unknown' && step.warnings?.includes(rootWarning) ? 'error' : found;
   if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
-  if (answer === 'missing' && servesOtherPages(input, service)) return undefined;
   const { Name: name } = service.spec;
   const hasWorked = hasAnswered(input.view, service);
   // Nothing declares a published port's protocol or host, and a proxy may answer an unknown host with 503, or not at all.
