@@ -28,7 +28,7 @@ import { countMin, hasSuccess, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
 /**
- * `throws` is the status 500, `error` any other 5xx, and `missing` 404. It is `unasked` if no task's node answers, and
+ * `throws` is the status 500, `error` any other 5xx, and `missing` 403 or 404. It is `unasked` if no task's node answers, and
  * `unknown` if there is no web server, or no way to ask it.
  */
 const worstFirst = ['throws', 'error', 'silent', 'closed', 'missing', 'works', 'unasked', 'unknown'] as const;
@@ -39,7 +39,7 @@ const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
 const silenceWarning = 'GET / gets no answer';
-const missingWarning = 'GET / gets the status 404, and had a page before';
+const missingWarning = 'GET / gets the status 403 or 404, and had a page before';
 
 interface Question {
   deployment: number | undefined;
@@ -110,7 +110,8 @@ export class RootAnswers {
     if (all.length === 0) return isOpen ? 'unknown' : 'closed';
     if (all.includes(null)) return 'silent';
     if (!all.includes(true)) return 'unknown';
-    return ports.every(([port]) => rootStatuses[port] === 404) ? 'missing' : 'works';
+    // For an empty web root, nginx and Apache send 403.
+    return ports.every(([port]) => [403, 404].includes(rootStatuses[port] ?? 0)) ? 'missing' : 'works';
   }
 }
 
@@ -238,7 +239,11 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
   const [site = ''] = routedPortsOf(input.view, service, 1).values();
   const path = /\/.*/.exec(site)?.[0] ?? '/';
   const advice = input.isUndo ? '' : '. If that is intended, set update_config.failure_action: continue';
-  const what = isError(answer) ? 'a 5xx status' : answer === 'missing' ? 'the status 404' : 'no answer';
+  const what = isError(answer)
+    ? 'a 5xx status'
+    : answer === 'missing'
+      ? 'the status 403 or 404'
+      : 'no answer';
   return {
     reason: `GET ${path} gets ${what} from service ${name}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
     waitMs: waitsMs[step.hasWritten && !input.isUndo && keepsData(input.view, service) ? 'data' : 'usual'],
