@@ -6,6 +6,7 @@ import { isJob, type Change, type ClusterView, type Node, type ServiceId, type T
 import { isLive } from '../task-predicates.js';
 import { replicasMaxOf } from './pins.js';
 import { hasHomes, replicaNodes } from './tables.js';
+import { isMoveUnproven } from './unproven-moves.js';
 
 const idOf = ({ serviceId, slot }: Readonly<Task>): string => `${serviceId}/${slot}`;
 
@@ -46,11 +47,13 @@ export function planReplicaNodes(view: ClusterView, services: Iterable<ServiceId
     const oldest = new Map(
       holders.sort((a, b) => b.createdAtMs - a.createdAtMs).map((task) => [idOf(task), task]),
     );
-    for (const [id, { nodeId, slot }] of oldest) {
+    for (const [id, task] of oldest) {
+      const { nodeId, slot } = task;
       const row = rows.get(id);
       if (nodeId === undefined) continue;
       if (row === undefined) changes.push(replicaNodes.put({ id, serviceId, nodeId }));
-      else if (row.nodeId !== nodeId && slot > 0) changes.push(replicaNodes.patch(row, { nodeId }));
+      else if (row.nodeId !== nodeId && slot > 0 && !isMoveUnproven(view, task))
+        changes.push(replicaNodes.patch(row, { nodeId }));
     }
   }
   return changes.length > 0 && hasHomes(view) ? changes : [];

@@ -27,6 +27,7 @@ import {
   type HostPath,
   type NodeReference,
 } from './tables.js';
+import { isMoveUnproven } from './unproven-moves.js';
 
 /** System paths, which exist on every machine and hold no service data. */
 export const systemPaths = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)\//;
@@ -143,7 +144,10 @@ export function planHostPaths(view: ClusterView, services: Iterable<ServiceId>):
       ) {
         if (row !== undefined) changes.set(id, hostPaths.delete(id));
       } else if (row === undefined) changes.set(id, hostPaths.put({ id, ...place }));
-      else if (row.firstTask !== undefined || !isNode(view, row.node, node.id))
+      else if (
+        row.firstTask !== undefined ||
+        !(isNode(view, row.node, node.id) || isMoveUnproven(view, task))
+      )
         changes.set(id, hostPaths.patch(row, { ...place, firstTask: undefined }));
     }
   }

@@ -23,6 +23,7 @@ export function serviceOf(text: string): ServiceRequestDto {
       }),
       ...(has('canary') && { 'enxame.rollout': 'canary' }),
       ...(has('volume') && { 'enxame.volumes': 'pinned', ...(has('copied') && { 'enxame.standby': '1m' }) }),
+      ...(has('pinned') && { 'enxame.volumes': 'pinned' }),
       ...(has('sleeps') && { 'enxame.scale': '0..3' }),
       ...(has('range') && { 'enxame.scale': values('range')[0]! }),
       ...(has('login') && { 'enxame.http.auth': `${stack}_${values('login')[0]}` }),
