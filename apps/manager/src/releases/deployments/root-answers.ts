@@ -238,7 +238,9 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
     };
   const [site = ''] = routedPortsOf(input.view, service, 1).values();
   const path = /\/.*/.exec(site)?.[0] ?? '/';
-  const advice = input.isUndo ? '' : '. If that is intended, set update_config.failure_action: continue';
+  const advice = input.isUndo
+    ? ''
+    : '. If that is intended, deploy once with update_config.failure_action: continue';
   const what = isError(answer)
     ? 'a 5xx status'
     : answer === 'missing'
