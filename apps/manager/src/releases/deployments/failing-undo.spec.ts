@@ -82,4 +82,16 @@ describe("a stack's undo after a change by hand", () => {
       for (const line of ['run 20', `update ${change}`, 'run 30']) stage.run(line);
       expect(undoTarget(stage.world.view, 'shop').number).to.equal(target);
     });
+
+  for (const [answer, spec] of [
+    ['error', 'demo:1'],
+    ['ok', 'demo:2'],
+  ] as const)
+    it(`and another release returns to ${spec}, if the changed site answered with ${answer}`, () => {
+      const stage = new Stage();
+      stage.visitors = new Visitors(4, (tag) => (tag === '2' ? answer : 'ok'));
+      for (const line of ['deploy web:1,site', 'update web:2', 'deploy web:3,site', 'undo'])
+        for (const each of [line, 'run 40']) stage.run(each);
+      expect(stage.run('spec web')).to.equal(`spec: ${spec}`);
+    });
 });

@@ -40,6 +40,7 @@ import {
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
 import { isHalfReleased, isUnreleased } from './failed-versions.js';
 import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handover-order.js';
+import { failsAfterChange } from './failing-sites.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
@@ -246,6 +247,7 @@ function recordExisting(
   );
   if (
     isHalfReleased(view, stack) ||
+    (!isFirst && failsAfterChange(view, history.at(-1)!)) ||
     !restored.every((service) => tested.includes(service) || isUp(view, service))
   )
     return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];
