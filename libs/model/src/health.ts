@@ -60,7 +60,7 @@ export interface NodeHealth {
    * Whether that container speaks each `PROTOCOL:PORT` that was named in `&greet=`. A port that gave no clear answer is
    * left out, and one that has so far stayed silent or hung up in every protocol is null. For `http`, which 0.9.0 ignores, `:HOST` may follow in the question. Absent before 0.9.0.
    * After 0.9.0, `ready` or `works` in place of a protocol asks whether `GET /` gets a status below 500.
-   * Only `root` asks that of a container with a health check too.
+   * Only `root` asks that of a container with a health check too, and `page`, for which the page must not be missing either.
    */
   speaks?: Record<string, boolean | null>;
   /**
@@ -71,6 +71,9 @@ export interface NodeHealth {
   /** By port, the status behind the last answer to `root`. Absent up to 0.9.0. */
   rootStatuses?: Record<string, number>;
 }
+
+/** For an empty web root, nginx and Apache send 403. */
+export const isMissingPage = (status: number | undefined): boolean => status === 403 || status === 404;
 
 export interface ListeningPort {
   port: number;

@@ -151,8 +151,14 @@ describe('a greeting', () => {
     const ask = () => greet(container, [{ port, isLoopback: false }], [`root:${port}:a.test/`], '');
     // A loaded machine may miss the greeting's time limit.
     while (!(await ask())[`root:${port}`]);
+    const page = await speaks('page', {
+      host: '127.0.0.1',
+      port,
+      waitMs: 5_000,
+      signal: AbortSignal.timeout(20_000),
+    });
     server.close();
-    expect(rootStatusesOf(container)).to.deep.equal({ [port]: 404 });
+    expect([rootStatusesOf(container), page]).to.deep.equal([{ [port]: 404 }, false]);
   });
 
   it("names the route's host, and notices when a container stops answering", async () => {

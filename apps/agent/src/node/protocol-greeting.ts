@@ -1,5 +1,5 @@
 /** Finds out whether a port speaks a route's protocol. Opens a connection as the gateway does. */
-import { onlyIpv6, type ListeningPort, type NodeHealth } from '#libs/model';
+import { isMissingPage, onlyIpv6, type ListeningPort, type NodeHealth } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -81,7 +81,7 @@ export async function greet(
   const answers: NonNullable<NodeHealth['speaks']> = {};
   const ask = async (greeting: string): Promise<void> => {
     const [, protocol, port, site] =
-      /^(http|h2c|https|ready|works|root):(\d+)(?::([\w.-]+(?:\/[\w./~-]*)?))?$/.exec(greeting) ?? [];
+      /^(http|h2c|https|ready|works|root|page):(\d+)(?::([\w.-]+(?:\/[\w./~-]*)?))?$/.exec(greeting) ?? [];
     // This one stands in for a health check, and the image may have one that the leader does not know of.
     if (protocol === 'works' && health.status !== 'none') return;
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
@@ -113,7 +113,7 @@ export async function greet(
   return answers;
 }
 
-type Protocol = 'http' | 'h2c' | 'https' | 'ready' | 'works' | 'root';
+type Protocol = 'http' | 'h2c' | 'https' | 'ready' | 'works' | 'root' | 'page';
 /** `waitMs` limits each connection, `requestMs` the one with a `GET` request, and `signal` all of them. */
 type Address = TcpNetConnectOpts & {
   waitMs: number;
@@ -130,11 +130,11 @@ export async function speaks(
   onStatus?: (status: number) => void,
 ): Promise<Answer> {
   if (protocol === 'http') return speaksHttp(to, site);
-  if (protocol === 'ready' || protocol === 'works' || protocol === 'root') {
+  if (protocol === 'ready' || protocol === 'works' || protocol === 'root' || protocol === 'page') {
     const status = await rootStatus(to, site);
     if (typeof status !== 'number') return status;
     onStatus?.(status);
-    return status < 500;
+    return status < 500 && !(protocol === 'page' && isMissingPage(status));
   }
   // These greetings are the gateway's own, so a server that refuses one does the same to the gateway.
   const ask = protocol === 'h2c' ? greetH2c : greetTls;

@@ -198,6 +198,7 @@ describe("the wait for a new task's ports", () => {
 
   for (const [kind, end] of [
     ['root', 'failed'],
+    ['page', 'failed'],
     ['ready', 'ready'],
   ] as const)
     it(`waits for ${kind} as long as the start period of a health check that passes`, async () => {

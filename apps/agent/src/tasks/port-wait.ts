@@ -20,9 +20,9 @@ export const portWaitMsMax = {
   others: 15_000,
 };
 
-/** How long a back end may fail `GET /`. With `ready` it then runs anyway, and with `works` or `root` it fails. */
+/** How long a back end may fail `GET /`. With `ready` it then runs anyway, and otherwise it fails. */
 const checkMsMax = { ready: 60_000, works: 60_000, silent: 300_000 };
-const isCheck = (greeting: string): boolean => /^(ready|works|root):/.test(greeting);
+const isCheck = (greeting: string): boolean => /^(ready|works|root|page):/.test(greeting);
 
 /** A program may log each greeting in the wrong protocol. */
 const greetingPauseMs = 1_000;
@@ -117,7 +117,7 @@ export class PortWait {
     if (kind === 'ready') return { is: 'ready' };
     return {
       is: 'failed',
-      error: `GET ${path} on port ${port} got ${answer === null ? 'no answer' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp}, give it a health check with a start_period. If it does that on purpose, set update_config.failure_action: continue`,
+      error: `GET ${path} on port ${port} got ${answer === null ? 'no answer' : kind === 'page' ? 'the status 403 or 404' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp}, give it a health check with a start_period. If it does that on purpose, deploy once with update_config.failure_action: continue`,
     };
   }
 

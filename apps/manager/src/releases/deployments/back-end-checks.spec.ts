@@ -68,6 +68,19 @@ describe("the check of a deployment's back end", () => {
       expect(await greetings()).to.deep.equal(expected);
     });
 
+  for (const [services, expected] of [
+    [`${api},site web:0`, ['root:80:shop.example.com/', 'page:80:shop.example.com/']],
+    [`${api},site web:0 migrate:doneV,job,after=api`, ['ready:80:shop.example.com/']],
+    [usual, asked],
+  ] as const)
+    it(`asks for ${expected.join(' and ')} if there was a page in ${services}`, async () => {
+      release(services);
+      const open = deployments.find(stage.world.view, 'open', 'shop')!;
+      const steps = open.steps.map((step) => ({ ...step, hadPage: true as const }));
+      stage.world.commit([deployments.patch(open, { steps })]);
+      expect(await greetings()).to.deep.equal(expected);
+    });
+
   it('asks for the path of a route that has one', async () => {
     release(`${api},site web:0`);
     const { view } = stage.world;

@@ -88,7 +88,9 @@ export class BackEndChecks {
       // The old tasks do not listen on a port that is new.
       return known.length > 0 ? known.some(Boolean) : older.length > 0 && hasAnswered(view, service);
     });
-    return greetings(kind, served);
+    // An older agent ignores `page`, so that comes in addition.
+    const keepsPage = mayFail && ports.length === 1 && mustKeepPage(view, service);
+    return [...greetings(kind, served), ...(keepsPage ? greetings('page', served) : [])];
   }
 
   /**
@@ -143,6 +145,13 @@ export class BackEndChecks {
   }
 }
 
+/** A version to go back to may never have had a page. */
+const mustKeepPage = (view: ClusterView, service: Readonly<Service>): boolean =>
+  deployments.find(view, 'open', service.spec.Labels?.[stackLabel] ?? '')?.kind === 'deploy' &&
+  latestRollout(view, service).kind === 'update' &&
+  !isBackEnd(view, service) &&
+  hadPage(view, service);
+
 function leavesCrashingVersion(view: ClusterView, service: Readonly<Service>): boolean {
   const { kind, from, startedAtMs = 0 } = latestRollout(view, service);
   const hasCrashed = (task: Readonly<Task>): boolean =>
@@ -180,8 +189,10 @@ interface Check {
   mayFail: boolean;
 }
 
-export const greetings = (kind: 'ready' | 'works' | 'root' | 'http', ports: Check['ports']): string[] =>
-  ports.map(([port, host]) => `${kind}:${port}:${kind === 'http' ? host.split('/')[0] : host}`);
+export const greetings = (
+  kind: 'ready' | 'works' | 'root' | 'page' | 'http',
+  ports: Check['ports'],
+): string[] => ports.map(([port, host]) => `${kind}:${port}:${kind === 'http' ? host.split('/')[0] : host}`);
 
 export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
@@ -262,6 +273,17 @@ export function webPortsOf(
       ? [...called]
       : publishedHttpPortsOf(service.spec).map((port): [number, string] => [port, 'localhost'])
   ).slice(0, portsMax);
+}
+
+export const isBackEnd = (view: ClusterView, service: Readonly<Service>): boolean =>
+  !isRouted(view, service) && !service.spec.EndpointSpec?.Ports?.length;
+
+/** True if a deployment since the last success has found a page at `/`. Many programs never have one. */
+export function hadPage(view: ClusterView, service: Readonly<Service>): boolean {
+  const releases = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
+  return releases
+    .slice(releases.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .some(({ steps }) => steps.some((step) => step.hadPage && step.name === service.spec.Name));
 }
 
 export const rootWarning = 'GET / gets a 5xx status';

@@ -5,6 +5,7 @@
 import { hasSiteThatLacks, publishedPortsOf } from '#libs/compose/changes';
 import {
   isJob,
+  isMissingPage,
   reachablePorts,
   stackLabel,
   type ClusterView,
@@ -15,7 +16,9 @@ import {
 import { rolloutRules } from '#libs/orchestrator';
 import {
   greetings,
+  hadPage,
   hasAnswered,
+  isBackEnd,
   rootWarning,
   routedPortsOf,
   runs,
@@ -110,8 +113,7 @@ export class RootAnswers {
     if (all.length === 0) return isOpen ? 'unknown' : 'closed';
     if (all.includes(null)) return 'silent';
     if (!all.includes(true)) return 'unknown';
-    // For an empty web root, nginx and Apache send 403.
-    return ports.every(([port]) => [403, 404].includes(rootStatuses[port] ?? 0)) ? 'missing' : 'works';
+    return ports.every(([port]) => isMissingPage(rootStatuses[port])) ? 'missing' : 'works';
   }
 }
 
@@ -119,17 +121,6 @@ const releasesOf = (view: ClusterView, { spec }: Readonly<Service>): readonly Re
   historyOf(view, spec.Labels?.[stackLabel] ?? '');
 
 type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefined };
-
-const isBackEnd = (view: ClusterView, service: Readonly<Service>): boolean =>
-  !isRouted(view, service) && !service.spec.EndpointSpec?.Ports?.length;
-
-/** True if a deployment since the last success has found a page at `/`. Many programs never have one. */
-function hadPage(view: ClusterView, service: Readonly<Service>): boolean {
-  const releases = releasesOf(view, service);
-  return releases
-    .slice(releases.findLastIndex(({ state }) => state === 'succeeded') + 1)
-    .some(({ steps }) => steps.some((step) => step.hadPage && step.name === service.spec.Name));
-}
 
 /** A site's visitors are better evidence, unless `GET /` fails: they may all be a monitor's health checks. */
 function finalAnswerOf(
