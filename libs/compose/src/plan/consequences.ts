@@ -173,9 +173,12 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const hasSteps = !change.goesBack && serviceLabels.rollout.strategy.isSetOn(after);
   if (hasSteps || (atOnce > 0 && atOnce < count)) return undefined;
   const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';
+  // Only the node knows whether the next image declares the same volume.
+  const hadAnonymous =
+    change.hasAnonymousVolumes || mountedDataOf(before).some(({ kind }) => kind === 'anonymous');
   const isSingleWriter =
     settingsOf(after).volumes.isExclusive &&
-    (change.hasAnonymousVolumes || mountedDataOf(after).some(({ isWritable }) => isWritable));
+    (hadAnonymous || mountedDataOf(after).some(({ isWritable }) => isWritable));
   if (order === 'start-first' && !isSingleWriter && !leavesSoleWriter(change)) {
     return replacesTasks && hostPortsOf(after).length > 0
       ? `is down while ${which}, unless another node has its host port free`

@@ -102,6 +102,11 @@ describe('the consequences of a plan', () => {
     ['user: a', 'user: b\ndeploy: {replicas: 0}', ['stops, because it has 0 replicas']],
     ['user: a', 'user: b', [only]],
     [
+      'ports: [80:80]\nvolumes: [/d]',
+      'ports: [80:80]',
+      ['is down while its only task is replaced (its data has one writer at a time)'],
+    ],
+    [
       'ports: [81:5432]',
       'user: b\nports: [81:5432]',
       [`${only}. To avoid that, set update_config.order: start-first`],
