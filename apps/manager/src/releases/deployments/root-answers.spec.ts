@@ -174,6 +174,13 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(stage.run('spec web')).to.equal('spec: demo:1');
     });
 
+    it('fails when it is tried again under a new name', async () => {
+      await stateAfter(15, 'deploy web:1,site=shop');
+      await stateAfter(100, 'deploy web:2,site=shop');
+      await stateAfter(100, 'deploy front:2,site=shop prune=service:web');
+      expect(historyOf(stage.world.view, 'shop')[2]!.state).to.equal('failed');
+    });
+
     it('succeeds if it never had one, or has lost it on purpose, and an undo may return to it', async () => {
       const lines = [deploy('2'), deploy('2', ',arg=a'), deploy('1'), deploy('2', ',continue'), deploy('2')];
       for (const line of [...lines, deploy('1'), 'undo'])

@@ -158,6 +158,11 @@ export function withEarlierAnswers(
   if (found.includes(undefined) && !isOverdue) return undefined;
   const thatGave = (answer: Answer): ServiceSpec[] =>
     live.filter((_, at) => found[at] === answer).map(({ spec }) => spec);
+  // A successor under another name must also bring back a page that a failed release has lost.
+  const withPage = [
+    ...thatGave('works'),
+    ...live.filter((each) => hadPage(view, each)).map(({ spec }) => spec),
+  ];
   return steps.map((step) => {
     const { spec: next } = content.services.find(({ spec }) => spec.Name === step.name) ?? {};
     const isPredecessor = (spec: ServiceSpec): boolean =>
@@ -165,7 +170,7 @@ export function withEarlierAnswers(
       (hasSiteThatLacks(spec, undefined) && !hasSiteThatLacks(spec, next)) ||
       publishedPortsOf(spec).some((port) => publishedPortsOf(next).includes(port));
     if (step.stage !== 'services') return step;
-    if (thatGave('works').some(isPredecessor)) return { ...step, answeredBefore: true, hadPage: true };
+    if (withPage.some(isPredecessor)) return { ...step, answeredBefore: true, hadPage: true };
     return thatGave('missing').some(isPredecessor) ? { ...step, answeredBefore: true } : step;
   });
 }
