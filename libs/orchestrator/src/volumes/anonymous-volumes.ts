@@ -6,7 +6,7 @@ import { isJob, type Change, type ClusterView, type Node, type ServiceId, type T
 import { isLive } from '../task-predicates.js';
 import { replicasMaxOf } from './pins.js';
 import { hasHomes, replicaNodes } from './tables.js';
-import { isMoveUnproven } from './unproven-moves.js';
+import { isMoveUnproven, type AwaitsVerdict } from './unproven-moves.js';
 
 const idOf = ({ serviceId, slot }: Readonly<Task>): string => `${serviceId}/${slot}`;
 
@@ -29,7 +29,11 @@ export function usesAnonymousVolumes(view: ClusterView, serviceId: ServiceId): b
   return containers.length === 0 || containers.some(({ hasAnonymousVolumes }) => hasAnonymousVolumes);
 }
 
-export function planReplicaNodes(view: ClusterView, services: Iterable<ServiceId>): Change[] {
+export function planReplicaNodes(
+  view: ClusterView,
+  services: Iterable<ServiceId>,
+  awaitsVerdict: AwaitsVerdict,
+): Change[] {
   const rows = replicaNodes.rows(view);
   const changes: Change[] = [];
   for (const serviceId of services) {
@@ -52,7 +56,7 @@ export function planReplicaNodes(view: ClusterView, services: Iterable<ServiceId
       const row = rows.get(id);
       if (nodeId === undefined) continue;
       if (row === undefined) changes.push(replicaNodes.put({ id, serviceId, nodeId }));
-      else if (row.nodeId !== nodeId && slot > 0 && !isMoveUnproven(view, task))
+      else if (row.nodeId !== nodeId && slot > 0 && !isMoveUnproven(view, task, awaitsVerdict))
         changes.push(replicaNodes.patch(row, { nodeId }));
     }
   }

@@ -27,7 +27,7 @@ import {
   type HostPath,
   type NodeReference,
 } from './tables.js';
-import { isMoveUnproven } from './unproven-moves.js';
+import { isMoveUnproven, type AwaitsVerdict } from './unproven-moves.js';
 
 /** System paths, which exist on every machine and hold no service data. */
 export const systemPaths = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)\//;
@@ -119,7 +119,11 @@ function excludesByName(constraints: readonly string[], node: NodeReference): bo
  * Records the node of each service's oldest prepared task that is live, or else of its latest completed job task. That
  * also adopts tasks from before the label or the upgrade.
  */
-export function planHostPaths(view: ClusterView, services: Iterable<ServiceId>): Change[] {
+export function planHostPaths(
+  view: ClusterView,
+  services: Iterable<ServiceId>,
+  awaitsVerdict: AwaitsVerdict,
+): Change[] {
   const changes = new Map<string, Change>();
   for (const serviceId of services) {
     if (!view.revisionsOfService(serviceId).some(mayHaveData)) continue;
@@ -146,7 +150,7 @@ export function planHostPaths(view: ClusterView, services: Iterable<ServiceId>):
       } else if (row === undefined) changes.set(id, hostPaths.put({ id, ...place }));
       else if (
         row.firstTask !== undefined ||
-        !(isNode(view, row.node, node.id) || isMoveUnproven(view, task))
+        !(isNode(view, row.node, node.id) || isMoveUnproven(view, task, awaitsVerdict))
       )
         changes.set(id, hostPaths.patch(row, { ...place, firstTask: undefined }));
     }

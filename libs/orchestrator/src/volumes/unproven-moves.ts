@@ -1,11 +1,19 @@
 /** Decides whether a task that runs on another node takes the record of its replica's data along. */
-import { isJob, type ClusterView, type Task } from '#libs/model';
+import { isJob, type ClusterView, type Service, type Task } from '#libs/model';
 import { stableVersion } from '../rollouts/lookup.js';
 
+/** True while a deployment may still fail the service's version, although its rollout has succeeded. */
+export type AwaitsVerdict = (view: ClusterView, service: Readonly<Service>) => boolean;
+
 /** True while the task's version may still be rolled back. The stable version must then find its data again. */
-export function isMoveUnproven(view: ClusterView, { serviceId, revisionId, run }: Readonly<Task>): boolean {
+export function isMoveUnproven(
+  view: ClusterView,
+  { serviceId, revisionId, run }: Readonly<Task>,
+  awaitsVerdict: AwaitsVerdict,
+): boolean {
   const service = view.services.get(serviceId);
   // A scheduled service is never proven.
   if (service === undefined || isJob(service.spec) || run !== undefined) return false;
+  if (revisionId === service.revisionId && awaitsVerdict(view, service)) return true;
   return (stableVersion(view, service)?.revisionId ?? revisionId) !== revisionId;
 }

@@ -7,6 +7,7 @@ import {
   endsExclusive,
   isExclusive,
   isJob,
+  isWanted,
   satisfiesConstraints,
   secondWriterWarning,
   serviceLabels,
@@ -21,6 +22,7 @@ import { isHalted } from '../job.js';
 import { leavesSoleWriter, updatesSoleWriter } from '../rollouts/spec-update.js';
 import { fixedVolumesOf, hasWritableData } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
+import { hostPathClaimsOf } from './host-paths.js';
 import {
   allowsOverlap,
   hasPinLabel,
@@ -30,7 +32,7 @@ import {
   pinsVolumes,
 } from './pins.js';
 import { hasStandbyOrLease } from './standbys.js';
-import { homeOf, isSameNode, locationsOfVolume, replicaNodes } from './tables.js';
+import { homeOf, isSameNode, locationsOfVolume, replicaNodes, resolveNode } from './tables.js';
 import { servicesMounting } from './volume-users.js';
 
 const isStopped = (spec: ServiceSpec): boolean =>
@@ -43,6 +45,7 @@ export function* volumeRule(input: RuleInput): Objections {
   yield* trialWarning({ view, spec, before });
   yield* overlapWarning(input);
   yield* departureWarning({ view, spec, before });
+  yield* hostPathWarning({ view, spec, before });
   yield* replicasWarning({ view, spec, before });
   const stored = before?.spec;
   const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
@@ -130,6 +133,17 @@ function* departureWarning({ view, spec, before }: RuleInput): Objections {
   const names = [...new Set(left.map(({ description }) => description.hostname))];
   if (names.length > 0)
     yield `the new constraints move ${spec.Name} away from its anonymous volumes (or the image's VOLUME) on ${names.join(', ')}, so it starts without their data. Only a named volume can be moved`;
+}
+
+function* hostPathWarning({ view, spec, before }: RuleInput): Objections {
+  const [old, next] = [before?.spec, spec].map((each) => each?.TaskTemplate.Placement?.Constraints);
+  if (before === undefined || isDeepStrictEqual(old, next)) return;
+  const task = view.tasksOfService(before.id).find(isWanted);
+  for (const { path, node: reference, isOwn } of task ? hostPathClaimsOf(view, task) : []) {
+    const node = reference && resolveNode(view, reference);
+    if (isOwn && node && node.id === task!.nodeId && !satisfiesConstraints(node, next))
+      yield `the new constraints exclude ${node.description.hostname}, which has the files of host path ${path}. Enxame does not copy them`;
+  }
 }
 
 /** The label orders updates, but its name promises one writer. */

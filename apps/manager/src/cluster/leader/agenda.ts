@@ -34,7 +34,7 @@ import {
   volumeMoves,
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
-import { deployments, heldSteps } from '../../releases/deployments/deployment-table.js';
+import { deployments, heldSteps, judgedSteps } from '../../releases/deployments/deployment-table.js';
 import type { PassPlan } from './pass.js';
 import { needsNoDecision } from './relevant-events.js';
 import type { Scope } from './loops.js';
@@ -81,8 +81,12 @@ export class Agenda {
     for (const { before, after } of cronPauses.changesIn({ changes })) this.#press((after ?? before)!.id);
     if (cronSettings.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { after } of requestCounts.changesIn({ changes })) if (after) this.#press(after.id);
-    for (const { before, after } of deployments.changesIn({ changes }))
-      for (const { objectId } of [before, after].flatMap(heldSteps)) this.#press(objectId as ServiceId);
+    for (const { before, after } of deployments.changesIn({ changes })) {
+      // Once a deployment has ended, the new nodes of its services' data are recorded.
+      const judged = judgedSteps(after).length === 0 ? judgedSteps(before) : [];
+      for (const { objectId } of [...[before, after].flatMap(heldSteps), ...judged])
+        this.#press(objectId as ServiceId);
+    }
   }
 
   /** Records a node's measured usage. It affects the choice between nodes, but does not trigger planning. */

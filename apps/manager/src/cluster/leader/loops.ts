@@ -32,6 +32,7 @@ import { fitsInPlaceOf, schedule, type NodeLoads } from '#libs/scheduler';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import {
   comingSpecs,
+  awaitsVerdict,
   isBeingDeployed,
   isDeployedJob,
   isNeededByJob,
@@ -70,7 +71,7 @@ export const leaderLoops: readonly Planner[] = [
     name: 'volume recorder',
     plan: ({ view, scope }) => ({
       changes: [planVolumeLocations, planHostPaths, planReplicaNodes].flatMap((plan) =>
-        plan(view, scope.services),
+        plan(view, scope.services, awaitsVerdict),
       ),
     }),
   },

@@ -325,6 +325,17 @@ export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Servic
   return steps.some(({ objectId }) => objectId === id);
 }
 
+/** The services that a deployment has changed, and may still fail. */
+export const judgedSteps = (row: Readonly<Deployment> | undefined): readonly Step[] =>
+  row?.kind === 'deploy' && isOpen(row)
+    ? row.steps.filter(({ stage, hasWritten }) => stage === 'services' && hasWritten)
+    : [];
+
+export const awaitsVerdict = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
+  judgedSteps(deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '')).some(
+    ({ objectId }) => objectId === id,
+  );
+
 /** True while `enxame rollout undo` leaves a proven version. */
 export const isUndoneByHand = (view: ClusterView, service: Readonly<Service>): boolean =>
   undoesProven(service) &&

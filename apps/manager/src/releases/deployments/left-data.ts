@@ -28,12 +28,21 @@ export function withLeftDataWarning(view: ClusterView, step: Step): Step {
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   const tasks = service?.spec.Mode?.Replicated ? view.tasksOfService(service.id) : [];
   const holders = tasks.filter(({ status }) => status.container?.hasAnonymousVolumes);
+  const hasFailed = ({ revisionId }: Readonly<Task>): boolean =>
+    (service?.rollouts ?? []).some(
+      ({ to, state }) => to.revisionId === revisionId && (state === 'failed' || state === 'rolled-back'),
+    );
   const anonymous = (task: Readonly<Task>): string | undefined => {
-    const earlier = holders
-      .filter((other) => other.slot === task.slot && other.revisionId !== task.revisionId)
+    const ofSlot = holders
+      .filter(({ slot }) => slot === task.slot)
       .toSorted((a, b) => b.createdAtMs - a.createdAtMs);
+    const earlier = ofSlot.filter(({ revisionId }) => revisionId !== task.revisionId);
+    // A replica that returns from a failed move has its data again.
+    const hasReturned =
+      ofSlot.slice(ofSlot.indexOf(earlier[0]!)).find((other) => !hasFailed(other))?.nodeId === task.nodeId;
     const left = earlier.find(
-      (other, at) => other.nodeId !== task.nodeId && (at === 0 || mayRunUnseen(view, other)),
+      (other, at) =>
+        other.nodeId !== task.nodeId && ((at === 0 && !hasReturned) || mayRunUnseen(view, other)),
     );
     const node = holders.includes(task) ? view.nodes.get(left?.nodeId ?? '') : undefined;
     return (

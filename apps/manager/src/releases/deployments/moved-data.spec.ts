@@ -1,7 +1,9 @@
 import { isWanted } from '#libs/model';
+import { hostPaths, replicaNodes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
+import { Visitors } from './testing/visitors.js';
 
 describe('a release that moves a service away from its data', () => {
   for (const data of ['anonymous', 'bind,pinned']) {
@@ -29,8 +31,28 @@ describe('a release that moves a service away from its data', () => {
         expect(nodeAfter('undo')).to.equal('succeeded on n1');
       });
 
+      for (const ending of ['', 'on-failure=rollback'])
+        it(`goes back there if only its requests fail ${ending}`, () => {
+          stage.visitors = new Visitors(4, (tag) => (tag === '2' ? 'error' : 'ok'));
+          nodeAfter(`deploy web:1,site,${data}`);
+          const outcome = nodeAfter(`deploy web:2,site,${data},on=n2 ${ending}`);
+          if (ending === '') expect(outcome).to.equal('failed on n2');
+          expect(ending === '' ? nodeAfter('undo') : outcome).to.equal('succeeded on n1');
+          expect(stage.run('warnings')).to.not.include('runs without the data');
+        });
+
+      it('records the new node when its deployment ends', () => {
+        nodeAfter(`deploy web:2,${data},on=n2 slow:1,after=web`);
+        const { view } = stage.world;
+        expect([
+          ...Array.from(replicaNodes.rows(view).all(), ({ nodeId }) => nodeId),
+          ...Array.from(hostPaths.rows(view).all(), ({ node }) => node.id),
+        ]).to.deep.equal(['n2']);
+      });
+
       it('stays on the new node once it has succeeded', () => {
         expect(nodeAfter(`deploy web:2,${data},on=n2`)).to.equal('succeeded on n2');
+        expect(stage.run('warnings')).to.match(/the new constraints (move|exclude n1)/);
         expect(nodeAfter(`deploy web:3,${data}`)).to.equal('succeeded on n2');
       });
     });
