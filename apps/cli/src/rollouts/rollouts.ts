@@ -98,7 +98,14 @@ export async function undo(
   if (detach || rollout.record === undefined) return report('Rolling back', rollout, json);
   for (const warning of rollout.warnings ?? []) warn(warning);
   if (!json) console.log(headline('Rolling back', rollout));
-  await watch(client, rollout, { id: rollout.record.id, json });
+  const { id } = rollout.record;
+  await watch(client, rollout, { id, json });
+  if (json || process.exitCode === 0) return;
+  const { state } = await client.call('getRolloutRecord', { params: { id } });
+  if (state === 'rolled-back')
+    console.log(
+      `Another undo may try the same revision. To choose one, see "enxame rollout history ${service}" and add --to.`,
+    );
 }
 
 async function namedRecord(client: ApiClient, latest: Rollout, id: string): Promise<RolloutRecord> {
