@@ -72,8 +72,9 @@ export interface NodeHealth {
   rootStatuses?: Record<string, number>;
 }
 
-/** For an empty web root, nginx and Apache send 403. */
-export const isMissingPage = (status: number | undefined): boolean => status === 403 || status === 404;
+/** An empty web root gives 403, and a wrong list of hosts 400. A page behind a login or a rate limit is not missing. */
+export const isMissingPage = (status = 0): boolean =>
+  status >= 400 && status < 500 && ![401, 429].includes(status);
 
 export interface ListeningPort {
   port: number;

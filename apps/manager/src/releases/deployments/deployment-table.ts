@@ -133,7 +133,7 @@ export interface Step {
   /** The service answered `GET /` with a status below 500 when the deployment began, or when it was last asked. */
   answeredBefore?: true;
   answersHttp?: true;
-  /** When the deployment began, `GET /` got a page: neither an error nor the status 403 or 404. */
+  /** When the deployment began, `GET /` got a page, or asked for a login. */
   hadPage?: true;
   warnings?: string[];
 }

@@ -139,9 +139,7 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       await stateAfter(15, deploy('1'));
       for (const _try of [1, 2]) {
         expect(await stateAfter(80, deploy('2'))).to.equal('failed');
-        expect(latest().reason).to.include(
-          'GET / gets the status 403 or 404 from service shop_web, and worked',
-        );
+        expect(latest().reason).to.include('GET / gets a 4xx status from service shop_web, and worked');
       }
       expect(await stateAfter(15, 'undo')).to.equal('succeeded');
       expect(stage.run('spec web')).to.equal('spec: demo:1');
@@ -153,11 +151,13 @@ describe('a deployment of a web server whose visitors are not counted', () => {
         stage.visitors = new Visitors(2, (web) => (web === '1' ? 'ok' : answer));
         await stateAfter(40, 'deploy web:1,site,replicas=2,in-turn');
         expect(await stateAfter(100, 'deploy web:2,site,replicas=2,in-turn')).to.equal('failed');
-        expect(stage.run('warnings')).to.include('GET / gets the status 403 or 404');
+        expect(stage.run('warnings')).to.include('GET / gets a 4xx status');
       });
 
     for (const [status, state] of [
+      [400, 'failed'],
       [403, 'failed'],
+      [429, 'succeeded'],
       [401, 'succeeded'],
     ] as const)
       it(`has ${state} with the status ${status}`, async () => {
@@ -170,7 +170,7 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       await stateAfter(15, 'deploy web:1,site=shop');
       await stateAfter(100, 'deploy front:2,site=shop prune=service:web');
       const { state, reason } = historyOf(stage.world.view, 'shop')[1]!;
-      expect([state, reason]).to.match(/^failed,GET \/ gets the status 403 or 404 from service shop_front/);
+      expect([state, reason]).to.match(/^failed,GET \/ gets a 4xx status from service shop_front/);
       expect(stage.run('spec web')).to.equal('spec: demo:1');
     });
 

@@ -31,7 +31,7 @@ import { countMin, hasSuccess, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
 /**
- * `throws` is the status 500, `error` any other 5xx, and `missing` 403 or 404. It is `unasked` if no task's node answers, and
+ * `throws` is the status 500, `error` any other 5xx, and `missing` most 4xx. It is `unasked` if no task's node answers, and
  * `unknown` if there is no web server, or no way to ask it.
  */
 const worstFirst = ['throws', 'error', 'silent', 'closed', 'missing', 'works', 'unasked', 'unknown'] as const;
@@ -42,7 +42,7 @@ const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
 const silenceWarning = 'GET / gets no answer';
-const missingWarning = 'GET / gets the status 403 or 404, and had a page before';
+const missingWarning = 'GET / gets a 4xx status, and had a page before';
 
 interface Question {
   deployment: number | undefined;
@@ -237,11 +237,7 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
   const advice = input.isUndo
     ? ''
     : '. If that is intended, deploy once with update_config.failure_action: continue';
-  const what = isError(answer)
-    ? 'a 5xx status'
-    : answer === 'missing'
-      ? 'the status 403 or 404'
-      : 'no answer';
+  const what = isError(answer) ? 'a 5xx status' : answer === 'missing' ? 'a 4xx status' : 'no answer';
   return {
     reason: `GET ${path} gets ${what} from service ${name}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
     waitMs: waitsMs[step.hasWritten && !input.isUndo && keepsData(input.view, service) ? 'data' : 'usual'],
