@@ -1,6 +1,6 @@
 /** Decides whether a task that runs on another node takes the record of its replica's data along. */
 import { isJob, type ClusterView, type Service, type Task } from '#libs/model';
-import { stableVersion } from '../rollouts/lookup.js';
+import { latestRollout, stableVersion } from '../rollouts/lookup.js';
 
 /** True while a deployment may still fail the service's version, although its rollout has succeeded. */
 export type AwaitsVerdict = (view: ClusterView, service: Readonly<Service>) => boolean;
@@ -14,6 +14,11 @@ export function isMoveUnproven(
   const service = view.services.get(serviceId);
   // A scheduled service is never proven.
   if (service === undefined || isJob(service.spec) || run !== undefined) return false;
-  if (revisionId === service.revisionId && awaitsVerdict(view, service)) return true;
+  // A rollback by hand may end the deployment. A move that was final before then has been recorded already.
+  const isUndecided =
+    revisionId === service.revisionId
+      ? awaitsVerdict(view, service)
+      : latestRollout(view, service).kind === 'rollback';
+  if (isUndecided) return true;
   return (stableVersion(view, service)?.revisionId ?? revisionId) !== revisionId;
 }

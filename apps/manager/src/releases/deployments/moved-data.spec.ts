@@ -41,6 +41,11 @@ describe('a release that moves a service away from its data', () => {
           expect(stage.run('warnings')).to.not.include('runs without the data');
         });
 
+      it('goes back there in a rollback by hand, before its deployment has ended', () => {
+        for (const line of [`deploy web:2,${data},on=n2 m:endless,job,after=web`, 'run 30']) stage.run(line);
+        expect(nodeAfter('rollback web')).to.match(/ on n1$/);
+      });
+
       it('records the new node when its deployment ends', () => {
         nodeAfter(`deploy web:2,${data},on=n2 slow:1,after=web`);
         const { view } = stage.world;
