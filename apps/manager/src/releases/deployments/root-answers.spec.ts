@@ -181,6 +181,12 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(historyOf(stage.world.view, 'shop')[2]!.state).to.equal('failed');
     });
 
+    it('fails although it falls asleep meanwhile', async () => {
+      await stateAfter(15, 'deploy web:1,site,sleeps');
+      expect(await stateAfter(20, 'deploy web:2,site,sleeps')).to.equal('running');
+      expect(await stateAfter(80, 'sleep web')).to.equal('failed');
+    });
+
     it('succeeds if it never had one, or has lost it on purpose, and an undo may return to it', async () => {
       const lines = [deploy('2'), deploy('2', ',arg=a'), deploy('1'), deploy('2', ',continue'), deploy('2')];
       for (const line of [...lines, deploy('1'), 'undo'])

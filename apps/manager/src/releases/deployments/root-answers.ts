@@ -211,11 +211,16 @@ const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
       state === 'succeeded' && content.services.some(({ spec }) => spec.Name === service.spec.Name),
   );
 
+function lastFaultOf({ warnings = [] }: Step): Answer {
+  if (warnings.includes(rootWarning)) return 'error';
+  return warnings.includes(missingWarning) ? 'missing' : 'unknown';
+}
+
 function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
   const found = finalAnswerOf(input, step, service);
   if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
   // Falling asleep does not cure a version.
-  const answer = found === 'unknown' && step.warnings?.includes(rootWarning) ? 'error' : found;
+  const answer = found === 'unknown' ? lastFaultOf(step) : found;
   if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
   const { Name: name } = service.spec;
   const hasWorked = hasAnswered(input.view, service);
