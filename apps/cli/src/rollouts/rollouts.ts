@@ -47,9 +47,8 @@ export async function showRollout(service: string, options: Watched & { watch: b
     },
   );
   if (!isWatching) return print(rollout, named, json);
-  if (rollout === undefined) return watch(client, { service }, options);
-  const watched = id ?? (await retryDuringOutage(() => watchedId(client, rollout)));
-  await watch(client, rollout, { id: watched, json, untilPromotion });
+  const watched = id ?? (rollout && (await retryDuringOutage(() => watchedId(client, rollout))));
+  await watch(client, rollout ?? { service }, { id: watched, json, untilPromotion });
 }
 
 /**
@@ -98,11 +97,8 @@ export async function undo(
   if (detach || rollout.record === undefined) return report('Rolling back', rollout, json);
   for (const warning of rollout.warnings ?? []) warn(warning);
   if (!json) console.log(headline('Rolling back', rollout));
-  const { id } = rollout.record;
-  await watch(client, rollout, { id, json });
-  if (json || process.exitCode === 0) return;
-  const { state } = await client.call('getRolloutRecord', { params: { id } });
-  if (state === 'rolled-back')
+  const ended = await watch(client, rollout, { id: rollout.record.id, json });
+  if (!json && ended?.state === 'rolled-back')
     console.log(
       `Another undo may try the same revision. To choose one, see "enxame rollout history ${service}" and add --to.`,
     );
@@ -122,7 +118,7 @@ async function watch(
   client: ApiClient,
   first: Pick<Rollout, 'service'>,
   { id, json, untilPromotion }: Watched,
-): Promise<void> {
+): Promise<RolloutRecord | undefined> {
   const params = { service: first.service };
   for (let shown = ''; ; await sleep(pollMs)) {
     const own =
@@ -143,7 +139,8 @@ async function watch(
           : exitCodeOf(own, latest);
     if (exitCode !== undefined) {
       process.exitCode = exitCode;
-      return print(latest, own, json);
+      print(latest, own, json);
+      return own;
     }
     const line = latest === undefined ? shown : progressLine(latest);
     if (line !== shown && !json) console.log(line);
