@@ -72,9 +72,12 @@ export interface NodeHealth {
   rootStatuses?: Record<string, number>;
 }
 
+/** Stands in `rootStatuses` for redirects that never end. HTTP has no such status. */
+export const redirectLoopStatus = 310;
+
 /** An empty web root gives 403, and a wrong list of hosts 400. A page behind a login or a rate limit is not missing. */
 export const isMissingPage = (status = 0): boolean =>
-  status >= 400 && status < 500 && ![401, 429].includes(status);
+  status === redirectLoopStatus || (status >= 400 && status < 500 && ![401, 429].includes(status));
 
 export interface ListeningPort {
   port: number;

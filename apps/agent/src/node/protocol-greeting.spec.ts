@@ -224,6 +224,25 @@ describe('a greeting', () => {
       expect([answer, count]).to.deep.equal([works, requests]);
     });
 
+  for (const [site, headers, hasPage] of [
+    ['a.test/', { location: '/' }, false],
+    ['a.test/', { location: '/login' }, false],
+    ['a.test/', { location: 'https://a.test/' }, false],
+    ['a.test/', { location: 'http://a.test/' }, true],
+    ['a.test/', { location: '/', 'set-cookie': 'seen=1' }, true],
+    ['a.test/', { location: 'further/' }, true],
+    ['localhost', { location: '/' }, false],
+    ['localhost', { location: 'https://localhost/' }, true],
+  ] as const)
+    it(`${hasPage ? 'sees no' : 'sees a'} loop if ${site} always redirects with ${JSON.stringify(headers)}`, async () => {
+      const server = httpServer((_request, response) => response.writeHead(302, headers).end());
+      const port = await listening(server);
+      const to = { host: '127.0.0.1', port, waitMs: 5_000, signal: AbortSignal.timeout(20_000) };
+      const answer = await speaks('page', to, site);
+      server.close();
+      expect(answer).to.equal(hasPage);
+    });
+
   for (const [what, rest, works] of [
     ['hangs after its headers', '\r\n', null],
     ['hangs in its body', 'Content-Length: 9\r\n\r\nhalf', null],

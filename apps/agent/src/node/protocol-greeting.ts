@@ -1,5 +1,11 @@
 /** Finds out whether a port speaks a route's protocol. Opens a connection as the gateway does. */
-import { isMissingPage, onlyIpv6, type ListeningPort, type NodeHealth } from '#libs/model';
+import {
+  isMissingPage,
+  onlyIpv6,
+  redirectLoopStatus,
+  type ListeningPort,
+  type NodeHealth,
+} from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -156,7 +162,8 @@ async function rootStatus(to: Address, site: string): Promise<number | null | un
   const [firstHost = '', firstPath = '/'] = isRoute ? site.split(/(?=\/)(.*)/) : [`${site}:${to.port}`];
   const headers = `User-Agent: enxame\r\n${isRoute ? 'X-Forwarded-Proto: https\r\n' : ''}Connection: close\r\n`;
   const pages = new Map([[firstHost + firstPath, { host: firstHost, path: firstPath }]]);
-  let status = 502;
+  const scheme = isRoute ? 'https:' : 'http:';
+  let [status, mayLoop] = [502, true];
   for (const { host, path } of pages.values()) {
     const answer = await exchange(
       { ...to, waitMs: to.requestMs ?? to.waitMs },
@@ -165,8 +172,13 @@ async function rootStatus(to: Address, site: string): Promise<number | null | un
     );
     if (typeof answer !== 'object') return answer && null;
     status = Number(/^HTTP\/1\.. (\d{3})/.exec(answer.text)?.[1] ?? 502);
-    const next = status >= 300 && status < 400 ? redirectIn(answer.text, `http://${host}${path}`) : undefined;
-    if (next && pages.size <= redirectsMax) pages.set(next.host + next.path, next);
+    const next =
+      status >= 300 && status < 400 ? redirectIn(answer.text, `${scheme}//${host}${path}`) : undefined;
+    if (next === undefined) continue;
+    // A browser's next request would differ from this one's.
+    mayLoop &&= next.scheme === scheme && !/\r\nset-cookie:/i.test(answer.text);
+    if (pages.has(next.host + next.path)) return mayLoop ? redirectLoopStatus : status;
+    if (pages.size <= redirectsMax) pages.set(next.host + next.path, next);
   }
   return status;
 }
@@ -182,12 +194,12 @@ function isSettled(response: string): boolean {
 }
 
 /** Undefined unless it stays on the site, with or without `www`. Either way, only the same task is ever asked. */
-function redirectIn(response: string, from: string): Record<'host' | 'path', string> | undefined {
+function redirectIn(response: string, from: string): Record<'scheme' | 'host' | 'path', string> | undefined {
   const [, location = ''] = /\r\nlocation: *(\S+)\r\n/i.exec(response.split(/(?<=\r\n)\r\n/)[0]!) ?? [];
   const [base, next] = [URL.parse(from), URL.parse(location, from)];
   if (!base || !next || !/^https?:$/.test(next.protocol)) return undefined;
   const isSame = next.host.replace(/^www\./, '') === base.host.replace(/^www\./, '');
-  return isSame ? { host: next.host, path: next.pathname + next.search } : undefined;
+  return isSame ? { scheme: next.protocol, host: next.host, path: next.pathname + next.search } : undefined;
 }
 
 /** False only if the port refuses plain HTTP and is seen to speak something else. */

@@ -59,7 +59,9 @@ export async function printSuccess(
 }
 
 const hasFailedRequests = (steps: readonly Step[]): boolean =>
-  steps.some(({ warnings }) => warnings?.some((each) => /(got|gets) a [45]xx status/.test(each)));
+  steps.some(({ warnings }) =>
+    warnings?.some((each) => /(got|gets) (a [45]xx status|endless redirects)/.test(each)),
+  );
 
 /** The cluster only warns of some failures, but a stack that has them is not called up. */
 function upResult(steps: readonly Step[], notes: readonly string[]): string {

@@ -32,7 +32,7 @@ async function connect(): Promise<ApiClient> {
 }
 
 const latestOf = (api: ApiClient, stack: string): Promise<Deployment> =>
-  api.call('getDeployment', { params: { stack, number: 'latest' } });
+  api.call('getDeployment', { params: { stack, number: 'latest' }, query: { probe: true } });
 
 export async function listStacks({ json }: Output): Promise<void> {
   const list = await (await connect()).call('listStacks');

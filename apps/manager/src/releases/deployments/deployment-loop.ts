@@ -58,6 +58,10 @@ export class DeploymentLoop extends LeaderLoop {
     return this.#requests;
   }
 
+  get answers(): RootAnswers {
+    return this.#answers;
+  }
+
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,

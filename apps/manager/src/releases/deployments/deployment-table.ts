@@ -135,6 +135,8 @@ export interface Step {
   answersHttp?: true;
   /** When the deployment began, `GET /` got a page, or asked for a login. */
   hadPage?: true;
+  /** The same when it was last asked. Absent if there was no answer to judge. */
+  hasPage?: boolean;
   warnings?: string[];
 }
 

@@ -59,6 +59,7 @@ import { noDeployment, requireTurn } from './history.js';
 import { planSubmission, type Submission } from './plan-submission.js';
 import { planUndo } from './plan-undo.js';
 import { earlierTry, type SentRequest } from './repeated-request.js';
+import { answerTrouble } from './root-answers.js';
 import { snapshotFor } from './snapshot-rules.js';
 import { stateIdOf } from './stack-content.js';
 
@@ -128,7 +129,7 @@ export class DeploymentsController {
     @Caller() access: Access,
     @Param('stack') stack: string,
     @Param('number') reference: string,
-    @Query() { wait = 0, version }: DeploymentQueryDto,
+    @Query() { wait = 0, version, probe }: DeploymentQueryDto,
   ): Promise<DeploymentDto> {
     const { id, number, state } = this.#find(access, stack, reference);
     await this.#until(wait * 1_000, () => {
@@ -138,7 +139,12 @@ export class DeploymentsController {
     });
     const shown = presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
     // One that has ended during the wait has only just been judged.
-    return state === 'succeeded' ? this.#withTrouble(shown) : shown;
+    if (state !== 'succeeded') return shown;
+    const found = await this.#withTrouble(shown);
+    const view = this.store.view();
+    if (probe && historyOf(view, stack).at(-1)?.id === id)
+      found.trouble ??= await answerTrouble(view, this.loop.answers, stack);
+    return found;
   }
 
   @Get(':stack/deployments/:number/cancel/plan')

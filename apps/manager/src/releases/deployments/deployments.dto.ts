@@ -138,6 +138,11 @@ export class DeploymentQueryDto {
     description: 'With `wait`: wait until the deployment has a later version than this one instead',
   })
   version?: number;
+  @Field('boolean', {
+    optional,
+    description: 'To find `trouble`, also send `GET /` to the web servers. This can take five seconds',
+  })
+  probe?: boolean;
 }
 
 export class StepChangeDto {

@@ -12,7 +12,7 @@ import {
   type NewDeployment,
   type Step,
 } from './deployment-table.js';
-import { failingRelease } from './failing-releases.js';
+import { failingRelease, hasFailedLater } from './failing-releases.js';
 import { changedServices, failsAfterChange } from './failing-sites.js';
 import { isUp } from './judge-service.js';
 import { endedPause } from './paused-schedules.js';
@@ -177,7 +177,12 @@ export function lastOtherSuccess(
   history: History,
   { content }: Pick<Deployment, 'content'>,
 ): Readonly<Deployment> | undefined {
-  return history.findLast((row) => row.state === 'succeeded' && !isSameContent(view, row.content, content));
+  // No deployment has ever proven a stack that was recorded as it was found.
+  const isBroken = (row: Readonly<Deployment>): boolean =>
+    row.kind === 'existing' && row !== history[0] && hasFailedLater(view, row);
+  return history.findLast(
+    (row) => row.state === 'succeeded' && !isSameContent(view, row.content, content) && !isBroken(row),
+  );
 }
 
 /**

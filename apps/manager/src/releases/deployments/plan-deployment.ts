@@ -44,7 +44,13 @@ import { withCompletions } from './one-off-services.js';
 import { removeParked } from './parked-services.js';
 import { endPausedUpdate } from './paused-update.js';
 import { planUndo } from './plan-undo.js';
-import { answerFailure, withAnswer, withEarlierAnswers, type RootAnswers } from './root-answers.js';
+import {
+  answerFailure,
+  brokenRecord,
+  withAnswer,
+  withEarlierAnswers,
+  type RootAnswers,
+} from './root-answers.js';
 import {
   requestFailure,
   uncountedRequests,
@@ -108,7 +114,10 @@ const answersKey = 'answers';
 const answersMsMax = 1_000;
 
 type Fields = Partial<
-  Pick<Deployment, 'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data' | 'content' | 'begunAtMs'>
+  Pick<
+    Deployment,
+    'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data' | 'content' | 'begunAtMs' | 'foundFailing'
+  >
 >;
 
 export function planDeployment(
@@ -286,7 +295,10 @@ export function planDeployment(
       ...unpromotedNotes(steps),
       ...leftBehindNotes(deployment, steps),
     ];
-  if (deployment.steps.every(({ state }) => state === 'queued')) fields.begunAtMs = input.nowMs;
+  if (deployment.steps.every(({ state }) => state === 'queued')) {
+    fields.begunAtMs = input.nowMs;
+    fields.foundFailing = deployment.foundFailing ?? brokenRecord(input, deployment);
+  }
   return { changes: [...transaction.changes, ...holds, deployments.patch(deployment, fields)], watches };
 }
 

@@ -1,7 +1,8 @@
+import { redirectLoopStatus } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { historyOf } from './deployment-table.js';
-import { RootAnswers } from './root-answers.js';
+import { answerTrouble, RootAnswers } from './root-answers.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
 
@@ -157,6 +158,7 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     for (const [status, state] of [
       [400, 'failed'],
       [403, 'failed'],
+      [redirectLoopStatus, 'failed'],
       [429, 'succeeded'],
       [401, 'succeeded'],
     ] as const)
@@ -187,6 +189,27 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(await stateAfter(80, 'sleep web')).to.equal('failed');
     });
 
+    for (const gap of [deploy('1', ',replicas=0'), 'remove web', 'update web:2'])
+      it(`fails after "${gap}"`, async () => {
+        await stateAfter(15, deploy('1') + ' db:1');
+        await stateAfter(15, gap);
+        expect(await stateAfter(80, deploy('2', ',arg=next'))).to.equal('failed');
+        expect(latest().reason).to.include('GET / gets a 4xx status');
+      });
+
+    it('succeeds if the released version has lost it too', async () => {
+      await stateAfter(15, deploy('1'));
+      answers[1] = 404;
+      for (const tag of ['1', '2']) expect(await stateAfter(15, deploy(tag))).to.equal('succeeded');
+    });
+
+    it('succeeds under the name of a service that was pruned', async () => {
+      await stateAfter(15, deploy('1') + ' db:1');
+      await stateAfter(15, 'deploy db:1 prune=service:web');
+      for (const more of [',replicas=0', ''])
+        expect(await stateAfter(15, deploy('2', more))).to.equal('succeeded');
+    });
+
     it('succeeds if it never had one, or has lost it on purpose, and an undo may return to it', async () => {
       const lines = [deploy('2'), deploy('2', ',arg=a'), deploy('1'), deploy('2', ',continue'), deploy('2')];
       for (const line of [...lines, deploy('1'), 'undo'])
@@ -196,6 +219,62 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     it('succeeds for a back end', async () => {
       for (const tag of [1, 2])
         expect(await stateAfter(20, `deploy api:${tag} web:1,site,arg=http://api`)).to.equal('succeeded');
+    });
+  });
+
+  it('warns of a first release that redirects in a loop', async () => {
+    answers[1] = redirectLoopStatus;
+    expect(await stateAfter(15, 'deploy web:1,site')).to.equal('succeeded');
+    expect(stage.run('warnings')).to.include('GET / gets endless redirects');
+  });
+
+  for (const [status, image] of [
+    [200, 'demo:2'],
+    [404, 'demo:1'],
+    [500, 'demo:1'],
+  ] as const)
+    it(`is undone to ${image} after a change by hand to a version that answers ${status}`, async () => {
+      Object.assign(answers, { 2: status, 3: true });
+      for (const line of [deploy('1'), 'update web:2', deploy('3'), 'undo'])
+        expect(await stateAfter(15, line), line).to.equal('succeeded');
+      expect(stage.run('spec web')).to.equal(`spec: ${image}`);
+    });
+
+  describe('that has succeeded', () => {
+    const trouble = () => answerTrouble(stage.world.view, stage.answers!, 'shop');
+
+    for (const [answer, text] of [
+      [500, 'GET / gets a 5xx status from service shop_web. See "enxame logs shop_web"'],
+      [null, 'GET / gets no answer from service shop_web. See "enxame logs shop_web"'],
+      [200, undefined],
+      [404, undefined],
+      ['unreachable', undefined],
+    ] as const)
+      it(`has ${text ? '' : 'no '}trouble if the answer turns ${answer}`, async () => {
+        await stateAfter(15, deploy('1'));
+        answers[1] = answer;
+        expect(await trouble()).to.equal(text);
+      });
+
+    it('has no trouble after a single error', async () => {
+      await stateAfter(15, deploy('1'));
+      answers[1] = 500;
+      const statuses = [500, 500];
+      Object.defineProperty(answers, 1, { get: () => statuses.shift() ?? 200 });
+      expect([await trouble(), statuses]).to.deep.equal([undefined, []]);
+    });
+
+    it('has trouble if a change by hand takes its page', async () => {
+      answers[2] = 404;
+      await stateAfter(15, deploy('1'));
+      await stateAfter(15, 'update web:2');
+      expect(await trouble()).to.include('a 4xx status from service shop_web, after a change by other means');
+    });
+
+    it('has no trouble with errors that it has accepted', async () => {
+      await stateAfter(15, deploy('1'));
+      await stateAfter(15, deploy('500', ',continue'));
+      expect(await trouble()).to.equal(undefined);
     });
   });
 

@@ -7,6 +7,7 @@ import {
   isJob,
   isMissingPage,
   reachablePorts,
+  redirectLoopStatus,
   stackLabel,
   type ClusterView,
   type Service,
@@ -29,20 +30,39 @@ import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { keepsData, type RequestInput } from './request-outcome.js';
 import { countMin, hasSuccess, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
+import { isSameSpec } from './stack-content.js';
 
 /**
  * `throws` is the status 500, `error` any other 5xx, and `missing` most 4xx. It is `unasked` if no task's node answers, and
  * `unknown` if there is no web server, or no way to ask it.
  */
-const worstFirst = ['throws', 'error', 'silent', 'closed', 'missing', 'works', 'unasked', 'unknown'] as const;
+const worstFirst = [
+  'throws',
+  'error',
+  'silent',
+  'closed',
+  'loop',
+  'missing',
+  'works',
+  'unasked',
+  'unknown',
+] as const;
 type Answer = (typeof worstFirst)[number];
 
 const isError = (answer: string | undefined): boolean => answer === 'throws' || answer === 'error';
+const lacksPage = (answer: string | undefined): boolean => answer === 'missing' || answer === 'loop';
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
 const silenceWarning = 'GET / gets no answer';
 const missingWarning = 'GET / gets a 4xx status, and had a page before';
+const loopWarning = 'GET / gets endless redirects';
+
+function faultText(answer: Answer | undefined): string {
+  if (isError(answer)) return 'a 5xx status';
+  if (answer === 'loop') return 'endless redirects';
+  return answer === 'missing' ? 'a 4xx status' : 'no answer';
+}
 
 interface Question {
   deployment: number | undefined;
@@ -66,13 +86,8 @@ export class RootAnswers {
   /** Undefined until there is a recent answer. Asks again when that is due. */
   of(view: ClusterView, service: Readonly<Service>, nowMs: number): Answer | undefined {
     const revision = view.revisions.get(service.revisionId);
-    const tasks = view
-      .tasksOfService(service.id)
-      .filter((t) => runs(t) && t.revisionId === service.revisionId);
-    if (revision === undefined || tasks.length === 0 || isJob(service.spec)) return 'unknown';
-    const [exposedPort = 0, another] = tasks[0]!.status.container?.exposedPorts ?? [];
-    const ports = webPortsOf(view, service, another === undefined ? exposedPort : 0);
-    if (ports.length === 0) return 'unknown';
+    const ask = this.#askerOf(view, service);
+    if (revision === undefined || ask === undefined) return 'unknown';
 
     const deployment = releasesOf(view, service).at(-1)?.number;
     const known = this.#questions.get(revision);
@@ -83,16 +98,38 @@ export class RootAnswers {
     const ageMs = Math.abs(nowMs - (question.seenAtMs ?? Infinity));
     if (!question.isOpen && ageMs >= everyMs) {
       question.isOpen = true;
-      const asked = tasks
-        .slice(0, tasksMax)
-        .map((task) => this.#answerOf(task, ports).catch(() => 'unasked' as const));
-      void Promise.all(asked).then((all) => {
-        const answer = worstFirst.find((each) => all.includes(each));
+      void ask().then((answer) => {
         Object.assign(question, { isOpen: false, answer, seenAtMs: undefined });
         this.#onAnswer?.();
       });
     }
     return ageMs < freshMs ? question.answer : undefined;
+  }
+
+  /** Asks now, and once more if the answer is bad, because one request may fail by chance. */
+  async confirmed(view: ClusterView, service: Readonly<Service>): Promise<Answer> {
+    const ask = this.#askerOf(view, service);
+    const first = (await ask?.()) ?? 'unknown';
+    if (!isError(first) && !lacksPage(first) && first !== 'silent') return first;
+    return (await ask!()) === first ? first : 'unknown';
+  }
+
+  /** Undefined if the service has no web server that runs. */
+  #askerOf(view: ClusterView, service: Readonly<Service>): (() => Promise<Answer>) | undefined {
+    const tasks = view
+      .tasksOfService(service.id)
+      .filter((t) => runs(t) && t.revisionId === service.revisionId)
+      .slice(0, tasksMax);
+    if (tasks.length === 0 || isJob(service.spec)) return undefined;
+    const [exposedPort = 0, another] = tasks[0]!.status.container?.exposedPorts ?? [];
+    const ports = webPortsOf(view, service, another === undefined ? exposedPort : 0);
+    if (ports.length === 0) return undefined;
+    return async () => {
+      const all = await Promise.all(
+        tasks.map((task) => this.#answerOf(task, ports).catch(() => 'unasked' as const)),
+      );
+      return worstFirst.find((each) => all.includes(each))!;
+    };
   }
 
   async #answerOf(task: Readonly<Task>, ports: [port: number, host: string][]): Promise<Answer> {
@@ -113,7 +150,9 @@ export class RootAnswers {
     if (all.length === 0) return isOpen ? 'unknown' : 'closed';
     if (all.includes(null)) return 'silent';
     if (!all.includes(true)) return 'unknown';
-    return ports.every(([port]) => isMissingPage(rootStatuses[port])) ? 'missing' : 'works';
+    const statuses = ports.map(([port]) => rootStatuses[port]);
+    if (!statuses.every(isMissingPage)) return 'works';
+    return statuses.includes(redirectLoopStatus) ? 'loop' : 'missing';
   }
 }
 
@@ -133,8 +172,8 @@ function finalAnswerOf(
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
   const found = answers ? answers.of(view, service, nowMs) : 'unknown';
-  const isPageLost = found === 'missing' && !isUndo && !isBackEnd(view, service) && hadPage(view, service);
-  const answer = found === 'missing' && !isPageLost ? 'works' : found;
+  const isPageLost = lacksPage(found) && !isUndo && !isBackEnd(view, service) && hadPage(view, service);
+  const answer = lacksPage(found) && !isPageLost ? 'works' : found;
   const isBad =
     isPageLost ||
     isError(answer) ||
@@ -148,7 +187,7 @@ function finalAnswerOf(
  */
 export function withEarlierAnswers(
   { view, nowMs, answers }: AnswerInput,
-  { kind, steps, content }: Readonly<Deployment>,
+  { kind, stack, steps, content }: Readonly<Deployment>,
   isOverdue: boolean,
 ): readonly Step[] | undefined {
   if (answers === undefined || kind !== 'deploy' || steps.some(({ state }) => state !== 'queued'))
@@ -156,12 +195,14 @@ export function withEarlierAnswers(
   const live = steps.flatMap((step) => (step.kind === 'service' && view.serviceByName(step.name)) || []);
   const found = live.map((service) => answers.of(view, service, nowMs));
   if (found.includes(undefined) && !isOverdue) return undefined;
-  const thatGave = (answer: Answer): ServiceSpec[] =>
-    live.filter((_, at) => found[at] === answer).map(({ spec }) => spec);
-  // A successor under another name must also bring back a page that a failed release has lost.
+  const withoutPage = live.filter((_, at) => lacksPage(found[at])).map(({ spec }) => spec);
   const withPage = [
-    ...thatGave('works'),
-    ...live.filter((each) => hadPage(view, each)).map(({ spec }) => spec),
+    // A successor under another name must also bring back a page that a failed release has lost.
+    ...live.filter((each, at) => found[at] === 'works' || hadPage(view, each)).map(({ spec }) => spec),
+    // A page that has gone without any change, as a setup page does, is no release's fault.
+    ...releasedWithPage(view, stack).filter(
+      (spec) => !withoutPage.some((each) => each.Name === spec.Name && isSameSpec(view, each, spec)),
+    ),
   ];
   return steps.map((step) => {
     const { spec: next } = content.services.find(({ spec }) => spec.Name === step.name) ?? {};
@@ -171,8 +212,62 @@ export function withEarlierAnswers(
       publishedPortsOf(spec).some((port) => publishedPortsOf(next).includes(port));
     if (step.stage !== 'services') return step;
     if (withPage.some(isPredecessor)) return { ...step, answeredBefore: true, hadPage: true };
-    return thatGave('missing').some(isPredecessor) ? { ...step, answeredBefore: true } : step;
+    return withoutPage.some(isPredecessor) ? { ...step, answeredBefore: true } : step;
   });
+}
+
+/** The services of the stack's last release that had a page then, or when they last ran. */
+function releasedWithPage(view: ClusterView, stack: string): ServiceSpec[] {
+  const releases = historyOf(view, stack).filter(
+    ({ kind, state }) => state === 'succeeded' && kind !== 'existing',
+  );
+  const hasPage = ({ Name }: ServiceSpec): boolean | undefined =>
+    releases
+      .flatMap(({ steps }) => steps)
+      .findLast(({ kind, name, action, hasPage: has }) => {
+        return kind === 'service' && name === Name && (has !== undefined || action === 'remove');
+      })?.hasPage;
+  return (releases.at(-1)?.content.services ?? []).map(({ spec }) => spec).filter(hasPage);
+}
+
+/**
+ * For a deployment that begins: the number of the record of the stack as it was found, if a change by other means had
+ * broken a page. Only the leader asks, so the manager that wrote the record could not know.
+ */
+export function brokenRecord(
+  { view, nowMs, answers }: AnswerInput,
+  { stack }: Readonly<Deployment>,
+): number | undefined {
+  const record = historyOf(view, stack).at(-2);
+  const isBroken = (spec: ServiceSpec): boolean => {
+    const live = view.serviceByName(spec.Name);
+    const answer = live && !isSameSpec(view, live.spec, spec) ? answers?.of(view, live, nowMs) : undefined;
+    return isError(answer) || lacksPage(answer);
+  };
+  return record?.kind === 'existing' && releasedWithPage(view, stack).some(isBroken)
+    ? record.number
+    : undefined;
+}
+
+/** Why a site or published port of the stack's last release, which had a page then, does not work now. */
+export async function answerTrouble(
+  view: ClusterView,
+  answers: Pick<RootAnswers, 'confirmed'>,
+  stack: string,
+): Promise<string | undefined> {
+  const troubles = releasedWithPage(view, stack).map(async (spec) => {
+    const live = view.serviceByName(spec.Name);
+    if (live === undefined || isBackEnd(view, live)) return undefined;
+    const [answer, isChanged] = [await answers.confirmed(view, live), !isSameSpec(view, live.spec, spec)];
+    if (!isError(answer) && answer !== 'silent' && !(isChanged && lacksPage(answer))) return undefined;
+    return `${faultOf(view, live, answer)}${isChanged ? ', after a change by other means' : ''}. See "enxame logs ${spec.Name}"`;
+  });
+  return (await Promise.all(troubles)).find(Boolean);
+}
+
+function faultOf(view: ClusterView, service: Readonly<Service>, answer: Answer): string {
+  const [site = ''] = routedPortsOf(view, service, 1).values();
+  return `GET ${/\/.*/.exec(site)?.[0] ?? '/'} gets ${faultText(answer)} from service ${service.spec.Name}`;
 }
 
 /** Records the answer for the next deployment. The warning tells the user at once why this one waits. */
@@ -182,17 +277,21 @@ export function withAnswer(input: AnswerInput, step: Step): Step {
   if (answer === undefined || answer === 'closed' || answer === 'unasked' || answer === 'unknown')
     return step;
   const { answersHttp: _answersHttp, warnings = [], ...rest } = step;
+  const found = input.answers?.of(input.view, service!, input.nowMs) ?? 'unknown';
   // Silence does not refute an error.
   const kept = warnings.filter(
     (each) =>
-      each !== silenceWarning && each !== missingWarning && (each !== rootWarning || answer === 'silent'),
+      ![silenceWarning, missingWarning, loopWarning].includes(each) &&
+      (each !== rootWarning || answer === 'silent'),
   );
   if (isError(answer)) kept.push(rootWarning);
   if (answer === 'missing') kept.push(missingWarning);
+  if (found === 'loop' && !isBackEnd(input.view, service!)) kept.push(loopWarning);
   if (answer === 'silent') kept.push(silenceWarning);
   return {
     ...rest,
-    ...((answer === 'works' || answer === 'missing') && { answersHttp: true }),
+    ...((answer === 'works' || lacksPage(answer)) && { answersHttp: true }),
+    ...(!['closed', 'unasked', 'unknown'].includes(found) && { hasPage: found === 'works' }),
     ...(kept.length > 0 && { warnings: kept }),
   };
 }
@@ -211,8 +310,9 @@ const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
       state === 'succeeded' && content.services.some(({ spec }) => spec.Name === service.spec.Name),
   );
 
-function lastFaultOf({ warnings = [] }: Step): Answer {
+function lastFaultOf({ warnings = [], hadPage: had }: Step): Answer {
   if (warnings.includes(rootWarning)) return 'error';
+  if (had && warnings.includes(loopWarning)) return 'loop';
   return warnings.includes(missingWarning) ? 'missing' : 'unknown';
 }
 
@@ -237,14 +337,11 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
       waitMs: waitsMs.usual,
       isDoubt: true,
     };
-  const [site = ''] = routedPortsOf(input.view, service, 1).values();
-  const path = /\/.*/.exec(site)?.[0] ?? '/';
   const advice = input.isUndo
     ? ''
     : '. If that is intended, deploy once with update_config.failure_action: continue';
-  const what = isError(answer) ? 'a 5xx status' : answer === 'missing' ? 'a 4xx status' : 'no answer';
   return {
-    reason: `GET ${path} gets ${what} from service ${name}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
+    reason: `${faultOf(input.view, service, answer)}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
     waitMs: waitsMs[step.hasWritten && !input.isUndo && keepsData(input.view, service) ? 'data' : 'usual'],
   };
 }
