@@ -15,6 +15,12 @@ describe("a stack's history", () => {
       'site: remove, skipped',
     ]);
   });
+
+  it('marks a version that was found failing', () => {
+    const row = { number: 2, kind: 'existing', state: 'succeeded', author: 'unknown', hasFailedLater: true };
+    const [, line] = historyLines([{ ...row, startedAt: '2026-01-01T00:00:00Z' } as Deployment]);
+    expect(line).to.include('succeeded, but found failing');
+  });
 });
 
 describe("an undo's output", () => {

@@ -41,8 +41,14 @@ function actionOf({ kind, name, action }: Step, notes: readonly string[]): strin
   return kind === 'service' && action === 'remove' && isStopped ? 'stop' : action;
 }
 
-function stateText({ state, causedBy, trouble }: Pick<Deployment, 'state' | 'causedBy' | 'trouble'>): string {
-  const text = state === 'waiting' ? 'waiting for promotion' : trouble ? `${state}, but not up now` : state;
+function stateText({
+  state,
+  causedBy,
+  trouble,
+  hasFailedLater,
+}: Pick<Deployment, 'state' | 'causedBy' | 'trouble' | 'hasFailedLater'>): string {
+  const caveat = trouble ? ', but not up now' : hasFailedLater ? ', but found failing' : '';
+  const text = state === 'waiting' ? 'waiting for promotion' : state + caveat;
   return causedBy === undefined ? text : `${text} (undo after ${causedBy} failed)`;
 }
 

@@ -121,11 +121,12 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
     notes,
     snapshot,
   } = deployment;
+  const badge: State = deployment.hasFailedLater ? { tone: 'warn', text: 'Found failing' } : states[state];
   return (
-    <li class={`card padded ${states[state].tone}`}>
+    <li class={`card padded ${badge.tone}`}>
       <div class="section-head">
         <h2>Deployment {number}</h2>
-        <Badge {...states[state]} />
+        <Badge {...badge} />
         <span class="muted">
           <Time at={startedAt} />
           {kind !== 'existing' && ` by ${author}`}

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { troubleSince } from './changes-since.js';
 import { deploymentFindings } from './deployment-findings.js';
 import { historyOf } from './deployment-table.js';
+import { failingRelease } from './failing-releases.js';
 import { RecentRequests } from './recent-requests.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
@@ -185,6 +186,14 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
       expect(restores).to.equal(2);
       expect(notes.join().includes('undo shop --to 1')).to.equal(fault !== 'nothing');
     });
+
+  it('is not blamed for the requests that fail while its node is down', () => {
+    stage.visitors = new Visitors(4, () => 'error');
+    troubleAfter('run 20');
+    expect(failingRelease(stage.world.view, 'shop', stage.world.nowMs)).to.equal(1);
+    troubleAfter('cut-off n1', 'run 5');
+    expect(failingRelease(stage.world.view, 'shop', stage.world.nowMs)).to.equal(undefined);
+  });
 
   it('is reported if undos that change nothing come between its failed requests', () => {
     let due = 0;

@@ -1,5 +1,5 @@
 /** A release can go wrong after its success. The next deployment records that, so that no advice leads back to it. Pure. */
-import type { ClusterView } from '#libs/model';
+import type { ClusterView, Service } from '#libs/model';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { isStillFailing } from './failing-sites.js';
 import { keepsCrashing } from './live-site.js';
@@ -20,10 +20,19 @@ export function failingRelease(view: ClusterView, stack: string, nowMs: number):
     ({ number, steps }) => number > row.number && steps.some(({ hasWritten }) => hasWritten),
   );
   if (writer !== undefined) return writer.foundFailing;
+  // A site and its workers fail with the node of their database too.
+  if (live.some((each) => hasLostItsNodes(view, each))) return undefined;
   const fails = live.some(
     (each) => isStillFailing(view, each) || keepsCrashing(view, each, row.version, nowMs),
   );
   return fails && live.length === specs.length ? row.number : undefined;
+}
+
+function hasLostItsNodes(view: ClusterView, { id }: Readonly<Service>): boolean {
+  const running = view.tasksOfService(id).filter(({ status }) => status.state === 'running');
+  return (
+    running.length > 0 && running.every(({ nodeId = '' }) => view.nodes.get(nodeId)?.status.state !== 'ready')
+  );
 }
 
 /** True if the deployment's version was found failing, and has not succeeded again since. */
