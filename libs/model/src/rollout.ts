@@ -62,6 +62,8 @@ export interface Rollout {
   failedTask?: { id: TaskId; error?: string };
   /** For a rollback: the ID of the rollout that it undoes. */
   undoes?: string;
+  /** For an update that only restarts a version which its deployment has failed: that version. */
+  restarts?: RevisionId;
   /** Why a rollback was started, or a check that follows a crash. */
   cause?: string;
   /**

@@ -98,11 +98,14 @@ export function stableVersion(
 
 /**
  * Returns a deployment's verdict against the service's current version. A rollout does not apply all of a deployment's
- * rules, so only another deployment makes that version stable again.
+ * rules, so only another deployment makes that version stable again. A restart does not.
  */
 export function refutationOf(view: ClusterView, service: Readonly<Service>): Readonly<Rollout> | undefined {
-  return rolloutsAround(view, latestRollout(view, service).id)?.rollouts.findLast(
-    ({ cause, to }) => cause === refutedCause && to.revisionId === service.revisionId,
+  const { rollouts = [] } = rolloutsAround(view, latestRollout(view, service).id) ?? {};
+  const { restarts } =
+    rollouts.findLast((each) => each.restarts && each.to.revisionId === service.revisionId) ?? {};
+  return rollouts.findLast(
+    ({ cause, to }) => cause === refutedCause && [service.revisionId, restarts].includes(to.revisionId),
   );
 }
 

@@ -7,6 +7,7 @@ import {
   isWanted,
   serviceLabels,
   shownServiceSpec,
+  shownTaskSpec,
   type Change,
   type ClusterView,
   type RevisionId,
@@ -20,7 +21,7 @@ import { endedByItself } from '../task-predicates.js';
 import { canonical } from '../template.js';
 import { usesAnonymousVolumes } from '../volumes/anonymous-volumes.js';
 import { keepsHistory, recordSpecChange } from './history.js';
-import { archiveOldest } from './lookup.js';
+import { archiveOldest, refutationOf } from './lookup.js';
 import { movesPorts } from './moved-ports.js';
 import {
   amended,
@@ -164,7 +165,14 @@ function recordFields(
   if (rollback === undefined) {
     if (revisionId !== service.revisionId) {
       const order = updatesSoleWriter(view, service, spec) && { order: 'stop-first' as const };
-      return appended(service, { ...start, kind: 'update', ...order });
+      const refuted =
+        isProven(service) || !onlyRestarts(service.spec, spec) ? undefined : refutationOf(view, service);
+      return appended(service, {
+        ...start,
+        kind: 'update',
+        ...order,
+        ...(refuted && { restarts: refuted.to.revisionId }),
+      });
     }
     // Other ports must be tried too. Until then, `specBeforeMove` finds the last good ones under `to`.
     if (latest.state === 'running') {
@@ -204,6 +212,12 @@ function recordFields(
     },
     { state: 'rolled-back', reason, failedTask },
   );
+}
+
+function onlyRestarts(before: ServiceSpec, after: ServiceSpec): boolean {
+  const textOf = ({ TaskTemplate }: ServiceSpec): string =>
+    canonical(shownTaskSpec({ ...TaskTemplate, ForceUpdate: 0 }));
+  return textOf(before) === textOf(after);
 }
 
 /** The running tasks were promised their volumes, whatever the earlier version says about sharing. */

@@ -40,6 +40,7 @@ import {
   type VolumeHome,
 } from './tables.js';
 import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
+import { movedNodeOf } from './unproven-moves.js';
 import { dumpersElsewhere } from './dump-volume.js';
 import { standbyAdvice } from './standby-advice.js';
 import { describeBackup, nodeOfKeptCopy, volumeDataOf, type VolumeData } from './volume-data.js';
@@ -416,7 +417,7 @@ function preferenceOf(
   const node = anonymousVolumesNodeOf(view, task);
   return (
     node && {
-      nodeIds: [node.id],
+      nodeIds: [...new Set([node, movedNodeOf(view, task) ?? node].map(({ id }) => id))],
       waitsFor: `waiting for ${node.description.hostname}, which has the replica's anonymous volumes`,
     }
   );

@@ -27,7 +27,7 @@ import {
   type HostPath,
   type NodeReference,
 } from './tables.js';
-import { isMoveUnproven, type AwaitsVerdict } from './unproven-moves.js';
+import { isMoveUnproven, movedNodeOf, type AwaitsVerdict } from './unproven-moves.js';
 
 /** System paths, which exist on every machine and hold no service data. */
 export const systemPaths = /^\/(dev|proc|sys|run|var\/run|lib\/modules|etc\/localtime|etc\/timezone)\//;
@@ -82,11 +82,13 @@ export function hostPathClaimsOf(
       ...stored.filter((row) => counts(view, row)),
     ];
     const own = rows.find((row) => row.id === id && !excludesByName(constraints, resolved(view, row.node)));
+    const moved =
+      own === undefined && rows.some((row) => row.id === id) ? movedNodeOf(view, task) : undefined;
     return {
       id,
       path: path.slice(0, -1) || '/',
-      node: (own ?? rows.find(allows))?.node,
-      isOwn: own !== undefined,
+      node: moved ? referenceTo(moved) : (own ?? rows.find(allows))?.node,
+      isOwn: (own ?? moved) !== undefined,
     };
   });
 }

@@ -1,9 +1,32 @@
 /** Decides whether a task that runs on another node takes the record of its replica's data along. */
-import { isJob, type ClusterView, type Service, type Task } from '#libs/model';
+import { isJob, type ClusterView, type Node, type Service, type Task } from '#libs/model';
 import { latestRollout, stableVersion } from '../rollouts/lookup.js';
+import { wasPrepared } from '../task-predicates.js';
 
 /** True while a deployment may still fail the service's version, although its rollout has succeeded. */
 export type AwaitsVerdict = (view: ClusterView, service: Readonly<Service>) => boolean;
+
+/**
+ * The node of the replica's last task, if that had the same constraints. Until a move is recorded, only this shows where
+ * the moved version has its data.
+ */
+export function movedNodeOf(
+  view: ClusterView,
+  { id, serviceId, revisionId, slot }: Pick<Task, 'id' | 'serviceId' | 'revisionId' | 'slot'>,
+): Readonly<Node> | undefined {
+  const [last] = view
+    .tasksOfService(serviceId)
+    .filter(
+      (task) => task.id !== id && task.slot === slot && (wasPrepared(task) || task.status.state === 'failed'),
+    )
+    .toSorted((a, b) => b.createdAtMs - a.createdAtMs);
+  const constraintsOf = (revision: string): string =>
+    (view.revisions.get(revision)?.taskTemplate.Placement?.Constraints ?? []).join();
+  const constraints = constraintsOf(revisionId);
+  return last && constraints !== '' && constraints === constraintsOf(last.revisionId)
+    ? view.nodes.get(last.nodeId ?? '')
+    : undefined;
+}
 
 /** True while the task's version may still be rolled back. The stable version must then find its data again. */
 export function isMoveUnproven(

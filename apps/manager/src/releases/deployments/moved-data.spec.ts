@@ -41,6 +41,18 @@ describe('a release that moves a service away from its data', () => {
           expect(stage.run('warnings')).to.not.include('runs without the data');
         });
 
+      it('stays with what a failed release has written through restarts, and an undo still goes back', () => {
+        stage.visitors = new Visitors(4, (tag) => (tag === '2' ? 'error' : 'ok'));
+        nodeAfter(`deploy web:1,site,${data}`);
+        expect(nodeAfter(`deploy web:2,site,${data},off=n1`)).to.equal('failed on n2');
+        // The scheduler would prefer the empty node.
+        for (const line of ['outsider 1,on=n2', 'node n3']) stage.run(line);
+        for (const line of ['crash web', 'restart web', 'restart web'])
+          expect(nodeAfter(line), line).to.equal('failed on n2');
+        expect(stage.run('stable web')).to.include('stable: demo:1;');
+        expect(nodeAfter('undo')).to.equal('succeeded on n1');
+      });
+
       it('goes back there in a rollback by hand, before its deployment has ended', () => {
         for (const line of [`deploy web:2,${data},on=n2 m:endless,job,after=web`, 'run 30']) stage.run(line);
         expect(nodeAfter('rollback web')).to.match(/ on n1$/);

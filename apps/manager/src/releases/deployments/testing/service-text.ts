@@ -56,6 +56,9 @@ export function serviceOf(text: string): ServiceRequestDto {
           : { Condition: has('on-failure') ? 'on-failure' : 'any', Delay: 1e9 },
       Networks: values('network').map((name) => ({ Target: `${stack}_${name}` })),
       ...(has('on') && { Placement: { Constraints: values('on').map((node) => `node.hostname==${node}`) } }),
+      ...(has('off') && {
+        Placement: { Constraints: values('off').map((node) => `node.hostname!=${node}`) },
+      }),
       ...(has('huge') && { Resources: { Reservations: { MemoryBytes: 8 * 2 ** 30 } } }),
     },
     EndpointSpec: { Ports: values('port').map((port) => ({ TargetPort: 80, PublishedPort: Number(port) })) },
