@@ -43,7 +43,7 @@ function describe({ kind, state, nodes, isPerNode, hasFirstFiles, isUnchecked }:
     case 'host-path':
       if (isPerNode) return 'a host path; it must exist on each node, and each node has its own files';
       return state === 'kept'
-        ? `${fate}; a host path, so its service stays on that node`
+        ? `${fate}; a host path, so only a constraint moves its service`
         : 'a host path, local to one node; it must exist there, and its service stays on that node';
   }
 }

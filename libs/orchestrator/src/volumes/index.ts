@@ -2,7 +2,12 @@ export { planVolumeLocations } from './record-locations.js';
 export * from './tables.js';
 export * from './task-volumes.js';
 export { volumeRule } from './volume-rule.js';
-export { carriesAnonymousVolumes, planReplicaNodes, usesAnonymousVolumes } from './anonymous-volumes.js';
+export {
+  anonymousVolumesNodeOf,
+  carriesAnonymousVolumes,
+  planReplicaNodes,
+  usesAnonymousVolumes,
+} from './anonymous-volumes.js';
 export { dataPlacementOf, DataPlanner, heldData } from './data-planner.js';
 export { hostPathClaimsOf, planHostPaths, systemPaths } from './host-paths.js';
 export { isPerNode, keepsEarlierPins, needsSeveralNodes, pinsVolumes } from './pins.js';

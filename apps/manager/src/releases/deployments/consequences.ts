@@ -26,6 +26,7 @@ import type { NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
 import { withOldNetworks } from './kept-networks.js';
+import { stayingNotes } from './left-data.js';
 import { hasMoved } from './moved-dependencies.js';
 
 /** How an undo replaces the tasks. Only the rollback settings themselves let two of them write to a mount. */
@@ -41,6 +42,7 @@ export function rollbackConfigOf(view: ClusterView, target: ServiceSpec): Update
 export const consequenceNotes = (view: ClusterView, undo: NewDeployment): string[] => [
   ...serviceNotes(view, undo),
   ...staleAddressNotes(view, undo),
+  ...undo.content.services.flatMap((service) => stayingNotes(view, service)),
 ];
 
 /** A back end's name gets another address if the service is created again, or has no virtual address on either side. */

@@ -1,15 +1,20 @@
 /** What becomes of a service whose data is on a node that cannot take its tasks. Pure. */
-import { isWanted, type ClusterView, type Service, type Task } from '#libs/model';
+import { isWanted, satisfiesConstraints, type ClusterView, type Service, type Task } from '#libs/model';
 import {
+  anonymousVolumesNodeOf,
   dataNodesOf,
   dataWarningOf,
   fixedVolumesOf,
+  hostPathClaimsOf,
+  hostPaths,
+  isNode,
   isUnplaceable,
   mayRunUnseen,
+  referenceTo,
   resolveNode,
 } from '#libs/orchestrator';
 import { runs } from './back-end-checks.js';
-import type { Step } from './deployment-table.js';
+import type { DeployedService, StackContent, Step } from './deployment-table.js';
 import { servicesOf } from './route-outcome.js';
 
 /** True if no task has a node, and the node of one of the service's volumes is not connected. */
@@ -23,8 +28,40 @@ export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service
   );
 }
 
+/** Adds where the sole replicas have data that does not move with them. */
+export function withDataNodes(view: ClusterView, content: StackContent): StackContent {
+  const services = content.services.map((service) => {
+    const live = view.serviceByName(service.spec.Name);
+    const [task, another] = live?.spec.Mode?.Replicated ? view.tasksOfService(live.id).filter(runs) : [];
+    const node = view.nodes.get(task?.nodeId ?? '');
+    if (task === undefined || node === undefined) return service;
+    const hasData = task.status.container?.hasAnonymousVolumes || hostPathClaimsOf(view, task).length > 0;
+    const { dataNode: _dataNode, ...rest } = service;
+    return hasData && another === undefined ? { ...rest, dataNode: referenceTo(node) } : rest;
+  });
+  return { ...content, services };
+}
+
+/** For an undo's plan. A replica that has moved for good has newer data where it is, so it does not return by itself. */
+export function stayingNotes(view: ClusterView, { spec, dataNode }: DeployedService): string[] {
+  const live = view.serviceByName(spec.Name);
+  const task = live && view.tasksOfService(live.id).findLast((each) => each.slot === 1 && isWanted(each));
+  if (dataNode === undefined || task === undefined) return [];
+  const path = hostPaths.rows(view).get(hostPathClaimsOf(view, task)[0]?.id ?? '');
+  const home =
+    (path && resolveNode(view, path.node)) ??
+    anonymousVolumesNodeOf(view, task) ??
+    view.nodes.get(task.nodeId ?? '');
+  const { Constraints = [] } = spec.TaskTemplate.Placement ?? {};
+  if (home === undefined || isNode(view, dataNode, home.id) || !satisfiesConstraints(home, Constraints))
+    return [];
+  return [
+    `Service ${spec.Name} has moved, and stays on ${home.description.hostname} with the data there. That version had its anonymous volumes or host paths on ${dataNode.hostname}. To run it there, add the constraint node.hostname==${dataNode.hostname}.`,
+  ];
+}
+
 /** A replica whose volumes are not pinned starts elsewhere with empty ones. The result must say so. */
-export function withLeftDataWarning(view: ClusterView, step: Step): Step {
+export function withLeftDataWarning(view: ClusterView, { services }: StackContent, step: Step): Step {
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   const tasks = service?.spec.Mode?.Replicated ? view.tasksOfService(service.id) : [];
   const holders = tasks.filter(({ status }) => status.container?.hasAnonymousVolumes);
@@ -45,9 +82,11 @@ export function withLeftDataWarning(view: ClusterView, step: Step): Step {
         other.nodeId !== task.nodeId && ((at === 0 && !hasReturned) || mayRunUnseen(view, other)),
     );
     const node = holders.includes(task) ? view.nodes.get(left?.nodeId ?? '') : undefined;
-    return (
-      node && `it runs without the data of its anonymous volumes, which stays on ${node.description.hostname}`
-    );
+    if (node === undefined) return undefined;
+    const { dataNode } = services.find(({ spec }) => spec.Name === step.name) ?? {};
+    return isNode(view, dataNode, task.nodeId!)
+      ? `what another version wrote to its anonymous volumes stays on ${node.description.hostname}`
+      : `it runs without the data of its anonymous volumes, which stays on ${node.description.hostname}`;
   };
   const found = tasks.filter(runs).flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? []);
   return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };

@@ -1,7 +1,10 @@
 import { isWanted } from '#libs/model';
 import { hostPaths, replicaNodes } from '#libs/orchestrator';
 import { expect } from 'chai';
+import { rootAccess } from '../../api/routing/index.js';
+import { consequenceNotes } from './consequences.js';
 import { historyOf } from './deployment-table.js';
+import { planUndo } from './plan-undo.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
 
@@ -65,6 +68,22 @@ describe('a release that moves a service away from its data', () => {
           ...Array.from(replicaNodes.rows(view).all(), ({ nodeId }) => nodeId),
           ...Array.from(hostPaths.rows(view).all(), ({ node }) => node.id),
         ]).to.deep.equal(['n2']);
+      });
+
+      it('is announced by an undo that leaves it on the new node', () => {
+        const notes = (): string => {
+          const { view, nowMs, newId } = stage.world;
+          const { record } = planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', { to: 1 });
+          return consequenceNotes(view, record).join();
+        };
+        nodeAfter(`deploy web:2,${data}`);
+        expect(notes()).to.not.include('has moved');
+        stage.visitors = new Visitors(4, (tag) => (tag === '3' ? 'error' : 'ok'));
+        expect(nodeAfter(`deploy web:3,site,${data},on=n2`)).to.equal('failed on n2');
+        expect(notes()).to.not.include('has moved');
+        expect(nodeAfter(`deploy web:4,${data},on=n2`)).to.equal('succeeded on n2');
+        expect(notes()).to.match(/has moved, and stays on n2 .* node.hostname==n1\.$/);
+        expect(nodeAfter('undo 1')).to.equal('succeeded on n2');
       });
 
       it('stays on the new node once it has succeeded', () => {

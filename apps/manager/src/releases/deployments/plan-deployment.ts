@@ -26,7 +26,7 @@ import { holdOf, withTrial } from './held-rollouts.js';
 import { closed } from './history.js';
 import { planHolds } from './holds.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
-import { withLeftDataWarning } from './left-data.js';
+import { withDataNodes, withLeftDataWarning } from './left-data.js';
 import { leaveOldNetworks, nextToLeave } from './kept-networks.js';
 import { takesUndoBack } from './late-undo-failure.js';
 import { leftOutNotes, lostNodeNotes, skippedOutage, skippedServices } from './left-out-services.js';
@@ -248,7 +248,10 @@ export function planDeployment(
     outcome.steps = steps.map((step) =>
       withFailedRuns(
         input.view,
-        withErrorWarning(input, withLeftDataWarning(input.view, withDisplacedWarning(input.view, step))),
+        withErrorWarning(
+          input,
+          withLeftDataWarning(input.view, deployment.content, withDisplacedWarning(input.view, step)),
+        ),
       ),
     );
   const goesOnWaiting = outcome.state === 'waiting' && deployment.state === 'waiting';
@@ -498,7 +501,10 @@ function outcomeOf(deployment: Readonly<Deployment>, steps: readonly Step[], vie
   const loss = whyRestoreIsLost(view, deployment);
   if (loss !== undefined)
     return { state: 'failed', reason: `${loss}. To restore it again, run "${finishCommand(deployment)}"` };
-  return { state: 'succeeded', content: withRunningImages(view, withCompletions(view, deployment)) };
+  return {
+    state: 'succeeded',
+    content: withDataNodes(view, withRunningImages(view, withCompletions(view, deployment))),
+  };
 }
 
 /** The failure and its undo are one transaction, so no other deployment can come between them. */

@@ -62,6 +62,7 @@ import {
 import { withMovedBackEnds } from './moved-dependencies.js';
 import { withInheritedPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
+import { withDataNodes } from './left-data.js';
 import { withRunningImages } from './unpinned-images.js';
 
 export interface Submission {
@@ -251,7 +252,10 @@ function recordExisting(
     !restored.every((service) => tested.includes(service) || isUp(view, service))
   )
     return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];
-  const content = withRunningImages(view, withLateCompletions(view, contentOf(view, stack)));
+  const content = withDataNodes(
+    view,
+    withRunningImages(view, withLateCompletions(view, contentOf(view, stack))),
+  );
   const proven = content.services.map((each) =>
     tested.some(({ spec }) => spec.Name === each.spec.Name)
       ? lastProven(view, stack, { spec: each.spec, after: [] })

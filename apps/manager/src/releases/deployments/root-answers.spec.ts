@@ -5,6 +5,7 @@ import { historyOf } from './deployment-table.js';
 import { answerTrouble, RootAnswers } from './root-answers.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
+import { isReleaseFailing } from './urgent-rollouts.js';
 
 describe('a deployment of a web server whose visitors are not counted', () => {
   let stage: Stage;
@@ -196,6 +197,23 @@ describe('a deployment of a web server whose visitors are not counted', () => {
         expect(await stateAfter(80, deploy('2', ',arg=next'))).to.equal('failed');
         expect(latest().reason).to.include('GET / gets a 4xx status');
       });
+
+    it('fails within about a minute although it has data, and an undo may cancel it', async () => {
+      const isFailing = () =>
+        isReleaseFailing({ view: stage.world.view, nowMs: stage.world.nowMs }, latest());
+      await stateAfter(15, deploy('1', ',volume'));
+      await stateAfter(1, deploy('2', ',volume'));
+      expect(isFailing()).to.equal(false);
+      await stateAfter(20);
+      expect(isFailing()).to.equal(true);
+      expect(await stateAfter(60)).to.equal('failed');
+    });
+
+    it('fails if its tasks have outlived a change of constraints', async () => {
+      await stateAfter(15, deploy('1'));
+      answers[1] = 500;
+      expect(await stateAfter(80, deploy('1', ',on=n1'))).to.equal('failed');
+    });
 
     it('succeeds if the released version has lost it too', async () => {
       await stateAfter(15, deploy('1'));

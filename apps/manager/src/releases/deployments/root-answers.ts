@@ -14,7 +14,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { rolloutRules } from '#libs/orchestrator';
+import { rolloutRules, TemplateComparison } from '#libs/orchestrator';
 import {
   greetings,
   hadPage,
@@ -116,9 +116,11 @@ export class RootAnswers {
 
   /** Undefined if the service has no web server that runs. */
   #askerOf(view: ClusterView, service: Readonly<Service>): (() => Promise<Answer>) | undefined {
+    // A task outlives a change of constraints, and an undo that only names its image by digest.
+    const templates = new TemplateComparison(view);
     const tasks = view
       .tasksOfService(service.id)
-      .filter((t) => runs(t) && t.revisionId === service.revisionId)
+      .filter((task) => runs(task) && templates.runsButForConstraints(task, service.revisionId))
       .slice(0, tasksMax);
     if (tasks.length === 0 || isJob(service.spec)) return undefined;
     const [exposedPort = 0, another] = tasks[0]!.status.container?.exposedPorts ?? [];
@@ -310,6 +312,8 @@ const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
       state === 'succeeded' && content.services.some(({ spec }) => spec.Name === service.spec.Name),
   );
 
+export const hasLostPage = (step: Step): boolean => lacksPage(lastFaultOf(step));
+
 function lastFaultOf({ warnings = [], hadPage: had }: Step): Answer {
   if (warnings.includes(rootWarning)) return 'error';
   if (had && warnings.includes(loopWarning)) return 'loop';
@@ -337,11 +341,12 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
       waitMs: waitsMs.usual,
       isDoubt: true,
     };
+  const mayMigrate = step.hasWritten && !input.isUndo && !lacksPage(answer);
   const advice = input.isUndo
     ? ''
     : '. If that is intended, deploy once with update_config.failure_action: continue';
   return {
     reason: `${faultOf(input.view, service, answer)}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
-    waitMs: waitsMs[step.hasWritten && !input.isUndo && keepsData(input.view, service) ? 'data' : 'usual'],
+    waitMs: waitsMs[mayMigrate && keepsData(input.view, service) ? 'data' : 'usual'],
   };
 }

@@ -5,6 +5,7 @@ import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
 import { failsEveryRequest, keepsData, mayStartSlowly, type RequestInput } from './request-outcome.js';
 import { hasRecovered, hasSuccess, latest } from './request-shares.js';
+import { hasLostPage } from './root-answers.js';
 import { isRouted, servicesOf } from './route-outcome.js';
 
 /** For a step that has just begun a rollout. `input` has the view from before that. */
@@ -78,7 +79,8 @@ export function isReleaseFailing(input: RequestInput, row: Readonly<Deployment>)
   return (
     written.length > 0 &&
     written.every((each) => isLive(view, each)) &&
-    servicesOf(view, row.steps).some((each) => fails(input, each) && hasWorked(each))
+    (row.steps.some(hasLostPage) ||
+      servicesOf(view, row.steps).some((each) => fails(input, each) && hasWorked(each)))
   );
 }
 
