@@ -21,6 +21,8 @@ export interface RevisionTraffic {
   streaming?: number;
   /** Of a revision's `requests`: those whose client left before the response headers. */
   abandoned?: number;
+  /** Of a revision's `requests`: those for which its program had no page. Gateways up to 0.9.0 do not report it. */
+  missing?: number;
   /** Of a route's `errors`: those that no task's program sent. Gateways up to 0.9.0 do not report it. */
   unanswered?: number;
   /** Of a route's `errors`: those with any status but the 503 of a maintenance page. Gateways up to 0.9.0 do not report it. */
@@ -36,6 +38,7 @@ const optional: Record<Exclude<keyof RevisionTraffic, 'requests' | 'errors' | 'l
   waiting: true,
   streaming: true,
   abandoned: true,
+  missing: true,
   unanswered: true,
   faults: true,
   rejected: true,

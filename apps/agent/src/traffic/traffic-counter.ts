@@ -2,6 +2,7 @@
 import type { Log } from '#libs/log';
 import {
   emptyTraffic,
+  isMissingPage,
   observe,
   trafficPeriodsMs,
   type RevisionId,
@@ -130,6 +131,7 @@ export class TrafficCounter {
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
     if (status === 499) add(revision, 'abandoned', request.count);
+    else if (request.isFromTask && isMissingPage(status)) add(revision, 'missing', request.count);
   }
 
   /** Counts against the revision, but not against the route: the client saw no error. */
@@ -231,7 +233,7 @@ function count(traffic: RevisionTraffic, isError: boolean, latencyMs: number, ti
 
 function add(
   traffic: RevisionTraffic,
-  field: 'open' | 'waiting' | 'streaming' | 'abandoned' | 'unanswered' | 'rejected' | 'redirected' | 'faults',
+  field: Exclude<keyof RevisionTraffic, 'requests' | 'errors' | 'latency'>,
   amount: number,
 ): void {
   if (amount > 0) traffic[field] = (traffic[field] ?? 0) + amount;

@@ -32,6 +32,7 @@ import { routedTargets } from '../../traffic/entry-ports.js';
 import { routesIn } from '../../traffic/gateway/cluster-routes.js';
 import { deployments, historyOf, isOpen, isRolloutUrgent, type Deployment } from './deployment-table.js';
 import { keepsCrashing } from './live-site.js';
+import { hadPage } from './missing-pages.js';
 import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
 
@@ -277,14 +278,6 @@ export function webPortsOf(
 
 export const isBackEnd = (view: ClusterView, service: Readonly<Service>): boolean =>
   !isRouted(view, service) && !service.spec.EndpointSpec?.Ports?.length;
-
-/** True if a deployment since the last success has found a page at `/`. Many programs never have one. */
-export function hadPage(view: ClusterView, service: Readonly<Service>): boolean {
-  const releases = historyOf(view, service.spec.Labels?.[stackLabel] ?? '');
-  return releases
-    .slice(releases.findLastIndex(({ state }) => state === 'succeeded') + 1)
-    .some(({ steps }) => steps.some((step) => step.hadPage && step.name === service.spec.Name));
-}
 
 export const rootWarning = 'GET / gets a 5xx status';
 

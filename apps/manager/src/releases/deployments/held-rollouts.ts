@@ -12,6 +12,7 @@ import type { BackEndChecks } from './back-end-checks.js';
 import { errorsText, historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
 import { keepsCrashing } from './live-site.js';
+import { lostRequests, onPurposeAdvice } from './missing-pages.js';
 import { calls } from './service-calls.js';
 import { failingShare, mayStartSlowly, type RequestInput, type Requests } from './request-outcome.js';
 import {
@@ -50,6 +51,12 @@ const bothFail: Verdict = {
   isBlocked: true,
 };
 
+const faultTexts = {
+  errors: errorsText,
+  hangs: 'requests to its new tasks hang, and those to the old ones do not',
+  missing: `requests to its new tasks get a 4xx status, and those to the old ones do not. ${onPurposeAdvice}`,
+};
+
 export interface Hold {
   step: Step;
   /** Replaces the verdict of the step's rollout while that is held. */
@@ -62,7 +69,9 @@ export interface Hold {
 /** What the requests show about a rollout's new tasks. */
 interface Evidence {
   batches: readonly Batch[];
-  fault: 'errors' | 'hangs' | undefined;
+  fault: 'errors' | 'hangs' | 'missing' | undefined;
+  /** As `lostRequests`. */
+  lost: number;
   /** Undefined if that is not known. */
   olderServe: boolean | undefined;
   olderHang: boolean;
@@ -163,14 +172,13 @@ export function holdOf(
       ...(isOnTrial && isDown && !evidence.isBesideOutage && verdictForUndo(view, service)),
     };
   }
-  const isExposed = fault !== 'hangs' && tasks.current > tasks.older;
+  const isExposed = fault === 'missing' || (fault !== 'hangs' && tasks.current > tasks.older);
   return {
     step: held,
     sinceMs,
     verdict: {
       state: 'running',
-      text:
-        fault === 'hangs' ? 'requests to its new tasks hang, and those to the old ones do not' : errorsText,
+      text: faultTexts[fault ?? 'errors'],
       isBlocked: true,
       blockedMsMax: holdsMs[fails ? (isExposed ? 'exposed' : 'usual') : 'recovering'],
     },
@@ -259,7 +267,7 @@ function isCalm(batches: readonly Batch[], nowMs: number): boolean {
 }
 
 function isTrialOver(
-  { batches, olderServe, isBypassed }: Evidence,
+  { batches, olderServe, isBypassed, lost }: Evidence,
   { older }: Tasks,
   { ageMs, monitorMs }: Record<'ageMs' | 'monitorMs', number>,
 ): boolean {
@@ -267,7 +275,10 @@ function isTrialOver(
   if (olderServe === false && hasSuccess(batches) && serves(batches)) return true;
   // Good answers say nothing about a crash that is yet to come, and that must find old tasks still serving.
   if (older > 0 && ageMs < monitorMs) return false;
-  const [good, bad] = [successesIn(batches), total(batches, 'errors') + total(batches, 'stuck')];
+  const [good, bad] = [
+    successesIn(batches) - lost,
+    total(batches, 'errors') + total(batches, 'stuck') + lost,
+  ];
   if (good >= (bad > 0 ? calm.requests : countMin) && bad <= shares.problem * good) return true;
   // With no old task left to keep, the deployment's last check judges these requests.
   if (older === 0 && bad >= countMin) return true;
@@ -304,16 +315,14 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
     whyHanging(service, isPrompt ? { ...counted, recent: current } : counted, current) !== undefined ||
     (isPrompt && total(current, 'stuck') > stuckMax);
   const answeredAtMs = current.find((batch) => hasSuccess([batch]))?.atMs ?? nowMs - ageMs;
+  const lost = lostRequests(view, service, counted);
+  const otherFault = hangs ? 'hangs' : lost >= countMin ? 'missing' : undefined;
   return {
     batches: current,
+    lost,
     isBesideOutage: counted.recent.some((batch) => batch.isBesideOutage),
     isBypassed: successesIn(older.filter(({ atMs }) => atMs > answeredAtMs)) >= countMin,
-    fault:
-      isBroken || (neverServed && wasClean && total(current, 'errors') > 1)
-        ? 'errors'
-        : hangs
-          ? 'hangs'
-          : undefined,
+    fault: isBroken || (neverServed && wasClean && total(current, 'errors') > 1) ? 'errors' : otherFault,
     olderHang: ageMs >= trialsMs.usual && total(older, 'stuck') >= countMin && !hasSuccess(older),
     olderServe: total(older, 'requests') < countMin ? undefined : serves(older),
   };

@@ -53,8 +53,15 @@ export function stayingNotes(view: ClusterView, { spec, dataNode }: DeployedServ
     anonymousVolumesNodeOf(view, task) ??
     view.nodes.get(task.nodeId ?? '');
   const { Constraints = [] } = spec.TaskTemplate.Placement ?? {};
-  if (home === undefined || isNode(view, dataNode, home.id) || !satisfiesConstraints(home, Constraints))
-    return [];
+  if (home === undefined || !satisfiesConstraints(home, Constraints)) return [];
+  if (isNode(view, dataNode, home.id)) {
+    const isClosed = home.status.state === 'down' || home.spec.Availability !== 'active';
+    return isClosed && path === undefined && task.nodeId !== home.id
+      ? [
+          `Service ${spec.Name} starts without the data of its anonymous volumes, because ${dataNode.hostname} takes no tasks. To keep that data, make the node active first.`,
+        ]
+      : [];
+  }
   return [
     `Service ${spec.Name} has moved, and stays on ${home.description.hostname} with the data there. That version had its anonymous volumes or host paths on ${dataNode.hostname}. To run it there, add the constraint node.hostname==${dataNode.hostname}.`,
   ];
@@ -86,7 +93,7 @@ export function withLeftDataWarning(view: ClusterView, { services }: StackConten
     const { dataNode } = services.find(({ spec }) => spec.Name === step.name) ?? {};
     return isNode(view, dataNode, task.nodeId!)
       ? `what another version wrote to its anonymous volumes stays on ${node.description.hostname}`
-      : `it runs without the data of its anonymous volumes, which stays on ${node.description.hostname}`;
+      : `it runs without the data of its anonymous volumes, which stays on ${dataNode?.hostname ?? node.description.hostname}`;
   };
   const found = tasks.filter(runs).flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? []);
   return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };

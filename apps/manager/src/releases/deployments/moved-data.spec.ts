@@ -22,6 +22,12 @@ describe('a release that moves a service away from its data', () => {
       return `${historyOf(view, 'shop').at(-1)!.state} on ${nodes.join()}`;
     };
 
+    const notes = (): string => {
+      const { view, nowMs, newId } = stage.world;
+      const { record } = planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', { to: 1 });
+      return consequenceNotes(view, record).join();
+    };
+
     describe(`with ${data} data`, () => {
       beforeEach(() => {
         stage = new Stage();
@@ -71,11 +77,6 @@ describe('a release that moves a service away from its data', () => {
       });
 
       it('is announced by an undo that leaves it on the new node', () => {
-        const notes = (): string => {
-          const { view, nowMs, newId } = stage.world;
-          const { record } = planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', { to: 1 });
-          return consequenceNotes(view, record).join();
-        };
         nodeAfter(`deploy web:2,${data}`);
         expect(notes()).to.not.include('has moved');
         stage.visitors = new Visitors(4, (tag) => (tag === '3' ? 'error' : 'ok'));
@@ -85,6 +86,16 @@ describe('a release that moves a service away from its data', () => {
         expect(notes()).to.match(/has moved, and stays on n2 .* node.hostname==n1\.$/);
         expect(nodeAfter('undo 1')).to.equal('succeeded on n2');
       });
+
+      if (data === 'anonymous')
+        it('is announced by an undo while the node of the data is drained', () => {
+          stage.visitors = new Visitors(4, (tag) => (tag === '2' ? 'error' : 'ok'));
+          expect(nodeAfter(`deploy web:2,site,${data},on=n2`)).to.equal('failed on n2');
+          for (const line of ['node n3', 'outsider 1,on=n2', 'drain n1']) stage.run(line);
+          expect(notes()).to.include('starts without the data of its anonymous volumes, because n1 takes no');
+          expect(nodeAfter('undo')).to.equal('succeeded on n3');
+          expect(stage.run('warnings')).to.include('anonymous volumes, which stays on n1');
+        });
 
       it('stays on the new node once it has succeeded', () => {
         expect(nodeAfter(`deploy web:2,${data},on=n2`)).to.equal('succeeded on n2');

@@ -240,7 +240,10 @@ function partOf(
   counts: (revisionId: string) => boolean,
   atMs: number,
 ): Batch {
-  const sum = (key: 'requests' | 'errors' | 'abandoned' | 'waiting' | 'streaming', all = revisions): number =>
+  const sum = (
+    key: 'requests' | 'errors' | 'abandoned' | 'waiting' | 'streaming' | 'missing',
+    all = revisions,
+  ): number =>
     Object.entries(all).reduce((count, [id, traffic]) => count + (counts(id) ? (traffic[key] ?? 0) : 0), 0);
   return {
     atMs,
@@ -248,6 +251,7 @@ function partOf(
     requests: sum('requests') + Math.max(0, sum('streaming') - sum('streaming', last?.revisions ?? {})),
     errors: sum('errors'),
     rejected: sum('abandoned'),
+    missing: sum('missing'),
     unanswered: 0,
     stuck: sum('abandoned') + sum('waiting') - sum('waiting', last?.revisions ?? {}),
     seconds: Object.entries(revisions).reduce(

@@ -1,23 +1,60 @@
 import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 
-describe('a release that replaces a site’s tasks in turn', () => {
-  const cases: [answer: Answer, warning: RegExp][] = [
-    ['not-found', /its last \d+ requests got a 4xx status/],
-    ['ok', /no warning/],
-  ];
-  for (const [answer, warning] of cases)
-    it(`${answer === 'ok' ? 'does not warn' : 'warns'} if the new version's answer is ${answer}`, () => {
-      const stage = new Stage();
-      stage.visitors = new Visitors(2, (web) => (web === '1' ? 'ok' : answer));
-      for (const line of [
-        'deploy web:1,site,replicas=2,in-turn',
-        'run 40',
-        'deploy web:2,site,replicas=2,in-turn',
-        'run 40',
-      ])
-        stage.run(line);
-      expect(stage.run('warnings')).to.match(warning);
-    });
+describe('a release of a site without a page at /', () => {
+  let stage: Stage;
+  let answer: (tag: string) => Answer;
+  const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
+  function stateAfter(line: string): string {
+    stage.run(line);
+    stage.run('quietly 60');
+    return latest().state;
+  }
+
+  beforeEach(() => {
+    stage = new Stage();
+    answer = (tag) => (tag === '2' ? 'not-found' : 'ok');
+    stage.visitors = new Visitors(1, (tag) => answer(tag));
+  });
+
+  it('is rolled back beside its old tasks if its visitors only get a 4xx status, also when it is repeated', () => {
+    stateAfter('deploy web:1,site,replicas=3,in-turn');
+    for (const _try of [1, 2]) {
+      expect(stateAfter('deploy web:2,site,replicas=3,in-turn')).to.equal('failed');
+      expect(latest().steps[0]!.text).to.include('requests to its new tasks get a 4xx status');
+      expect(stage.run('spec web')).to.equal('spec: demo:1');
+    }
+    expect(stateAfter('deploy web:3,site,replicas=3,in-turn')).to.equal('succeeded');
+  });
+
+  it('fails as a sole writer, also when it is repeated, and an undo succeeds', () => {
+    stateAfter('deploy web:1,site,volume');
+    for (const _try of [1, 2]) {
+      expect(stateAfter('deploy web:2,site,volume')).to.equal('failed');
+      expect(latest().reason).to.match(/requests to service shop_web got a 4xx status, and worked before/);
+    }
+    expect([stateAfter('undo'), stage.run('spec web')]).to.deep.equal(['succeeded', 'spec: demo:1']);
+  });
+
+  it('only warns with the failure action continue, and the next release succeeds too', () => {
+    stateAfter('deploy web:1,site,replicas=2,in-turn');
+    expect(stateAfter('deploy web:2,site,replicas=2,in-turn,continue')).to.equal('succeeded');
+    expect(stage.run('warnings')).to.match(/its last \d+ requests got a 4xx status/);
+    expect(stateAfter('deploy web:2,site,replicas=2,in-turn,arg=next')).to.equal('succeeded');
+  });
+
+  it('succeeds if a scanner begins with it, and gets the same from the old tasks', () => {
+    stateAfter('deploy web:1,site,replicas=2,in-turn');
+    answer = () => 'not-found';
+    expect(stateAfter('deploy web:3,site,replicas=2,in-turn')).to.equal('succeeded');
+  });
+
+  it('succeeds if only a third of its requests get one', () => {
+    let count = 0;
+    stateAfter('deploy web:1,site,volume');
+    answer = () => (++count % 3 === 0 ? 'not-found' : 'ok');
+    expect(stateAfter('deploy web:3,site,volume')).to.equal('succeeded');
+  });
 });

@@ -5,6 +5,7 @@ import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { isStillFailing } from './failing-sites.js';
+import { lostRequests, onPurposeAdvice } from './missing-pages.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
   countMin,
@@ -99,6 +100,12 @@ function failureOf(
   const isUncured = !isAside && isStillFailing(view, service);
   const what = worse ?? (isAside ? undefined : whyDead(service, counted));
   if (what === undefined) {
+    const lost = lostRequests(view, service, counted);
+    if (lost >= countMin)
+      return {
+        reason: `${lost} of the last ${total(counted.current, 'requests')} requests to service ${name} got a 4xx status, and worked before. ${onPurposeAdvice}`,
+        waitMs: waitsMs.usual,
+      };
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
     if (hang !== undefined && !(isUndo && answers))

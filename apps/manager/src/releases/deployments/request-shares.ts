@@ -21,6 +21,8 @@ export interface Batch {
   stuck: number;
   /** Only for one version's part: the sum of the requests' times until their answers began. */
   seconds?: number;
+  /** Only for one version's part: the requests for which its program had no page. They count as successes elsewhere. */
+  missing?: number;
   /** A program of the service's current version has sent an error. */
   hasOwnError: boolean;
   /** For a batch with errors: the services of the stack's open deployment that had a task yet to start, or a job running. */
@@ -62,7 +64,7 @@ export const hasSuccess = (batches: readonly Batch[]): boolean =>
 
 export const total = (
   batches: readonly Batch[],
-  kind: 'requests' | 'errors' | 'rejected' | 'stuck' | 'seconds' | 'faults',
+  kind: 'requests' | 'errors' | 'rejected' | 'stuck' | 'seconds' | 'faults' | 'missing',
 ): number => batches.reduce((sum, batch) => sum + (batch[kind] ?? 0), 0);
 
 export const successesIn = (batches: readonly Batch[]): number =>

@@ -17,7 +17,6 @@ import {
 import { rolloutRules, TemplateComparison } from '#libs/orchestrator';
 import {
   greetings,
-  hadPage,
   hasAnswered,
   isBackEnd,
   rootWarning,
@@ -27,6 +26,7 @@ import {
   type Ask,
 } from './back-end-checks.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { hadPage, onPurposeAdvice } from './missing-pages.js';
 import { keepsData, type RequestInput } from './request-outcome.js';
 import { countMin, hasSuccess, total } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
@@ -342,9 +342,7 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
       isDoubt: true,
     };
   const mayMigrate = step.hasWritten && !input.isUndo && !lacksPage(answer);
-  const advice = input.isUndo
-    ? ''
-    : '. If that is intended, deploy once with update_config.failure_action: continue';
+  const advice = input.isUndo ? '' : `. ${onPurposeAdvice}`;
   return {
     reason: `${faultOf(input.view, service, answer)}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
     waitMs: waitsMs[mayMigrate && keepsData(input.view, service) ? 'data' : 'usual'],

@@ -56,6 +56,7 @@ export class Visitors {
           traffic[key] =
             (traffic[key] ?? 0) +
             Number(answer === 'abandoned' || (answer === 'not-found' && traffic === route));
+          if (answer === 'not-found' && traffic !== route) traffic.missing = (traffic.missing ?? 0) + 1;
           traffic.errors += Number(answer === 'error');
           traffic.faults = traffic.errors;
         }
