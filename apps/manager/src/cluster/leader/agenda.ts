@@ -84,7 +84,9 @@ export class Agenda {
     for (const { before, after } of deployments.changesIn({ changes })) {
       // Once a deployment has ended, the new nodes of its services' data are recorded.
       const judged = judgedSteps(after).length === 0 ? judgedSteps(before) : [];
-      for (const { objectId } of [...[before, after].flatMap(heldSteps), ...judged])
+      const released =
+        after?.state === 'succeeded' ? after.steps.filter(({ stage }) => stage === 'services') : [];
+      for (const { objectId } of [...[before, after].flatMap(heldSteps), ...judged, ...released])
         this.#press(objectId as ServiceId);
     }
   }

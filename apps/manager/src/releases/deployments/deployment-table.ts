@@ -20,6 +20,7 @@ import {
 import {
   dependenciesOf,
   findDependency,
+  findRollout,
   isScheduled,
   latestRollout,
   mayBeRunning,
@@ -335,10 +336,18 @@ export const judgedSteps = (row: Readonly<Deployment> | undefined): readonly Ste
     ? row.steps.filter(({ stage, hasWritten }) => stage === 'services' && hasWritten)
     : [];
 
-export const awaitsVerdict = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
-  judgedSteps(deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '')).some(
-    ({ objectId }) => objectId === id,
+/** True while the deployment that has changed the service is open, or did not succeed and may still be undone. */
+export function awaitsVerdict(view: ClusterView, { id, spec, revisionId }: Readonly<Service>): boolean {
+  const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
+  const hasBrought = ({ objectId, hasWritten, rolloutId = '' }: Step): boolean =>
+    objectId === id && hasWritten === true && findRollout(view, rolloutId)?.to.revisionId === revisionId;
+  return (
+    judgedSteps(history.at(-1)).some(({ objectId }) => objectId === id) ||
+    history
+      .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
+      .some(({ kind, steps }) => kind === 'deploy' && steps.some(hasBrought))
   );
+}
 
 /** True while `enxame rollout undo` leaves a proven version. */
 export const isUndoneByHand = (view: ClusterView, service: Readonly<Service>): boolean =>

@@ -1,5 +1,12 @@
 /** What becomes of a service whose data is on a node that cannot take its tasks. Pure. */
-import { isWanted, satisfiesConstraints, type ClusterView, type Service, type Task } from '#libs/model';
+import {
+  isWanted,
+  satisfiesConstraints,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import {
   anonymousVolumesNodeOf,
   dataNodesOf,
@@ -42,29 +49,45 @@ export function withDataNodes(view: ClusterView, content: StackContent): StackCo
   return { ...content, services };
 }
 
-/** For an undo's plan. A replica that has moved for good has newer data where it is, so it does not return by itself. */
-export function stayingNotes(view: ClusterView, { spec, dataNode }: DeployedService): string[] {
+/** The first replica's task, and the node on which its next task would look for its data under this spec. */
+function homeOf(view: ClusterView, spec: ServiceSpec) {
   const live = view.serviceByName(spec.Name);
   const task = live && view.tasksOfService(live.id).findLast((each) => each.slot === 1 && isWanted(each));
-  if (dataNode === undefined || task === undefined) return [];
+  if (task === undefined) return undefined;
   const path = hostPaths.rows(view).get(hostPathClaimsOf(view, task)[0]?.id ?? '');
-  const home =
-    (path && resolveNode(view, path.node)) ??
-    anonymousVolumesNodeOf(view, task) ??
-    view.nodes.get(task.nodeId ?? '');
-  const { Constraints = [] } = spec.TaskTemplate.Placement ?? {};
-  if (home === undefined || !satisfiesConstraints(home, Constraints)) return [];
-  if (isNode(view, dataNode, home.id)) {
-    const isClosed = home.status.state === 'down' || home.spec.Availability !== 'active';
-    return isClosed && path === undefined && task.nodeId !== home.id
-      ? [
-          `Service ${spec.Name} starts without the data of its anonymous volumes, because ${dataNode.hostname} takes no tasks. To keep that data, make the node active first.`,
-        ]
-      : [];
-  }
-  return [
-    `Service ${spec.Name} has moved, and stays on ${home.description.hostname} with the data there. That version had its anonymous volumes or host paths on ${dataNode.hostname}. To run it there, add the constraint node.hostname==${dataNode.hostname}.`,
-  ];
+  const home = path ? resolveNode(view, path.node) : anonymousVolumesNodeOf(view, task);
+  if (home === undefined || !satisfiesConstraints(home, spec.TaskTemplate.Placement?.Constraints))
+    return undefined;
+  const isOpen = home.status.state !== 'down' && home.spec.Availability === 'active';
+  return { task, home, isOpen, isPath: path !== undefined };
+}
+
+/** Dropping a constraint replaces no task, so a replica that a failed deployment has moved needs a restart to return. */
+export function withReturnToData(view: ClusterView, service: DeployedService): DeployedService {
+  const { spec, dataNode } = service;
+  const { task, home, isOpen } = homeOf(view, spec) ?? {};
+  if (!home || !isOpen || task?.nodeId === home.id || !isNode(view, dataNode, home.id)) return service;
+  const { ForceUpdate = 0 } = spec.TaskTemplate;
+  return {
+    ...service,
+    spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: ForceUpdate + 1 } },
+  };
+}
+
+/** For an undo. A replica that has moved for good has newer data where it is, so it does not return by itself. */
+export function stayingNotes(view: ClusterView, { spec, dataNode }: DeployedService): string[] {
+  const found = homeOf(view, spec);
+  if (dataNode === undefined || found === undefined) return [];
+  const [{ task, home, isOpen, isPath }, { hostname }] = [found, dataNode];
+  if (!isNode(view, dataNode, home.id))
+    return [
+      `Service ${spec.Name} has moved, and stays on ${home.description.hostname} with the data there. That version had its anonymous volumes or host paths on ${hostname}. To run it there, add the constraint node.hostname==${hostname}.`,
+    ];
+  return isOpen || isPath || task.nodeId === home.id
+    ? []
+    : [
+        `Service ${spec.Name} starts without the data of its anonymous volumes, because ${hostname} takes no tasks. To keep that data, make the node active first.`,
+      ];
 }
 
 /** A replica whose volumes are not pinned starts elsewhere with empty ones. The result must say so. */

@@ -62,6 +62,20 @@ describe('a release that moves a service away from its data', () => {
         expect(nodeAfter('undo')).to.equal('succeeded on n1');
       });
 
+      for (const ending of ['', 'on-failure=rollback'])
+        it(`goes back there if another service fails ${ending}`, () => {
+          const outcome = nodeAfter(`deploy web:1,${data},on=n2 other:crash,after=web ${ending}`);
+          if (ending === '') expect(outcome).to.equal('failed on n2');
+          expect(ending === '' ? nodeAfter('undo') : outcome).to.equal('succeeded on n1');
+          nodeAfter('undo');
+          expect(historyOf(stage.world.view, 'shop').at(-1)!.changes).to.deep.equal([]);
+        });
+
+      it('stays on the new node once the other service has been repaired', () => {
+        for (const tag of ['crash', '1']) nodeAfter(`deploy web:1,${data},on=n2 other:${tag},after=web`);
+        expect(nodeAfter(`deploy web:3,${data}`)).to.equal('succeeded on n2');
+      });
+
       it('goes back there in a rollback by hand, before its deployment has ended', () => {
         for (const line of [`deploy web:2,${data},on=n2 m:endless,job,after=web`, 'run 30']) stage.run(line);
         expect(nodeAfter('rollback web')).to.match(/ on n1$/);

@@ -58,6 +58,7 @@ import {
   sparedNote,
   withLateCompletions,
 } from './one-off-services.js';
+import { stayingNotes, withReturnToData } from './left-data.js';
 import { isParked } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
@@ -169,7 +170,7 @@ export function planUndo(
         ? { ...service, spec: withManualChanges(view, service.spec, [target, ...since]) }
         : service,
     )
-    .map((service) => withRecordedImage(view, service, restoredVolumes));
+    .map((service) => withRecordedImage(view, withReturnToData(view, service), restoredVolumes));
   if (request.cause !== undefined) wanted.push(...releasedFromJobs(view, content, wanted, jobs));
   const removals = [
     ...staleJobs.map(({ id, spec }) => removalStep('service', spec.Name, id, true)),
@@ -233,6 +234,8 @@ export function planUndo(
     ...pauseNotes(view, target, services),
     ...portNotes(view, services),
     ...rerunWarnings(view, steps, services),
+    // Any other undo has shown these in its plan.
+    ...(request.cause ? services.flatMap((service) => stayingNotes(view, service)) : []),
   );
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   notes.push(...digestNotes(view, target, steps, data?.stops ?? []));
