@@ -91,6 +91,7 @@ function added(...parts: readonly RevisionTraffic[]): RevisionTraffic {
   for (const part of parts) {
     addTraffic(sum, part);
     if (part.abandoned) sum.abandoned = (sum.abandoned ?? 0) + part.abandoned;
+    if (part.missing) sum.missing = (sum.missing ?? 0) + part.missing;
     // An open request is in every report until it ends, so only the highest number is kept.
     if (part.waiting) sum.waiting = Math.max(sum.waiting ?? 0, part.waiting);
     if (part.streaming) sum.streaming = Math.max(sum.streaming ?? 0, part.streaming);

@@ -35,7 +35,7 @@ const rules = {
  * The minimum number of bad requests for a failure. The test's approximation is poor for fewer, and one client's bad
  * luck must not decide.
  */
-const badMin = { errors: 5, slow: 20 };
+const badMin = { errors: 5, missing: 10, slow: 20 };
 /** A request is slow if it takes twice the old version's 95th percentile, and at least this long. */
 const slowSecondsMin = 0.1;
 const requestsToPass = { min: 30, max: 300 };
@@ -75,6 +75,10 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
         );
   if (failed !== undefined)
     return { verdict: 'fail', reason: `${failed.problem}: ${describe(failed)}`, ...figures };
+  if (maxErrors < 1 && hasLostPages(traffic)) {
+    const reason = `missing pages: all ${requests} requests got a 4xx or 5xx status on the new version, and not on the old`;
+    return { verdict: 'fail', reason, ...figures };
+  }
   if (seemsToHang(traffic.new)) {
     const { answered, unanswered } = answersOf(traffic.new);
     const reason = `${unanswered} of ${answered + unanswered} requests have had no response from the new version`;
@@ -90,6 +94,12 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
     reason: describe(doubtful ?? tests[0]!),
     ...figures,
   };
+}
+
+/** Every site sends some 4xx statuses, and one client may ask for many, so they count only if nothing else is sent. */
+function hasLostPages({ old, new: { requests, errors, missing = 0 } }: Comparison): boolean {
+  const hasWorked = old.requests >= badMin.errors && 5 * (old.errors + (old.missing ?? 0)) <= old.requests;
+  return hasWorked && missing >= badMin.missing && missing + errors === requests;
 }
 
 /**

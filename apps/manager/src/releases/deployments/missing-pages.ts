@@ -1,9 +1,18 @@
 /** Whether a version has lost its pages. An API has none at `/`, so only its visitors can show that. Pure. */
-import { stackLabel, type ClusterView, type Service } from '#libs/model';
+import { stackLabel, trafficPeriodsMs, type ClusterView, type Service } from '#libs/model';
 import { rolloutRules } from '#libs/orchestrator';
 import { historyOf } from './deployment-table.js';
 import { isUnreleased } from './failed-versions.js';
-import { countMin, shares, successesIn, total, type ServiceRequests } from './request-shares.js';
+import {
+  countMin,
+  shares,
+  successesIn,
+  total,
+  visitsMin,
+  type Batch,
+  type ServiceRequests,
+} from './request-shares.js';
+import { calls } from './service-calls.js';
 
 /** True if a deployment since the last success has found a page at `/`. Many programs never have one. */
 export function hadPage(view: ClusterView, service: Readonly<Service>): boolean {
@@ -17,26 +26,49 @@ export function hadPage(view: ClusterView, service: Readonly<Service>): boolean 
 const mostShare = 1 - shares.problem;
 
 /**
- * How many requests a new version has answered with a 4xx status, or 0 unless those are most of its requests and most
- * requests used to succeed. A site with a page is left to `GET /`, because open tabs ask new tasks for old files.
+ * How many requests that used to succeed a site has answered with a 4xx status, since it or a back end has changed. A
+ * site with a page is left to `GET /`, because open tabs ask new tasks for old files.
  */
 export function lostRequests(
   view: ClusterView,
   service: Readonly<Service>,
-  { current, older, before }: ServiceRequests,
+  counted: ServiceRequests,
 ): number {
-  const missing = total(current, 'missing');
-  if (missing === 0 || missing < mostShare * total(current, 'requests')) return 0;
+  const lost = lostBatches(counted.current);
+  const isLost = lost.length > 0 && replacesSuccesses(lost, counted) && isJudged(view, service);
+  return isLost ? total(lost, 'missing') : 0;
+}
+
+/** All, if most of their requests are missing. Otherwise the last run, as when the first ones reached an old back end. */
+function lostBatches(current: readonly Batch[]): readonly Batch[] {
+  if (total(current, 'missing') >= Math.max(1, mostShare * total(current, 'requests'))) return current;
+  const end = current.findIndex(({ requests, missing = 0 }) => requests > missing);
+  const run = current.slice(0, end < 0 ? undefined : end);
+  return total(run, 'missing') >= 2 * countMin ? run : [];
+}
+
+/** A scanner gets the same answers from the old tasks, and the visitors' successes go on beside it. */
+function replacesSuccesses(lost: readonly Batch[], { older, before }: ServiceRequests): boolean {
+  if (successesIn(before) < Math.max(countMin, mostShare * total(before, 'requests'))) return false;
+  if (total(older, 'missing') > shares.problem * total(older, 'requests')) return false;
+  const beside = older.filter(({ atMs }) => atMs >= lost.at(-1)!.atMs);
+  if (total(beside, 'requests') >= countMin) return true;
+  const spanMs = (newest: Batch, oldest: Batch): number => newest.atMs - oldest.atMs + trafficPeriodsMs.busy;
+  const rate = successesIn(before) / spanMs(before[0]!, before.at(-1)!);
+  const expected = rate * spanMs(lost[0]!, lost.at(-1)!);
+  const served = successesIn(lost) - total(lost, 'missing');
+  return expected >= visitsMin && served <= shares.failure * expected;
+}
+
+function isJudged(view: ClusterView, service: Readonly<Service>): boolean {
   const stack = service.spec.Labels?.[stackLabel] ?? '';
-  const hasWorked = successesIn(before) >= Math.max(countMin, mostShare * total(before, 'requests'));
-  // A scanner gets the same answers from the old tasks.
-  const isAlike = total(older, 'missing') > shares.problem * total(older, 'requests');
-  const isJudged =
-    historyOf(view, stack).at(-1)?.kind === 'deploy' &&
-    rolloutRules(service).failureAction !== 'continue' &&
-    isUnreleased(view, stack, service) &&
-    !hadPage(view, service);
-  return hasWorked && !isAlike && isJudged ? missing : 0;
+  const latest = historyOf(view, stack).at(-1);
+  const mayFail = (each: Readonly<Service>): boolean => rolloutRules(each).failureAction !== 'continue';
+  if (latest?.kind !== 'deploy' || !mayFail(service) || hadPage(view, service)) return false;
+  return latest.content.services
+    .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])
+    .filter(({ id, spec }) => id === service.id || calls(view, service.spec, spec))
+    .some((each) => mayFail(each) && isUnreleased(view, stack, each));
 }
 
 export const onPurposeAdvice = 'If that is intended, deploy once with update_config.failure_action: continue';

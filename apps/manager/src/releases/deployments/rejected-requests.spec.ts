@@ -38,6 +38,14 @@ describe('a release of a site without a page at /', () => {
     expect([stateAfter('undo'), stage.run('spec web')]).to.deep.equal(['succeeded', 'spec: demo:1']);
   });
 
+  it('fails if the answers come from a new back end', () => {
+    stage.visitors = new Visitors(2, (_web, api) => answer(api));
+    const stack = (tag: number): string => `deploy api:${tag} web:1,site,arg=http://api`;
+    expect([1, 2, 2, 3].map((tag) => stateAfter(stack(tag))).join()).to.equal(
+      'succeeded,failed,failed,succeeded',
+    );
+  });
+
   it('only warns with the failure action continue, and the next release succeeds too', () => {
     stateAfter('deploy web:1,site,replicas=2,in-turn');
     expect(stateAfter('deploy web:2,site,replicas=2,in-turn,continue')).to.equal('succeeded');
@@ -49,6 +57,17 @@ describe('a release of a site without a page at /', () => {
     stateAfter('deploy web:1,site,replicas=2,in-turn');
     answer = () => 'not-found';
     expect(stateAfter('deploy web:3,site,replicas=2,in-turn')).to.equal('succeeded');
+  });
+
+  it('succeeds as a sole writer beside a scanner that outnumbers its visitors', () => {
+    stateAfter('deploy web:1,site,volume');
+    let count = 0;
+    const { requests } = stage.visitors!;
+    stage.visitors = Object.assign(
+      new Visitors(8, (tag) => (tag === '1' || ++count % 8 === 0 ? 'ok' : 'not-found')),
+      { requests },
+    );
+    expect(stateAfter('deploy web:3,site,volume')).to.equal('succeeded');
   });
 
   it('succeeds if only a third of its requests get one', () => {

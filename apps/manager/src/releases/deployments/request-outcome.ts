@@ -103,7 +103,7 @@ function failureOf(
     const lost = lostRequests(view, service, counted);
     if (lost >= countMin)
       return {
-        reason: `${lost} of the last ${total(counted.current, 'requests')} requests to service ${name} got a 4xx status, and worked before. ${onPurposeAdvice}`,
+        reason: `${lost} recent requests to service ${name} got a 4xx status, and worked before. ${onPurposeAdvice}`,
         waitMs: waitsMs.usual,
       };
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);

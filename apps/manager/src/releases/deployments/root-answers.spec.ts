@@ -209,16 +209,22 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(await stateAfter(60)).to.equal('failed');
     });
 
+    it('may be cancelled by an undo if it answers 500 instead, although nobody visits', async () => {
+      await stateAfter(15, deploy('1', ',volume'));
+      await stateAfter(20, deploy('500', ',volume'));
+      expect(isReleaseFailing({ view: stage.world.view, nowMs: stage.world.nowMs }, latest())).to.equal(true);
+    });
+
     it('fails if its tasks have outlived a change of constraints', async () => {
       await stateAfter(15, deploy('1'));
       answers[1] = 500;
       expect(await stateAfter(80, deploy('1', ',on=n1'))).to.equal('failed');
     });
 
-    it('succeeds if the released version has lost it too', async () => {
+    it('fails without a change if the released version has lost it', async () => {
       await stateAfter(15, deploy('1'));
       answers[1] = 404;
-      for (const tag of ['1', '2']) expect(await stateAfter(15, deploy(tag))).to.equal('succeeded');
+      expect(await stateAfter(80, deploy('1'))).to.equal('failed');
     });
 
     it('succeeds under the name of a service that was pruned', async () => {
@@ -265,7 +271,8 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       [500, 'GET / gets a 5xx status from service shop_web. See "enxame logs shop_web"'],
       [null, 'GET / gets no answer from service shop_web. See "enxame logs shop_web"'],
       [200, undefined],
-      [404, undefined],
+      [404, 'GET / gets a 4xx status from service shop_web. See "enxame logs shop_web"'],
+      [401, undefined],
       ['unreachable', undefined],
     ] as const)
       it(`has ${text ? '' : 'no '}trouble if the answer turns ${answer}`, async () => {

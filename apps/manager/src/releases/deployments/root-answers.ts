@@ -201,10 +201,7 @@ export function withEarlierAnswers(
   const withPage = [
     // A successor under another name must also bring back a page that a failed release has lost.
     ...live.filter((each, at) => found[at] === 'works' || hadPage(view, each)).map(({ spec }) => spec),
-    // A page that has gone without any change, as a setup page does, is no release's fault.
-    ...releasedWithPage(view, stack).filter(
-      (spec) => !withoutPage.some((each) => each.Name === spec.Name && isSameSpec(view, each, spec)),
-    ),
+    ...releasedWithPage(view, stack),
   ];
   return steps.map((step) => {
     const { spec: next } = content.services.find(({ spec }) => spec.Name === step.name) ?? {};
@@ -261,7 +258,7 @@ export async function answerTrouble(
     const live = view.serviceByName(spec.Name);
     if (live === undefined || isBackEnd(view, live)) return undefined;
     const [answer, isChanged] = [await answers.confirmed(view, live), !isSameSpec(view, live.spec, spec)];
-    if (!isError(answer) && answer !== 'silent' && !(isChanged && lacksPage(answer))) return undefined;
+    if (!isError(answer) && answer !== 'silent' && !lacksPage(answer)) return undefined;
     return `${faultOf(view, live, answer)}${isChanged ? ', after a change by other means' : ''}. See "enxame logs ${spec.Name}"`;
   });
   return (await Promise.all(troubles)).find(Boolean);
@@ -312,7 +309,7 @@ const wasReleased = (view: ClusterView, service: Readonly<Service>): boolean =>
       state === 'succeeded' && content.services.some(({ spec }) => spec.Name === service.spec.Name),
   );
 
-export const hasLostPage = (step: Step): boolean => lacksPage(lastFaultOf(step));
+export const hasLostPage = (step: Step): boolean => step.hadPage === true && lastFaultOf(step) !== 'unknown';
 
 function lastFaultOf({ warnings = [], hadPage: had }: Step): Answer {
   if (warnings.includes(rootWarning)) return 'error';
