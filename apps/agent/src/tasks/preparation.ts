@@ -45,19 +45,19 @@ export async function prepareContainer(deps: TaskDependencies, work: Preparation
         : undefined;
     await failingAs('image', images.pull(reference, { auth, cluster, forTask: true, signal }));
   }
-  const inheritedVolumes = await deps.volumes.inheritedBy(task);
   await untilVolumesAreUsable(deps, work);
-  signal.throwIfAborted();
-  await containers.create(body, {
-    id: containerId,
-    inheritedVolumes,
-    name: contextOf(place).task.name,
-    places: {
-      interfaces: placesOf(network, { containerId, task, revision }),
-      nodeLocal: nodeLocalPlacesOf(revision, task),
-    },
+  await deps.volumes.inherit(task, (inheritedVolumes) => {
+    signal.throwIfAborted();
+    return containers.create(body, {
+      id: containerId,
+      inheritedVolumes,
+      name: contextOf(place).task.name,
+      places: {
+        interfaces: placesOf(network, { containerId, task, revision }),
+        nodeLocal: nodeLocalPlacesOf(revision, task),
+      },
+    });
   });
-  await deps.volumes.claim(task);
 }
 
 async function untilVolumesAreUsable(

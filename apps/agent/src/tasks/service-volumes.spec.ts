@@ -48,6 +48,12 @@ describe("a node's service volumes", () => {
     } as unknown as ContainerState);
   }
 
+  async function inheritedBy(task: TaskItem): Promise<Map<string, string>> {
+    let found = new Map<string, string>();
+    await keeper.inherit(task, async (inherited) => (found = inherited));
+    return found;
+  }
+
   beforeEach(() => {
     stateDir = mkdtempSync(join(tmpdir(), 'enxame-service-volumes-'));
     containers = [];
@@ -65,11 +71,22 @@ describe("a node's service volumes", () => {
     containers = [];
     await startAgent();
     await assign([], [], [{ id: 'db' }]);
-    expect([...(await keeper.inheritedBy(taskOf('next')))]).to.deep.equal([['/data', 'of-running']]);
+    expect([...(await inheritedBy(taskOf('next')))]).to.deep.equal([['/data', 'of-running']]);
     for (const other of [taskOf('second', { slot: 2 }), taskOf('run', { isOneOff: true })])
-      expect((await keeper.inheritedBy(other)).size).to.equal(0);
+      expect((await inheritedBy(other)).size).to.equal(0);
     await assign([]);
     expect(volumes.get('of-running')).to.equal(undefined);
+  });
+
+  it('give two tasks of a replica that are prepared at once the same anonymous volume', async () => {
+    const prepare = (task: TaskItem): Promise<void> =>
+      keeper.inherit(task, async (inherited) => {
+        const name = inherited.get('/data') ?? `of-${task.id}`;
+        if (inherited.size === 0) await volumes.create({ name, anonymous: true });
+        addContainer(task, name, 'created');
+      });
+    await Promise.all([taskOf('withdrawn'), taskOf('started')].map(prepare));
+    expect(volumes.list().map(({ name }) => name)).to.deep.equal(['of-withdrawn']);
   });
 
   it('remember the image that last ran on a volume, but not that of a job', async () => {

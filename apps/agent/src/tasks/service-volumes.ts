@@ -33,6 +33,8 @@ export interface VolumeAssignment {
 export class ServiceVolumes {
   readonly #options: ServiceVolumesOptions;
   readonly #reconciler: Reconciler;
+  /** By replica. */
+  readonly #creations = new Map<string, Promise<unknown>>();
   #assignment: VolumeAssignment | undefined;
   #adoption: Promise<void> | undefined;
   /** By volume: its last move, and when the volume that was here at the news of that move had been created. */
@@ -89,14 +91,26 @@ export class ServiceVolumes {
     return this.#anonymousOf(container).length > 0;
   }
 
-  /** The names of the anonymous volumes that earlier tasks of the replica have left here, by mount target. */
-  async inheritedBy(task: TaskItem): Promise<Map<string, string>> {
-    await this.#adopt();
-    return this.#ownedBy(task);
+  /**
+   * `create` makes the task's container. It gets the names of the anonymous volumes that earlier tasks of the replica have
+   * left here, by mount target. Two tasks at once would each get a new volume, and the replica might keep the unused one.
+   */
+  inherit(task: TaskItem, create: (volumes: Map<string, string>) => Promise<unknown>): Promise<void> {
+    const run = async (): Promise<void> => {
+      await this.#adopt();
+      await create(this.#ownedBy(task));
+      await this.#claim(task);
+    };
+    if (task.isOneOff) return run();
+    const key = `${task.serviceId}/${task.slot}`;
+    const turn = (this.#creations.get(key) ?? Promise.resolve()).then(run, run).finally(() => {
+      if (this.#creations.get(key) === turn) this.#creations.delete(key);
+    });
+    this.#creations.set(key, turn);
+    return turn;
   }
 
-  /** Call once the task's container exists. */
-  async claim(task: TaskItem): Promise<void> {
+  async #claim(task: TaskItem): Promise<void> {
     const { volumes, runtime } = this.#options;
     if (task.guardedVolumes !== undefined) this.#reconciler.kick('a pinned volume may be new');
     if (task.isOneOff) return;
@@ -146,7 +160,8 @@ export class ServiceVolumes {
         if (container === undefined || (isStopped && container.phase === 'created')) return [];
         return { task, rank: Number(isStopped), atMs: container.config.createdAtMs };
       });
-      for (const { task } of found.sort((a, b) => a.rank - b.rank || b.atMs - a.atMs)) await this.claim(task);
+      for (const { task } of found.sort((a, b) => a.rank - b.rank || b.atMs - a.atMs))
+        await this.#claim(task);
     };
     this.#adoption ??= claimAll().catch((error: unknown) => {
       this.#adoption = undefined;

@@ -80,8 +80,7 @@ describe('tasks of a node', () => {
       },
       volumes: {
         findFault: async () => undefined,
-        inheritedBy: async () => new Map(),
-        claim: async () => undefined,
+        inherit: async (_task, create) => void (await create(new Map())),
         noteImage: async () => undefined,
         hasAnonymous: () => false,
         taskRemoved: () => undefined,
