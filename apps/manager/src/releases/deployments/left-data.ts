@@ -21,7 +21,13 @@ import {
   resolveNode,
 } from '#libs/orchestrator';
 import { runs } from './back-end-checks.js';
-import type { DeployedService, StackContent, Step } from './deployment-table.js';
+import {
+  historyOf,
+  type DeployedService,
+  type Deployment,
+  type StackContent,
+  type Step,
+} from './deployment-table.js';
 import { servicesOf } from './route-outcome.js';
 
 /** True if no task has a node, and the node of one of the service's volumes is not connected. */
@@ -91,10 +97,16 @@ export function stayingNotes(view: ClusterView, { spec, dataNode }: DeployedServ
 }
 
 /** A replica whose volumes are not pinned starts elsewhere with empty ones. The result must say so. */
-export function withLeftDataWarning(view: ClusterView, { services }: StackContent, step: Step): Step {
+export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Deployment>, step: Step): Step {
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   const tasks = service?.spec.Mode?.Replicated ? view.tasksOfService(service.id) : [];
   const holders = tasks.filter(({ status }) => status.container?.hasAnonymousVolumes);
+  // The tasks alone may no longer show a move, as after their node has returned.
+  const release =
+    deployment.kind === 'undo'
+      ? deployment
+      : historyOf(view, deployment.stack).findLast(({ state }) => state === 'succeeded');
+  const { dataNode } = release?.content.services.find(({ spec }) => spec.Name === step.name) ?? {};
   const hasFailed = ({ revisionId }: Readonly<Task>): boolean =>
     (service?.rollouts ?? []).some(
       ({ to, state }) => to.revisionId === revisionId && (state === 'failed' || state === 'rolled-back'),
@@ -111,12 +123,12 @@ export function withLeftDataWarning(view: ClusterView, { services }: StackConten
       (other, at) =>
         other.nodeId !== task.nodeId && ((at === 0 && !hasReturned) || mayRunUnseen(view, other)),
     );
-    const node = holders.includes(task) ? view.nodes.get(left?.nodeId ?? '') : undefined;
-    if (node === undefined) return undefined;
-    const { dataNode } = services.find(({ spec }) => spec.Name === step.name) ?? {};
-    return isNode(view, dataNode, task.nodeId!)
-      ? `what another version wrote to its anonymous volumes stays on ${node.description.hostname}`
-      : `it runs without the data of its anonymous volumes, which stays on ${dataNode?.hostname ?? node.description.hostname}`;
+    if (!holders.includes(task)) return undefined;
+    const other = view.nodes.get(left?.nodeId ?? '')?.description.hostname;
+    if (isNode(view, dataNode, task.nodeId!))
+      return other && `what another version wrote to its anonymous volumes stays on ${other}`;
+    const home = (task.slot === 1 ? dataNode?.hostname : undefined) ?? other;
+    return home && `it runs without the data of its anonymous volumes, which stays on ${home}`;
   };
   const found = tasks.filter(runs).flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? []);
   return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };

@@ -250,7 +250,7 @@ export function planDeployment(
         input.view,
         withErrorWarning(
           input,
-          withLeftDataWarning(input.view, deployment.content, withDisplacedWarning(input.view, step)),
+          withLeftDataWarning(input.view, deployment, withDisplacedWarning(input.view, step)),
         ),
       ),
     );
