@@ -89,6 +89,17 @@ describe("a node's service volumes", () => {
     expect(volumes.list().map(({ name }) => name)).to.deep.equal(['of-withdrawn']);
   });
 
+  it('give a replica the volume that it writes to, if an earlier version has noted another', async () => {
+    const running = taskOf('running');
+    for (const name of ['unused', 'written']) await volumes.create({ name, anonymous: true });
+    await volumes.note('unused', { replica: { serviceId: running.serviceId, slot: 1, target: '/data' } });
+    addContainer(running, 'written', 'running');
+    await assign([running]);
+    await startAgent();
+    expect([...(await inheritedBy(taskOf('next')))]).to.deep.equal([['/data', 'written']]);
+    expect(volumes.get('unused')?.notes?.replica).to.equal(undefined);
+  });
+
   it('remember the image that last ran on a volume, but not that of a job', async () => {
     await volumes.create({ name: 'data' });
     for (const task of [taskOf('old'), taskOf('new'), taskOf('job', { isOneOff: true })]) {

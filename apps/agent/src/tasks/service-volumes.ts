@@ -30,6 +30,8 @@ export interface VolumeAssignment {
   owners: ReadonlyMap<string, unknown>;
 }
 
+const replicaOf = ({ serviceId, slot }: TaskItem): string => `${serviceId}/${slot}`;
+
 export class ServiceVolumes {
   readonly #options: ServiceVolumesOptions;
   readonly #reconciler: Reconciler;
@@ -102,7 +104,7 @@ export class ServiceVolumes {
       await this.#claim(task);
     };
     if (task.isOneOff) return run();
-    const key = `${task.serviceId}/${task.slot}`;
+    const key = replicaOf(task);
     const turn = (this.#creations.get(key) ?? Promise.resolve()).then(run, run).finally(() => {
       if (this.#creations.get(key) === turn) this.#creations.delete(key);
     });
@@ -160,14 +162,29 @@ export class ServiceVolumes {
         if (container === undefined || (isStopped && container.phase === 'created')) return [];
         return { task, rank: Number(isStopped), atMs: container.config.createdAtMs };
       });
-      for (const { task } of found.sort((a, b) => a.rank - b.rank || b.atMs - a.atMs))
+      const seen = new Set<string>();
+      for (const { task } of found.sort((a, b) => a.rank - b.rank || b.atMs - a.atMs)) {
+        const isRunning = this.#options.runtime.get(containerIdOf(task.id))?.phase === 'running';
+        if (isRunning && !seen.has(replicaOf(task))) await this.#releaseUnused(task);
+        if (isRunning) seen.add(replicaOf(task));
         await this.#claim(task);
+      }
     };
     this.#adoption ??= claimAll().catch((error: unknown) => {
       this.#adoption = undefined;
       throw error;
     });
     return this.#adoption;
+  }
+
+  /** Up to 0.9.0, a replica could own the volume of a task that never started, instead of the one that it writes to. */
+  async #releaseUnused(task: TaskItem): Promise<void> {
+    const { volumes, runtime } = this.#options;
+    for (const { name, target } of this.#anonymousOf(runtime.get(containerIdOf(task.id)))) {
+      const owned = this.#ownedBy(task).get(target);
+      if (owned !== undefined && volumes.get(name)?.notes?.replica === undefined)
+        await volumes.note(owned, { replica: undefined });
+    }
   }
 
   #ownedBy({ serviceId, slot, isOneOff }: TaskItem): Map<string, string> {
