@@ -2715,7 +2715,7 @@ export interface Operations {
         wait?: number;
         /** With `wait`: wait until the deployment has a later version than this one instead */
         version?: number;
-        /** To find `trouble`, also send `GET /` to the web servers. This can take five seconds */
+        /** To find `trouble`, also send `GET /` to the web servers. This can take 15 seconds */
         probe?: boolean;
       };
     };

@@ -140,7 +140,7 @@ export class DeploymentQueryDto {
   version?: number;
   @Field('boolean', {
     optional,
-    description: 'To find `trouble`, also send `GET /` to the web servers. This can take five seconds',
+    description: 'To find `trouble`, also send `GET /` to the web servers. This can take 15 seconds',
   })
   probe?: boolean;
 }

@@ -289,6 +289,13 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect([await trouble(), statuses]).to.deep.equal([undefined, []]);
     });
 
+    it('has no trouble with a page that is slow', async () => {
+      await stateAfter(15, deploy('1'));
+      const statuses = [null, null, null, null, 200];
+      Object.defineProperty(answers, 1, { get: () => statuses.shift() });
+      expect([await trouble(), statuses]).to.deep.equal([undefined, []]);
+    });
+
     it('has trouble if a change by hand takes its page', async () => {
       answers[2] = 404;
       await stateAfter(15, deploy('1'));

@@ -54,6 +54,8 @@ const lacksPage = (answer: string | undefined): boolean => answer === 'missing' 
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
+/** A node waits 2.5 s for each, and goes on with the same request. */
+const silentAsks = 5;
 const silenceWarning = 'GET / gets no answer';
 const missingWarning = 'GET / gets a 4xx status, and had a page before';
 const loopWarning = 'GET / gets endless redirects';
@@ -106,12 +108,14 @@ export class RootAnswers {
     return ageMs < freshMs ? question.answer : undefined;
   }
 
-  /** Asks now, and once more if the answer is bad, because one request may fail by chance. */
+  /** Asks now, and again if the answer is bad, because one request may fail by chance, or be slow. */
   async confirmed(view: ClusterView, service: Readonly<Service>): Promise<Answer> {
     const ask = this.#askerOf(view, service);
     const first = (await ask?.()) ?? 'unknown';
     if (!isError(first) && !lacksPage(first) && first !== 'silent') return first;
-    return (await ask!()) === first ? first : 'unknown';
+    for (let asks = first === 'silent' ? silentAsks : 2; asks > 1; asks--)
+      if ((await ask!()) !== first) return 'unknown';
+    return first;
   }
 
   /** Undefined if the service has no web server that runs. */
