@@ -513,16 +513,14 @@ function casesOf(runtime: string): void {
       image,
       'sh',
       '-c',
-      'trap "exit 9" TERM; while true; do sleep 0.05; done',
+      'trap "exit 9" TERM; echo ready; while true; do sleep 0.05; done',
     ]);
     const ended = new Promise<number | null>((resolve) => proxied.on('exit', resolve));
     await eventually('the container', 20_000, async () =>
-      (await cluster.tryDocker(['inspect', 'traps'])).stdout.includes('"Running": true'),
+      (await cluster.tryDocker(['logs', 'traps'])).stdout.includes('ready'),
     );
-    await eventually('its end by the proxied signal', 20_000, async () => {
-      proxied.kill('SIGTERM');
-      return (await inspect('traps')).State.Status === 'exited';
-    });
+    // Only once: the CLI gives up with code 1 at the third signal.
+    proxied.kill('SIGTERM');
     expect(await ended).to.equal(9);
   });
 }
