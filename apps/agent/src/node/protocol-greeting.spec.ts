@@ -161,6 +161,18 @@ describe('a greeting', () => {
     expect([rootStatusesOf(container), page]).to.deep.equal([{ [port]: 404 }, false]);
   });
 
+  it('accepts any type of page, as the fallback of a single-page app requires', async () => {
+    const server = httpServer(({ headers }, response) =>
+      response.writeHead(headers.accept ? 200 : 404).end(),
+    );
+    const port = await listening(server);
+    const container = { config: { network: { mode: 'host' } }, health: {} } as ContainerState;
+    const ask = () => greet(container, [{ port, isLoopback: false }], [`root:${port}:a.test/!/api`], '');
+    while ((await ask())[`root:${port}`] === null);
+    server.close();
+    expect(rootStatusesOf(container)).to.deep.equal({ [port]: 200 });
+  });
+
   it("names the route's host, and notices when a container stops answering", async () => {
     const hosts: unknown[] = [];
     const server = httpServer().on('checkExpectation', ({ headers }, response) => {
@@ -231,6 +243,10 @@ describe('a greeting', () => {
     ['a.test/', { location: 'http://a.test/' }, true],
     ['a.test/', { location: '/', 'set-cookie': 'seen=1' }, true],
     ['a.test/', { location: 'further/' }, true],
+    ['a.test/!/api!/app', { location: '/app/' }, true],
+    ['a.test/!/api', { location: '/app/' }, false],
+    ['a.test/app', { location: '/login' }, true],
+    ['a.test/app', { location: '/app/login' }, false],
     ['localhost', { location: '/' }, false],
     ['localhost', { location: 'https://localhost/' }, true],
   ] as const)

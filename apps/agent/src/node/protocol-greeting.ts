@@ -87,7 +87,7 @@ export async function greet(
   const answers: NonNullable<NodeHealth['speaks']> = {};
   const ask = async (greeting: string): Promise<void> => {
     const [, protocol, port, site] =
-      /^(http|h2c|https|ready|works|root|page):(\d+)(?::([\w.-]+(?:\/[\w./~-]*)?))?$/.exec(greeting) ?? [];
+      /^(http|h2c|https|ready|works|root|page):(\d+)(?::([\w.-]+(?:\/[\w./~!-]*)?))?$/.exec(greeting) ?? [];
     // This one stands in for a health check, and the image may have one that the leader does not know of.
     if (protocol === 'works' && health.status !== 'none') return;
     const listener = listeners.find((each) => String(each.port) === port && !each.isLoopback);
@@ -154,13 +154,15 @@ export async function speaks(
 }
 
 /**
- * As at a gateway, anything but an HTTP answer counts as 502. A route's `site` has a path, and its clients name no port.
+ * As at a gateway, anything but an HTTP answer counts as 502. A route's site has a path, then `!PATH` for each that
+ * another service has, and its clients name no port.
  * Redirects are followed, because many programs answer `/` with one before they do any work.
  */
-async function rootStatus(to: Address, site: string): Promise<number | null | undefined> {
+async function rootStatus(to: Address, asked: string): Promise<number | null | undefined> {
+  const [site = '', ...foreignPaths] = asked.split('!');
   const isRoute = site.includes('/');
   const [firstHost = '', firstPath = '/'] = isRoute ? site.split(/(?=\/)(.*)/) : [`${site}:${to.port}`];
-  const headers = `User-Agent: enxame\r\n${isRoute ? 'X-Forwarded-Proto: https\r\n' : ''}Connection: close\r\n`;
+  const headers = `User-Agent: enxame\r\nAccept: */*\r\n${isRoute ? 'X-Forwarded-Proto: https\r\n' : ''}Connection: close\r\n`;
   const pages = new Map([[firstHost + firstPath, { host: firstHost, path: firstPath }]]);
   const scheme = isRoute ? 'https:' : 'http:';
   let [status, mayLoop] = [502, true];
@@ -174,7 +176,9 @@ async function rootStatus(to: Address, site: string): Promise<number | null | un
     status = Number(/^HTTP\/1\.. (\d{3})/.exec(answer.text)?.[1] ?? 502);
     const next =
       status >= 300 && status < 400 ? redirectIn(answer.text, `${scheme}//${host}${path}`) : undefined;
-    if (next === undefined) continue;
+    // The gateway would send that request to another service.
+    if (!next?.path.startsWith(firstPath) || foreignPaths.some((each) => next.path.startsWith(each)))
+      continue;
     // A browser's next request would differ from this one's.
     mayLoop &&= next.scheme === scheme && !/\r\nset-cookie:/i.test(answer.text);
     if (pages.has(next.host + next.path)) return mayLoop ? redirectLoopStatus : status;

@@ -104,7 +104,7 @@ export class PortWait {
   #judgeCheck(key: string, answer: boolean | null, waitedMs: number): PortVerdict {
     const [kind, port] = key.split(':');
     const path =
-      /\/.*/.exec(this.#ports.greetings.find((each) => each.startsWith(`${key}:`)) ?? '')?.[0] ?? '/';
+      /\/[^!]*/.exec(this.#ports.greetings.find((each) => each.startsWith(`${key}:`)) ?? '')?.[0] ?? '/';
     const fault = answer === null ? 'silent' : 'works';
     const limitMs = Math.max(checkMsMax[kind === 'ready' ? kind : fault], this.#startPeriodMs);
     const sinceMs = (this.#failsCheckSinceMs[fault] ??= waitedMs);

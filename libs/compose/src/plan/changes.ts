@@ -29,6 +29,7 @@ export {
   fitsBetter,
   hasSiteThatLacks,
   overlappingSites,
+  sitesOf,
   sitesOfRule,
   takesRequestsFrom,
   takesSite,

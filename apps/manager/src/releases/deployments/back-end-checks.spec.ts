@@ -57,6 +57,7 @@ describe("the check of a deployment's back end", () => {
     [`${api},port=8081`, ['root:80:localhost']],
     [`${api},port=8081 web:0,arg=http://api:8080`, asked],
     [`${api},site web:0,arg=http://api:8080`, ['root:80:shop.example.com/']],
+    [`${api},site web:0,path=/app`, ['root:80:shop.example.com/!/app']],
     [`${api},site,checked web:0`, ['root:80:shop.example.com/']],
     [`${api},site web:0 migrate:doneV,job,after=api`, ['ready:80:shop.example.com/']],
     [`${api},site,canary web:0`, ['root:80:shop.example.com/']],

@@ -4,7 +4,7 @@
  * and is asked again for as long as old tasks are left. The same goes for a web server on a published port. A site's
  * new task is asked only at its start, so that no visitor meets a version that cannot answer at all.
  */
-import { addressesOf, sitesOfRule, takesSite } from '#libs/compose/changes';
+import { addressesOf, sitesOf, sitesOfRule, takesSite } from '#libs/compose/changes';
 import type { Target } from '#libs/gateway';
 import {
   anyPort,
@@ -36,7 +36,7 @@ import { hadPage } from './missing-pages.js';
 import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';
 
-const [peersMax, portsMax] = [3, 4];
+const [peersMax, portsMax, foreignPathsMax] = [3, 4, 20];
 
 export type Ask = (
   task: Readonly<Task>,
@@ -265,8 +265,15 @@ export function webPortsOf(
   service: Readonly<Service>,
   exposedPort: number,
 ): Check['ports'] {
-  if (isRouted(view, service)) return [...routedPortsOf(view, service, exposedPort)].slice(0, portsMax);
   const deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1);
+  if (isRouted(view, service)) {
+    const others = (deployment?.content.services ?? []).flatMap(({ spec }) =>
+      spec.Name === service.spec.Name ? [] : sitesOf(spec),
+    );
+    return [...routedPortsOf(view, service, exposedPort)]
+      .slice(0, portsMax)
+      .map(([port, site]) => [port, withForeignPaths(site, others)]);
+  }
   const { named = [], configured = [] } = deployment ? addressesIn(view, service, deployment) : {};
   const called = httpPortsOf(named.some(({ isHttp }) => isHttp) ? named : configured);
   return (
@@ -274,6 +281,15 @@ export function webPortsOf(
       ? [...called]
       : publishedHttpPortsOf(service.spec).map((port): [number, string] => [port, 'localhost'])
   ).slice(0, portsMax);
+}
+
+/** Adds `!PATH` for each part of the site that another service has, so that no redirect is followed there. */
+function withForeignPaths(site: string, others: readonly string[]): string {
+  const paths = others
+    .filter((other) => other.startsWith(site) && other !== site)
+    .map((other) => other.slice(site.indexOf('/')))
+    .filter((path) => /^[\w./~-]+$/.test(path));
+  return [site, ...[...new Set(paths)].slice(0, foreignPathsMax)].join('!');
 }
 
 export const isBackEnd = (view: ClusterView, service: Readonly<Service>): boolean =>

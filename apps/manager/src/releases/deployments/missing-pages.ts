@@ -71,4 +71,5 @@ function isJudged(view: ClusterView, service: Readonly<Service>): boolean {
     .some((each) => mayFail(each) && isUnreleased(view, stack, each));
 }
 
-export const onPurposeAdvice = 'If that is intended, deploy once with update_config.failure_action: continue';
+export const onPurposeAdvice =
+  'If that is intended, deploy this service once with update_config.failure_action: continue';

@@ -33,6 +33,7 @@ export function serviceOf(text: string): ServiceRequestDto {
         'enxame.http': `${values('site')[0] || 'shop'}.example.com`,
         'enxame.http.port': '80',
       }),
+      ...(has('path') && { 'enxame.http': `shop.example.com${values('path')[0]}`, 'enxame.http.port': '80' }),
       ...(has('private') && { 'enxame.http.allow': '192.0.2.0/24' }),
       ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
     },
