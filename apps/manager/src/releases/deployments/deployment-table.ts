@@ -178,8 +178,8 @@ export interface DeployedService {
   hasCompleted?: true;
   /** What the spec's tag meant when the deployment succeeded, if the spec has no digest. */
   image?: TaskImage;
-  /** Where its only replica had anonymous volumes or a host path when the deployment succeeded. */
-  dataNode?: NodeReference | undefined;
+  /** By slot: where its replicas had anonymous volumes or a host path when the deployment succeeded. */
+  dataNodes?: Record<number, NodeReference>;
 }
 
 /** The spec with the digest of the image that its tag meant, if that was recorded. */

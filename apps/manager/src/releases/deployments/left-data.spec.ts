@@ -17,12 +17,16 @@ describe('a deployment of a replica with an anonymous volume', () => {
       },
     );
 
-  it('warns of it without a record of the earlier tasks', () => {
-    const stage = new Stage();
-    for (const line of ['history-limit 1', 'deploy web:1,anonymous', 'run 20', 'node n2']) stage.run(line);
-    for (const line of ['drain n1', 'run 20', 'deploy web:2,anonymous', 'run 30']) stage.run(line);
-    expect(stage.run('warnings')).to.include('without the data of its anonymous volumes, which stays on n1');
-  });
+  for (const replicas of [1, 2])
+    it(`warns of it without a record of the earlier tasks of ${replicas} replicas`, () => {
+      const deploy = (tag: number): string => `deploy web:${tag},anonymous,replicas=${replicas}`;
+      const stage = new Stage();
+      for (const line of ['history-limit 1', deploy(1), 'run 20', 'node n2']) stage.run(line);
+      for (const line of ['drain n1', 'run 20', deploy(2), 'run 60']) stage.run(line);
+      expect(stage.run('warnings')).to.include(
+        'without the data of its anonymous volumes, which stays on n1',
+      );
+    });
 });
 
 describe("an undo that brings back a service while its volume's node is down", () => {

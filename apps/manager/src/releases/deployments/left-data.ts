@@ -19,6 +19,7 @@ import {
   mayRunUnseen,
   referenceTo,
   resolveNode,
+  type NodeReference,
 } from '#libs/orchestrator';
 import { runs } from './back-end-checks.js';
 import {
@@ -41,18 +42,28 @@ export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service
   );
 }
 
-/** Adds where the sole replicas have data that does not move with them. */
+/** Each record of the stack's history has its own list. */
+const recordedSlotsMax = 20;
+
+/** Adds where the replicas have data that does not move with them. */
 export function withDataNodes(view: ClusterView, content: StackContent): StackContent {
   const services = content.services.map((service) => {
     const live = view.serviceByName(service.spec.Name);
-    const [task, another] = live?.spec.Mode?.Replicated ? view.tasksOfService(live.id).filter(runs) : [];
-    const node = view.nodes.get(task?.nodeId ?? '');
-    if (task === undefined || node === undefined) return service;
-    const hasData = task.status.container?.hasAnonymousVolumes || hostPathClaimsOf(view, task).length > 0;
-    const { dataNode: _dataNode, ...rest } = service;
-    return hasData && another === undefined ? { ...rest, dataNode: referenceTo(node) } : rest;
+    const tasks = live?.spec.Mode?.Replicated ? view.tasksOfService(live.id).filter(runs) : [];
+    if (tasks.length === 0) return service;
+    const entries = tasks.slice(0, recordedSlotsMax).flatMap((task) => {
+      const node = view.nodes.get(task.nodeId ?? '');
+      const hasData = task.status.container?.hasAnonymousVolumes || hostPathClaimsOf(view, task).length > 0;
+      return node && hasData ? [[task.slot, referenceTo(node)] as const] : [];
+    });
+    const { dataNodes: _dataNodes, ...rest } = service;
+    return entries.length > 0 ? { ...rest, dataNodes: Object.fromEntries(entries) } : rest;
   });
   return { ...content, services };
+}
+
+function soleNodeOf({ dataNodes = {} }: DeployedService): NodeReference | undefined {
+  return Object.keys(dataNodes).length === 1 ? dataNodes[1] : undefined;
 }
 
 /** The first replica's task, and the node on which its next task would look for its data under this spec. */
@@ -70,7 +81,7 @@ function homeOf(view: ClusterView, spec: ServiceSpec) {
 
 /** Dropping a constraint replaces no task, so a replica that a failed deployment has moved needs a restart to return. */
 export function withReturnToData(view: ClusterView, service: DeployedService): DeployedService {
-  const { spec, dataNode } = service;
+  const [{ spec }, dataNode] = [service, soleNodeOf(service)];
   const { task, home, isOpen } = homeOf(view, spec) ?? {};
   if (!home || !isOpen || task?.nodeId === home.id || !isNode(view, dataNode, home.id)) return service;
   const { ForceUpdate = 0 } = spec.TaskTemplate;
@@ -81,7 +92,8 @@ export function withReturnToData(view: ClusterView, service: DeployedService): D
 }
 
 /** For an undo. A replica that has moved for good has newer data where it is, so it does not return by itself. */
-export function stayingNotes(view: ClusterView, { spec, dataNode }: DeployedService): string[] {
+export function stayingNotes(view: ClusterView, service: DeployedService): string[] {
+  const [{ spec }, dataNode] = [service, soleNodeOf(service)];
   const found = homeOf(view, spec);
   if (dataNode === undefined || found === undefined) return [];
   const [{ task, home, isOpen, isPath }, { hostname }] = [found, dataNode];
@@ -89,8 +101,12 @@ export function stayingNotes(view: ClusterView, { spec, dataNode }: DeployedServ
     return [
       `Service ${spec.Name} has moved, and stays on ${home.description.hostname} with the data there. That version had its anonymous volumes or host paths on ${hostname}. To run it there, add the constraint node.hostname==${hostname}.`,
     ];
-  return isOpen || isPath || task.nodeId === home.id
-    ? []
+  const present = view.nodes.get(task.nodeId ?? '')?.description.hostname;
+  if (task.nodeId === home.id || present === undefined) return [];
+  return isOpen || isPath
+    ? [
+        `Service ${spec.Name} returns to its data on ${hostname}. What it has written on ${present} stays there.`,
+      ]
     : [
         `Service ${spec.Name} starts without the data of its anonymous volumes, because ${hostname} takes no tasks. To keep that data, make the node active first.`,
       ];
@@ -106,7 +122,7 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
     deployment.kind === 'undo'
       ? deployment
       : historyOf(view, deployment.stack).findLast(({ state }) => state === 'succeeded');
-  const { dataNode } = release?.content.services.find(({ spec }) => spec.Name === step.name) ?? {};
+  const { dataNodes = {} } = release?.content.services.find(({ spec }) => spec.Name === step.name) ?? {};
   const hasFailed = ({ revisionId }: Readonly<Task>): boolean =>
     (service?.rollouts ?? []).some(
       ({ to, state }) => to.revisionId === revisionId && (state === 'failed' || state === 'rolled-back'),
@@ -124,10 +140,11 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
         other.nodeId !== task.nodeId && ((at === 0 && !hasReturned) || mayRunUnseen(view, other)),
     );
     if (!holders.includes(task)) return undefined;
+    const dataNode = dataNodes[task.slot];
     const other = view.nodes.get(left?.nodeId ?? '')?.description.hostname;
     if (isNode(view, dataNode, task.nodeId!))
       return other && `what another version wrote to its anonymous volumes stays on ${other}`;
-    const home = (task.slot === 1 ? dataNode?.hostname : undefined) ?? other;
+    const home = dataNode?.hostname ?? other;
     return home && `it runs without the data of its anonymous volumes, which stays on ${home}`;
   };
   const found = tasks.filter(runs).flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? []);

@@ -66,6 +66,8 @@ describe('a release that moves a service away from its data', () => {
         it(`goes back there if another service fails ${ending}`, () => {
           const outcome = nodeAfter(`deploy web:1,${data},on=n2 other:crash,after=web ${ending}`);
           if (ending === '') expect(outcome).to.equal('failed on n2');
+          const said = ending === '' ? notes() : historyOf(stage.world.view, 'shop').at(-1)!.notes.join();
+          expect(said).to.include('returns to its data on n1. What it has written on n2 stays there');
           expect(ending === '' ? nodeAfter('undo') : outcome).to.equal('succeeded on n1');
           nodeAfter('undo');
           expect(historyOf(stage.world.view, 'shop').at(-1)!.changes).to.deep.equal([]);
