@@ -315,7 +315,7 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
     whyHanging(service, isPrompt ? { ...counted, recent: current } : counted, current) !== undefined ||
     (isPrompt && total(current, 'stuck') > stuckMax);
   const answeredAtMs = current.find((batch) => hasSuccess([batch]))?.atMs ?? nowMs - ageMs;
-  const lost = lostRequests(view, service, counted);
+  const lost = lostRequests(view, service, counted, 'during');
   const otherFault = hangs ? 'hangs' : lost >= countMin ? 'missing' : undefined;
   return {
     batches: current,

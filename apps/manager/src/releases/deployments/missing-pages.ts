@@ -1,4 +1,4 @@
-/** Whether a version has lost its pages. An API has none at `/`, so only its visitors can show that. Pure. */
+/** Whether a version has lost its pages. `GET /` does not show that of an API, but its visitors do. Pure. */
 import { stackLabel, trafficPeriodsMs, type ClusterView, type Service } from '#libs/model';
 import { rolloutRules } from '#libs/orchestrator';
 import { historyOf } from './deployment-table.js';
@@ -26,29 +26,41 @@ export function hadPage(view: ClusterView, service: Readonly<Service>): boolean 
 const mostShare = 1 - shares.problem;
 
 /**
- * How many requests that used to succeed a site has answered with a 4xx status, since it or a back end has changed. A
- * site with a page is left to `GET /`, because open tabs ask new tasks for old files.
+ * How many requests that used to succeed a site has answered with a 4xx status, since it or a back end has changed.
+ * While old tasks serve a page, its files may be asked of the new ones. So such a site is judged only at the `end`, and by
+ * its last requests.
  */
 export function lostRequests(
   view: ClusterView,
   service: Readonly<Service>,
   counted: ServiceRequests,
+  moment: 'during' | 'end',
 ): number {
-  const lost = lostBatches(counted.current);
-  const isLost = lost.length > 0 && replacesSuccesses(lost, counted) && isJudged(view, service);
+  const { current, before } = counted;
+  if (total(current, 'missing') === 0) return 0;
+  const isPage = hadPage(view, service);
+  if (isPage && moment === 'during') return 0;
+  const isMost = total(current, 'missing') >= mostShare * total(current, 'requests');
+  const lost = isMost && !isPage ? current : lastRunOf(current);
+  const isLost =
+    lost.length > 0 &&
+    replacesSuccesses(lost, isPage ? { older: [], before } : counted) &&
+    isJudged(view, service);
   return isLost ? total(lost, 'missing') : 0;
 }
 
-/** All, if most of their requests are missing. Otherwise the last run, as when the first ones reached an old back end. */
-function lostBatches(current: readonly Batch[]): readonly Batch[] {
-  if (total(current, 'missing') >= Math.max(1, mostShare * total(current, 'requests'))) return current;
+/** The first requests may have reached an old back end. */
+function lastRunOf(current: readonly Batch[]): readonly Batch[] {
   const end = current.findIndex(({ requests, missing = 0 }) => requests > missing);
   const run = current.slice(0, end < 0 ? undefined : end);
   return total(run, 'missing') >= 2 * countMin ? run : [];
 }
 
 /** A scanner gets the same answers from the old tasks, and the visitors' successes go on beside it. */
-function replacesSuccesses(lost: readonly Batch[], { older, before }: ServiceRequests): boolean {
+function replacesSuccesses(
+  lost: readonly Batch[],
+  { older, before }: Pick<ServiceRequests, 'older' | 'before'>,
+): boolean {
   if (successesIn(before) < Math.max(countMin, mostShare * total(before, 'requests'))) return false;
   if (total(older, 'missing') > shares.problem * total(older, 'requests')) return false;
   const beside = older.filter(({ atMs }) => atMs >= lost.at(-1)!.atMs);
@@ -64,7 +76,7 @@ function isJudged(view: ClusterView, service: Readonly<Service>): boolean {
   const stack = service.spec.Labels?.[stackLabel] ?? '';
   const latest = historyOf(view, stack).at(-1);
   const mayFail = (each: Readonly<Service>): boolean => rolloutRules(each).failureAction !== 'continue';
-  if (latest?.kind !== 'deploy' || !mayFail(service) || hadPage(view, service)) return false;
+  if (latest?.kind !== 'deploy' || !mayFail(service)) return false;
   return latest.content.services
     .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])
     .filter(({ id, spec }) => id === service.id || calls(view, service.spec, spec))

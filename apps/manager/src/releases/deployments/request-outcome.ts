@@ -100,7 +100,7 @@ function failureOf(
   const isUncured = !isAside && isStillFailing(view, service);
   const what = worse ?? (isAside ? undefined : whyDead(service, counted));
   if (what === undefined) {
-    const lost = lostRequests(view, service, counted);
+    const lost = lostRequests(view, service, counted, 'end');
     if (lost >= countMin)
       return {
         reason: `${lost} recent requests to service ${name} got a 4xx status, and worked before. ${onPurposeAdvice}`,

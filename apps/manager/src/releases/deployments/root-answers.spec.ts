@@ -246,6 +246,17 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     });
   });
 
+  for (const [period, state] of [
+    [1, 'failed'],
+    [2, 'succeeded'],
+  ] as const)
+    it(`has ${state} if it keeps its page, and one in ${period} visits gets a 4xx status`, async () => {
+      let count = 0;
+      stage.visitors = new Visitors(2, (web) => (web === '2' && ++count % period === 0 ? 'not-found' : 'ok'));
+      await stateAfter(40, 'deploy web:1,site,replicas=2,in-turn');
+      expect(await stateAfter(60, 'deploy web:2,site,replicas=2,in-turn')).to.equal(state);
+    });
+
   it('warns of a first release that redirects in a loop', async () => {
     answers[1] = redirectLoopStatus;
     expect(await stateAfter(15, 'deploy web:1,site')).to.equal('succeeded');
