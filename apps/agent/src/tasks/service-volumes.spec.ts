@@ -44,6 +44,7 @@ describe("a node's service volumes", () => {
     const image = { id, reference: `db:${id}` };
     containers.push({
       phase,
+      startedAtMs: phase === 'created' ? undefined : 1,
       config: { id: containerIdOf(id), labels, image, mounts, createdAtMs: containers.length },
     } as unknown as ContainerState);
   }
@@ -89,16 +90,17 @@ describe("a node's service volumes", () => {
     expect(volumes.list().map(({ name }) => name)).to.deep.equal(['of-withdrawn']);
   });
 
-  it('give a replica the volume that it writes to, if an earlier version has noted another', async () => {
-    const running = taskOf('running');
-    for (const name of ['unused', 'written']) await volumes.create({ name, anonymous: true });
-    await volumes.note('unused', { replica: { serviceId: running.serviceId, slot: 1, target: '/data' } });
-    addContainer(running, 'written', 'running');
-    await assign([running]);
-    await startAgent();
-    expect([...(await inheritedBy(taskOf('next')))]).to.deep.equal([['/data', 'written']]);
-    expect(volumes.get('unused')?.notes?.replica).to.equal(undefined);
-  });
+  for (const phase of ['running', 'exited'] as const)
+    it(`give a replica the volume of its ${phase} task, if an earlier version has noted another`, async () => {
+      const running = taskOf('running');
+      for (const name of ['unused', 'written']) await volumes.create({ name, anonymous: true });
+      await volumes.note('unused', { replica: { serviceId: running.serviceId, slot: 1, target: '/data' } });
+      addContainer(running, 'written', phase);
+      await assign([running]);
+      await startAgent();
+      expect([...(await inheritedBy(taskOf('next')))]).to.deep.equal([['/data', 'written']]);
+      expect(volumes.get('unused')?.notes?.replica).to.equal(undefined);
+    });
 
   it('remember the image that last ran on a volume, but not that of a job', async () => {
     await volumes.create({ name: 'data' });

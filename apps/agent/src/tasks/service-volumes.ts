@@ -164,9 +164,9 @@ export class ServiceVolumes {
       });
       const seen = new Set<string>();
       for (const { task } of found.sort((a, b) => a.rank - b.rank || b.atMs - a.atMs)) {
-        const isRunning = this.#options.runtime.get(containerIdOf(task.id))?.phase === 'running';
-        if (isRunning && !seen.has(replicaOf(task))) await this.#releaseUnused(task);
-        if (isRunning) seen.add(replicaOf(task));
+        const hasStarted = this.#options.runtime.get(containerIdOf(task.id))?.startedAtMs !== undefined;
+        if (hasStarted && !seen.has(replicaOf(task))) await this.#releaseUnused(task);
+        if (hasStarted) seen.add(replicaOf(task));
         await this.#claim(task);
       }
     };
