@@ -246,6 +246,8 @@ describe('a greeting', () => {
     ['a.test/!/api!/app', { location: '/app/' }, true],
     ['a.test/!/api', { location: '/app/' }, false],
     ['a.test/app', { location: '/login' }, true],
+    ['a.test/', {}, true],
+    ['a.test/', { location: 'my page/' }, true],
     ['a.test/app', { location: '/app/login' }, false],
     ['localhost', { location: '/' }, false],
     ['localhost', { location: 'https://localhost/' }, true],

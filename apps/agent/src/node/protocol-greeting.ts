@@ -199,7 +199,8 @@ function isSettled(response: string): boolean {
 
 /** Undefined unless it stays on the site, with or without `www`. Either way, only the same task is ever asked. */
 function redirectIn(response: string, from: string): Record<'scheme' | 'host' | 'path', string> | undefined {
-  const [, location = ''] = /\r\nlocation: *(\S+)\r\n/i.exec(response.split(/(?<=\r\n)\r\n/)[0]!) ?? [];
+  const [, location] = /\r\nlocation:[ \t]*(\S[^\r\n]*)\r\n/i.exec(response.split(/(?<=\r\n)\r\n/)[0]!) ?? [];
+  if (location === undefined) return undefined;
   const [base, next] = [URL.parse(from), URL.parse(location, from)];
   if (!base || !next || !/^https?:$/.test(next.protocol)) return undefined;
   const isSame = next.host.replace(/^www\./, '') === base.host.replace(/^www\./, '');
