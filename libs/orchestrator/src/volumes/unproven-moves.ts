@@ -2,9 +2,10 @@
 import { isJob, type ClusterView, type Node, type Service, type Task } from '#libs/model';
 import { latestRollout, stableVersion } from '../rollouts/lookup.js';
 import { wasPrepared } from '../task-predicates.js';
+import { TemplateComparison } from '../template.js';
 
-/** True while a deployment may still fail the service's version, although its rollout has succeeded. */
-export type AwaitsVerdict = (view: ClusterView, service: Readonly<Service>) => boolean;
+/** True while a deployment may still fail the task's version or be undone, although its rollout has succeeded. */
+export type AwaitsVerdict = (view: ClusterView, service: Readonly<Service>, task: Readonly<Task>) => boolean;
 
 /**
  * The node of the replica's last task, if that had the same constraints. Until a move is recorded, only this shows where
@@ -31,17 +32,18 @@ export function movedNodeOf(
 /** True while the task's version may still be rolled back. The stable version must then find its data again. */
 export function isMoveUnproven(
   view: ClusterView,
-  { serviceId, revisionId, run }: Readonly<Task>,
+  task: Readonly<Task>,
   awaitsVerdict: AwaitsVerdict,
 ): boolean {
-  const service = view.services.get(serviceId);
+  const service = view.services.get(task.serviceId);
   // A scheduled service is never proven.
-  if (service === undefined || isJob(service.spec) || run !== undefined) return false;
+  if (service === undefined || isJob(service.spec) || task.run !== undefined) return false;
+  if (awaitsVerdict(view, service, task)) return true;
   // A rollback by hand may end the deployment. A move that was final before then has been recorded already.
-  const isUndecided =
-    revisionId === service.revisionId
-      ? awaitsVerdict(view, service)
-      : latestRollout(view, service).kind === 'rollback';
-  if (isUndecided) return true;
-  return (stableVersion(view, service)?.revisionId ?? revisionId) !== revisionId;
+  if (task.revisionId !== service.revisionId && latestRollout(view, service).kind === 'rollback') return true;
+  const stable = stableVersion(view, service)?.revisionId ?? task.revisionId;
+  // Dropping a constraint keeps the task, and proves it under another revision.
+  const isKept =
+    stable === service.revisionId && new TemplateComparison(view).runsButForConstraints(task, stable);
+  return stable !== task.revisionId && !isKept;
 }

@@ -5,6 +5,7 @@ import {
   isJob,
   isWanted,
   memoized,
+  satisfiesConstraints,
   stackLabel,
   type ClusterView,
   type Draft,
@@ -20,10 +21,10 @@ import {
 import {
   dependenciesOf,
   findDependency,
-  findRollout,
   isScheduled,
   latestRollout,
   mayBeRunning,
+  resolveNode,
   undoesProven,
   withDigest,
   type HeldService,
@@ -336,16 +337,23 @@ export const judgedSteps = (row: Readonly<Deployment> | undefined): readonly Ste
     ? row.steps.filter(({ stage, hasWritten }) => stage === 'services' && hasWritten)
     : [];
 
-/** True while the deployment that has changed the service is open, or did not succeed and may still be undone. */
-export function awaitsVerdict(view: ClusterView, { id, spec, revisionId }: Readonly<Service>): boolean {
+/** True while the task's deployment is open, or did not succeed and has barred it from the node of the last release's data. */
+export function awaitsVerdict(
+  view: ClusterView,
+  { id, spec, revisionId }: Readonly<Service>,
+  task: Readonly<Task>,
+): boolean {
   const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
-  const hasBrought = ({ objectId, hasWritten, rolloutId = '' }: Step): boolean =>
-    objectId === id && hasWritten === true && findRollout(view, rolloutId)?.to.revisionId === revisionId;
+  const isOwn = ({ objectId, hasWritten }: Step): boolean => objectId === id && hasWritten === true;
+  if (task.revisionId === revisionId && judgedSteps(history.at(-1)).some(isOwn)) return true;
+  const at = history.findLastIndex(({ state }) => state === 'succeeded');
+  const { dataNodes = {} } = history[at]?.content.services.find((each) => each.spec.Name === spec.Name) ?? {};
+  const home = dataNodes[task.slot] && resolveNode(view, dataNodes[task.slot]!);
+  const { Constraints } = view.revisions.get(task.revisionId)?.taskTemplate.Placement ?? {};
   return (
-    judgedSteps(history.at(-1)).some(({ objectId }) => objectId === id) ||
-    history
-      .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
-      .some(({ kind, steps }) => kind === 'deploy' && steps.some(hasBrought))
+    home !== undefined &&
+    !satisfiesConstraints(home, Constraints) &&
+    history.slice(at + 1).some(({ kind, steps }) => kind === 'deploy' && steps.some(isOwn))
   );
 }
 

@@ -30,6 +30,7 @@ import {
   type Step,
 } from './deployment-table.js';
 import { servicesOf } from './route-outcome.js';
+import { isSameSpec } from './stack-content.js';
 
 /** True if no task has a node, and the node of one of the service's volumes is not connected. */
 export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
@@ -45,12 +46,16 @@ export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service
 /** Each record of the stack's history has its own list. */
 const recordedSlotsMax = 20;
 
+const isSameTemplate = (view: ClusterView, live: ServiceSpec, { TaskTemplate }: ServiceSpec): boolean =>
+  isSameSpec(view, live, { ...live, TaskTemplate });
+
 /** Adds where the replicas have data that does not move with them. */
 export function withDataNodes(view: ClusterView, content: StackContent): StackContent {
   const services = content.services.map((service) => {
     const live = view.serviceByName(service.spec.Name);
     const tasks = live?.spec.Mode?.Replicated ? view.tasksOfService(live.id).filter(runs) : [];
-    if (tasks.length === 0) return service;
+    // A service that the deployment has left out may run a later version.
+    if (tasks.length === 0 || !isSameTemplate(view, live!.spec, service.spec)) return service;
     const entries = tasks.slice(0, recordedSlotsMax).flatMap((task) => {
       const node = view.nodes.get(task.nodeId ?? '');
       const hasData = task.status.container?.hasAnonymousVolumes || hostPathClaimsOf(view, task).length > 0;
@@ -147,6 +152,14 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
     const home = dataNode?.hostname ?? other;
     return home && `it runs without the data of its anonymous volumes, which stays on ${home}`;
   };
-  const found = tasks.filter(runs).flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? []);
+  const ofPath = (task: Readonly<Task>): string | undefined => {
+    const [home, [claim]] = [dataNodes[task.slot], hostPathClaimsOf(view, task)];
+    return home && claim && !isNode(view, home, task.nodeId!)
+      ? `it uses ${claim.path} on another node than ${home.hostname}, where its earlier files stay`
+      : undefined;
+  };
+  const found = tasks
+    .filter(runs)
+    .flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? ofPath(task) ?? []);
   return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };
 }

@@ -1,4 +1,4 @@
-import { isWanted } from '#libs/model';
+import { isWanted, type NodeId } from '#libs/model';
 import { hostPaths, replicaNodes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { rootAccess } from '../../api/routing/index.js';
@@ -71,6 +71,31 @@ describe('a release that moves a service away from its data', () => {
           expect(ending === '' ? nodeAfter('undo') : outcome).to.equal('succeeded on n1');
           nodeAfter('undo');
           expect(historyOf(stage.world.view, 'shop').at(-1)!.changes).to.deep.equal([]);
+        });
+
+      for (const next of [`deploy web:3,${data},on=n2 other:crash,after=web`, 'restart web'])
+        it(`goes back there after "${next}" too`, () => {
+          for (const line of [`deploy web:2,${data},on=n2 other:crash,after=web`, next])
+            expect(nodeAfter(line)).to.equal('failed on n2');
+          expect(nodeAfter('undo')).to.equal('succeeded on n1');
+        });
+
+      it('stays, and says so, if the next release succeeds with the same task', () => {
+        let isBroken = true;
+        stage.visitors = new Visitors(4, (tag) => (tag === '2' && isBroken ? 'error' : 'ok'));
+        expect(nodeAfter(`deploy web:2,site,${data},on=n2`)).to.equal('failed on n2');
+        isBroken = false;
+        expect(nodeAfter(`deploy web:2,site,${data}`)).to.equal('succeeded on n2');
+        expect(stage.run('warnings')).to.match(/stays on n1|another node than n1/);
+        expect(nodeAfter('crash web')).to.equal('succeeded on n2');
+      });
+
+      if (data === 'anonymous')
+        it('stays where a drain has moved it after a failed deployment', () => {
+          expect(nodeAfter(`deploy web:2,${data} other:crash,after=web`)).to.equal('failed on n1');
+          expect(nodeAfter('drain n1')).to.equal('failed on n2');
+          stage.world.patchNode('n1' as NodeId, { spec: { Role: 'worker', Availability: 'active' } });
+          expect(nodeAfter('crash web')).to.equal('failed on n2');
         });
 
       it('stays on the new node once the other service has been repaired', () => {
