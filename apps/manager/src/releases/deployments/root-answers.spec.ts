@@ -300,6 +300,13 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect([await trouble(), statuses]).to.deep.equal([undefined, []]);
     });
 
+    it('has trouble if its errors differ from one request to the next', async () => {
+      await stateAfter(15, deploy('1'));
+      const statuses = [500, 500];
+      Object.defineProperty(answers, 1, { get: () => statuses.shift() ?? 503 });
+      expect(await trouble()).to.include('GET / gets a 5xx status');
+    });
+
     it('has no trouble with a page that is slow', async () => {
       await stateAfter(15, deploy('1'));
       const statuses = [null, null, null, null, 200];

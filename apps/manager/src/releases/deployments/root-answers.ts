@@ -51,6 +51,7 @@ type Answer = (typeof worstFirst)[number];
 
 const isError = (answer: string | undefined): boolean => answer === 'throws' || answer === 'error';
 const lacksPage = (answer: string | undefined): boolean => answer === 'missing' || answer === 'loop';
+const isTrouble = (answer: Answer): boolean => isError(answer) || lacksPage(answer) || answer === 'silent';
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
 const waitsMs = { usual: 60_000, data: 300_000 };
@@ -111,11 +112,10 @@ export class RootAnswers {
   /** Asks now, and again if the answer is bad, because one request may fail by chance, or be slow. */
   async confirmed(view: ClusterView, service: Readonly<Service>): Promise<Answer> {
     const ask = this.#askerOf(view, service);
-    const first = (await ask?.()) ?? 'unknown';
-    if (!isError(first) && !lacksPage(first) && first !== 'silent') return first;
-    for (let asks = first === 'silent' ? silentAsks : 2; asks > 1; asks--)
-      if ((await ask!()) !== first) return 'unknown';
-    return first;
+    for (let asks = 1; ; asks++) {
+      const answer = (await ask?.()) ?? 'unknown';
+      if (!isTrouble(answer) || asks >= (answer === 'silent' ? silentAsks : 2)) return answer;
+    }
   }
 
   /** Undefined if the service has no web server that runs. */
@@ -262,7 +262,7 @@ export async function answerTrouble(
     const live = view.serviceByName(spec.Name);
     if (live === undefined || isBackEnd(view, live)) return undefined;
     const [answer, isChanged] = [await answers.confirmed(view, live), !isSameSpec(view, live.spec, spec)];
-    if (!isError(answer) && answer !== 'silent' && !lacksPage(answer)) return undefined;
+    if (!isTrouble(answer)) return undefined;
     return `${faultOf(view, live, answer)}${isChanged ? ', after a change by other means' : ''}. See "enxame logs ${spec.Name}"`;
   });
   return (await Promise.all(troubles)).find(Boolean);
