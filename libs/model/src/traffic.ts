@@ -21,7 +21,7 @@ export interface RevisionTraffic {
   streaming?: number;
   /** Of a revision's `requests`: those whose client left before the response headers. */
   abandoned?: number;
-  /** Of a revision's `requests`: those for which its program had no page. Gateways up to 0.9.0 do not report it. */
+  /** Of a revision's `requests`: those for which its program had no page, or denied it. Gateways up to 0.9.0 do not report it. */
   missing?: number;
   /** Of a route's `errors`: those that no task's program sent. Gateways up to 0.9.0 do not report it. */
   unanswered?: number;

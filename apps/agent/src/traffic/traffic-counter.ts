@@ -131,7 +131,9 @@ export class TrafficCounter {
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
     if (status === 499) add(revision, 'abandoned', request.count);
-    else if (request.isFromTask && isMissingPage(status)) add(revision, 'missing', request.count);
+    // Unlike a probe, visitors can log in. If none of them gets in, the version has probably got a wrong key.
+    else if (request.isFromTask && (isMissingPage(status) || status === 401))
+      add(revision, 'missing', request.count);
   }
 
   /** Counts against the revision, but not against the route: the client saw no error. */

@@ -46,7 +46,7 @@ export {
   type SpecChange,
 } from './spec-update.js';
 export { isOnTrial, isRolloutActive } from './status.js';
-export { judge } from './verdict.js';
+export { judge, mayMissByChance } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';
 export {
   hasTagMoved,

@@ -76,7 +76,7 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
   if (failed !== undefined)
     return { verdict: 'fail', reason: `${failed.problem}: ${describe(failed)}`, ...figures };
   if (maxErrors < 1 && hasLostPages(traffic)) {
-    const reason = `missing pages: all ${requests} requests got a 4xx or 5xx status on the new version, and not on the old`;
+    const reason = `missing pages: all ${requests} requests got a 4xx or 5xx status on the new version, and ${traffic.old.errors + (traffic.old.missing ?? 0)} of ${traffic.old.requests} on the old`;
     return { verdict: 'fail', reason, ...figures };
   }
   if (seemsToHang(traffic.new)) {
@@ -98,9 +98,14 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
 
 /** Every site sends some 4xx statuses, and one client may ask for many, so they count only if nothing else is sent. */
 function hasLostPages({ old, new: { requests, errors, missing = 0 } }: Comparison): boolean {
-  const hasWorked = old.requests >= badMin.errors && 5 * (old.errors + (old.missing ?? 0)) <= old.requests;
+  const hasWorked =
+    old.requests >= badMin.errors &&
+    !mayMissByChance((old.errors + (old.missing ?? 0)) / old.requests, missing);
   return hasWorked && missing >= badMin.missing && missing + errors === requests;
 }
+
+/** True if a site that often has no page, for this share of its requests, could lack one so many times in a row. */
+export const mayMissByChance = (share: number, run: number): boolean => share > 0.2 && share ** run > 1e-5;
 
 /**
  * True if the new version had errors and has not passed. The rollout must then not continue just because the tasks are

@@ -1,6 +1,6 @@
 /** Whether a version has lost its pages. `GET /` does not show that of an API, but its visitors do. Pure. */
 import { stackLabel, trafficPeriodsMs, type ClusterView, type Service } from '#libs/model';
-import { rolloutRules } from '#libs/orchestrator';
+import { mayMissByChance, rolloutRules } from '#libs/orchestrator';
 import { historyOf } from './deployment-table.js';
 import { isUnreleased } from './failed-versions.js';
 import {
@@ -61,8 +61,13 @@ function replacesSuccesses(
   lost: readonly Batch[],
   { older, before }: Pick<ServiceRequests, 'older' | 'before'>,
 ): boolean {
-  if (successesIn(before) < Math.max(countMin, mostShare * total(before, 'requests'))) return false;
-  if (total(older, 'missing') > shares.problem * total(older, 'requests')) return false;
+  if (successesIn(before) < countMin) return false;
+  const run = total(lastRunOf(lost), 'missing');
+  const earlierShares = [
+    1 - successesIn(before) / total(before, 'requests'),
+    total(older, 'missing') / total(older, 'requests'),
+  ];
+  if (earlierShares.some((share) => mayMissByChance(share, run))) return false;
   const beside = older.filter(({ atMs }) => atMs >= lost.at(-1)!.atMs);
   if (total(beside, 'requests') >= countMin) return true;
   const spanMs = (newest: Batch, oldest: Batch): number => newest.atMs - oldest.atMs + trafficPeriodsMs.busy;

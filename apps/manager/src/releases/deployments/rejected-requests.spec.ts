@@ -70,6 +70,18 @@ describe('a release of a site without a page at /', () => {
     expect(stateAfter('deploy web:3,site,volume')).to.equal('succeeded');
   });
 
+  for (const shape of ['replicas=3,in-turn', 'volume'])
+    for (const [tag, state] of [
+      [2, 'failed'],
+      [3, 'succeeded'],
+    ])
+      it(`has ${state} as version ${tag} with ${shape}, if half the requests always got one`, () => {
+        let count = 0;
+        stage.visitors = new Visitors(5, (each) => (each === '2' || ++count % 2 === 0 ? 'not-found' : 'ok'));
+        stateAfter(`deploy web:1,site,${shape}`);
+        expect(stateAfter(`deploy web:${tag},site,${shape}`)).to.equal(state);
+      });
+
   it('succeeds if only a third of its requests get one', () => {
     let count = 0;
     stateAfter('deploy web:1,site,volume');
