@@ -249,6 +249,25 @@ secrets: {key: {file: key.txt}}
     expect((await enxame('events')).stdout).to.include('Deployment 3 of site failed');
   });
 
+  it("says before and after a deployment that the new image has left the old one's VOLUME", async () => {
+    const dockerfile = (path: string) => ({ Dockerfile: `FROM ${busyboxImage}\nVOLUME ${path}\n` });
+    const project = projectOf({
+      ...dockerfile('/data'),
+      'compose.yaml': `name: moved\nservices:\n  db:\n    build: .\n    command: sleep 1d${quickly}\n`,
+    });
+    await project.deploy('--yes');
+    await inside('moved_db', 'echo precious > /data/file');
+    project.write(dockerfile('/data/18'));
+    const { code, stdout, stderr } = await project.tryDeploy('--yes');
+    expect(code).to.equal(0);
+    expect(stdout).to.match(/only if the new image has this VOLUME[^]*moved_db:\/data +! no longer mounted/);
+    expect(stdout + stderr).to.include('it runs without its anonymous volume at /data,');
+    expect((await enxame('stack', 'undo', 'moved', '--yes')).stdout).to.include(
+      'no longer mounts an anonymous volume',
+    );
+    expect(await inside('moved_db', 'cat /data/file')).to.equal('precious');
+  });
+
   it('passes ports along, keeps an anonymous volume through an undo, and takes back an update that pauses', async () => {
     const service = (name: string, more: string, command = 'sleep 1d'): string =>
       `  ${name}: {image: ${busyboxImage}, command: ${command}, stop_signal: SIGKILL, ${more}, deploy: {update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`;

@@ -332,6 +332,8 @@ export interface TaskStatus {
     hostVolumes?: string[];
     /** Includes the `VOLUME` directories of its image. */
     hasAnonymousVolumes?: true;
+    /** Where it mounts them. Older nodes do not report it. */
+    anonymousPaths?: string[];
     /** The image that the container runs. Reported from 0.8.0 on, and only if the spec names it without a digest. */
     image?: TaskImage;
     /** The first few TCP ports that the image exposes. If there is exactly one, the gateway uses it by default. */
@@ -508,7 +510,8 @@ export function hasVolumeNews(before: Readonly<TaskStatus>, after: Readonly<Task
   return (
     before.volumeFault?.volume !== after.volumeFault?.volume ||
     before.volumeFault?.movedTo !== after.volumeFault?.movedTo ||
-    (after.container?.hasAnonymousVolumes === true && before.container?.hasAnonymousVolumes !== true)
+    (after.container?.hasAnonymousVolumes === true && before.container?.hasAnonymousVolumes !== true) ||
+    (after.container?.anonymousPaths !== undefined && before.container?.anonymousPaths === undefined)
   );
 }
 

@@ -23,5 +23,6 @@ export {
   mayBeRunning,
   mayRunUnseen,
   wasInterrupted,
+  isLive,
 } from './task-predicates.js';
 export { isRollbackWaiting } from './handover.js';

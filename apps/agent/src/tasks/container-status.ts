@@ -27,7 +27,7 @@ export function containerStatusOf(
     ...(exposedPorts.length > 0 ? { exposedPorts } : {}),
     ...(sharedVolumes.length > 0 ? { sharedVolumes } : {}),
     ...(hostVolumes.length > 0 ? { hostVolumes } : {}),
-    ...(volumes.hasAnonymous(container) ? { hasAnonymousVolumes: true } : {}),
+    ...volumes.anonymousStatusOf(container),
     ...(image && { image }),
     ...(container.exit ? { exitCode: container.exit.exitCode } : {}),
     ...(container.exit?.oomKilled ? { oomKilled: true } : {}),

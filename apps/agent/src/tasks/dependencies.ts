@@ -27,7 +27,7 @@ export interface TaskDependencies {
   runtime: Pick<ContainerRuntime, 'run' | 'stop' | 'get'>;
   containers: Pick<ContainerEngine, 'check' | 'create' | 'remove'>;
   plugins: Pick<ServicePlugins, 'install' | 'enable' | 'isEnabled' | 'keepOnly' | 'watch'>;
-  volumes: Pick<ServiceVolumes, 'findFault' | 'inherit' | 'noteImage' | 'hasAnonymous' | 'taskRemoved'>;
+  volumes: Pick<ServiceVolumes, 'findFault' | 'inherit' | 'noteImage' | 'anonymousStatusOf' | 'taskRemoved'>;
   images: Pick<ImageStore, 'pull' | 'find'>;
   network: Pick<
     NodeNetwork,

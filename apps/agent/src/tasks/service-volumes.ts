@@ -89,8 +89,12 @@ export class ServiceVolumes {
     return fault;
   }
 
-  hasAnonymous(container: ContainerState | undefined): boolean {
-    return this.#anonymousOf(container).length > 0;
+  anonymousStatusOf(container: ContainerState | undefined): {
+    hasAnonymousVolumes?: true;
+    anonymousPaths?: string[];
+  } {
+    const anonymousPaths = this.#anonymousOf(container).map(({ target }) => target);
+    return anonymousPaths.length > 0 ? { hasAnonymousVolumes: true, anonymousPaths } : {};
   }
 
   /**

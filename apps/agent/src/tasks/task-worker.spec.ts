@@ -82,7 +82,7 @@ describe('tasks of a node', () => {
         findFault: async () => undefined,
         inherit: async (_task, create) => void (await create(new Map())),
         noteImage: async () => undefined,
-        hasAnonymous: () => false,
+        anonymousStatusOf: () => ({}),
         taskRemoved: () => undefined,
       },
       plugins,

@@ -61,9 +61,9 @@ export class TaskWorker {
   start(): void {
     const { runtime, plugins, records, volumes } = this.#options;
     for (const { taskId, status } of records.load()) {
-      // Fill in `hasAnonymousVolumes`, which versions before 0.5.0 did not record.
-      if (status.container && volumes.hasAnonymous(runtime.get(containerIdOf(taskId))))
-        status.container.hasAnonymousVolumes = true;
+      // Earlier versions recorded less about anonymous volumes.
+      if (status.container)
+        Object.assign(status.container, volumes.anonymousStatusOf(runtime.get(containerIdOf(taskId))));
       this.#known.set(taskId, status);
     }
     this.#unwatch.push(

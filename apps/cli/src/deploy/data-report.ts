@@ -14,12 +14,19 @@ function offer({ backup, standby }: DataPlan): string {
   return backup ? `. To restore ${backup.description}: ${backup.command}` : '';
 }
 
-function describe({ kind, state, nodes, isPerNode, hasFirstFiles, isUnchecked }: DataPlan): string {
+function describe(data: DataPlan): string {
+  const { kind, state, nodes, leftNodes = [], isPerNode, hasFirstFiles, isUnchecked } = data;
   const where = nodes.length === 0 ? '' : ` on ${nodes.join(', ')}`;
   if (state === 'unmounted')
     return kind === 'anonymous'
       ? '! no longer mounted; the data of an anonymous volume is lost'
       : `no longer mounted; its data stays${where || ' where it is'}`;
+  if (leftNodes.length > 0) {
+    const kept = nodes.filter((node) => !leftNodes.includes(node));
+    return `! its service leaves ${leftNodes.join(', ')}, and runs without the data there${kept.length > 0 ? `; kept on ${kept.join(', ')}` : ''}`;
+  }
+  if (kind === 'anonymous' && isUnchecked)
+    return `kept${where} only if the new image has this VOLUME too; otherwise the service starts without that data`;
   if (state === 'missing') return `missing${where}; its tasks wait, see "enxame status"`;
   if (state === 'node-removed') return `was${where}, which is no longer in the cluster; see "enxame status"`;
   if (state === 'found')

@@ -4,7 +4,7 @@
  */
 import { ApiError, type ApiClient } from '#libs/api-client';
 import { changeBetween, ComposeError, convertProject, planStack, unexpectedWarnings } from '#libs/compose';
-import type { ClusterState, Plan, Stack } from '#libs/compose';
+import type { ClusterState, DataPlan, Plan, Stack } from '#libs/compose';
 import { apiClient } from '../api.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
@@ -16,6 +16,7 @@ import { UserError } from '../user-error.js';
 import { askForAdmission } from './admission.js';
 import { awaitCopies } from './built-copies.js';
 import { checkData } from './check-data.js';
+import { dataLines } from './data-report.js';
 import { commitOf, lacksCommit, requestOf } from './deployment-request.js';
 import { readDataPlaces, readExistingData } from './existing-data.js';
 import { chooseFirstData, copyFirstData, withFirstData } from './initial-data.js';
@@ -26,6 +27,7 @@ import { RegistryLogins } from './registry-logins.js';
 import { StackClient } from './stack-client.js';
 import { StackImages } from './stack-images.js';
 import { Terminal } from './terminal.js';
+import { withDepartures, withImageVolumes } from './unmounted-data.js';
 
 /** A step of a build may print nothing for a long time. */
 const buildSilenceMsMax = 3_600_000;
@@ -107,7 +109,9 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   // Without pruning, a service that has left the project keeps its mounts.
   const staying = options.prune ? [] : plan.departed.map(({ Name }) => Name);
   const listed = plan.data.filter(({ services }) => !services.every((name) => staying.includes(name)));
-  const data = await checkData(api, listed, cluster);
+  const changing = plan.services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
+  const placed = withDepartures(await checkData(api, listed, cluster), fit);
+  const data = await withImageVolumes(api, placed, changing, cluster);
   const chosen = refusals.length > 0 ? [] : await chooseFirstData(stack, data, options, terminal);
   const report: Report = {
     stack,
@@ -135,9 +139,10 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   if (changesAnything(report)) await askWhetherToGoOn(options, 'Deploy?');
   const attempt = { stack, options, client, logins, images, terminal, basedOn };
   await build(attempt, plan, cluster);
-  await copyFirstData(api, { stack, data, chosen }, terminal);
   // The same plan again, now with the digests of the builds.
   const final = planStack(stack, cluster, images);
+  await confirmLostVolumes(attempt, { data, final, cluster });
+  await copyFirstData(api, { stack, data, chosen }, terminal);
   const deployment = await submit(attempt, final, commit);
   if (options.detach) return reportDetached(deployment, terminal);
   await watchToEnd(api, deployment, terminal, {
@@ -197,6 +202,21 @@ async function build(attempt: Attempt, plan: Plan, planned: ClusterState): Promi
   for (const each of builds)
     await images.build(apiClient(currentEndpoint(), buildSilenceMsMax), each, terminal);
   if (builds.length > 0) await requireUnchanged();
+}
+
+/** The plan could not know the `VOLUME` directories of the images that have been built since. */
+async function confirmLostVolumes(
+  { client, options, terminal }: Attempt,
+  { data, final, cluster }: { data: readonly DataPlan[]; final: Plan; cluster: ClusterState },
+): Promise<void> {
+  const open = data.filter(({ kind, isUnchecked }) => kind === 'anonymous' && isUnchecked);
+  if (open.length === 0) return;
+  const lost = (await withImageVolumes(client.api, open, final.services, cluster)).filter(
+    ({ name, state }) => state === 'unmounted' && open.some((each) => each.name === name),
+  );
+  if (lost.length === 0) return;
+  terminal.print(...dataLines(lost));
+  await askWhetherToGoOn(options, 'Deploy without that data?');
 }
 
 async function requireNotOvertaken({ client, stack, basedOn }: Attempt): Promise<void> {

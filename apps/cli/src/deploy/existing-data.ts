@@ -12,7 +12,7 @@ import {
 /** The local volumes that services have used. */
 async function readVolumes(
   api: ApiClient,
-): Promise<{ volumes: LiveVolume[]; withAnonymousVolumes?: string[] }> {
+): Promise<{ volumes: LiveVolume[] } & Pick<ClusterState, 'withAnonymousVolumes' | 'anonymousPaths'>> {
   const current = await unless(404, api.call('listVolumeHomes'));
   if (current !== undefined) {
     const volumes = current.homes.flatMap(({ volume, node, hasData, copies, fault }) =>
@@ -24,7 +24,8 @@ async function readVolumes(
           }
         : [],
     );
-    return { volumes, withAnonymousVolumes: current.withAnonymousVolumes };
+    const { withAnonymousVolumes, anonymousPaths } = current;
+    return { volumes, withAnonymousVolumes, anonymousPaths };
   }
   // Enxame 0.4.0 has only this list, and hides it from tokens that are limited to stacks.
   const { locations = [] } = (await unless(403, api.call('listVolumeLocations'))) ?? {};
@@ -39,7 +40,7 @@ async function readVolumes(
  */
 export async function readDataPlaces(
   api: ApiClient,
-): Promise<Pick<ClusterState, 'volumes' | 'withAnonymousVolumes' | 'hostnames'>> {
+): Promise<Pick<ClusterState, 'volumes' | 'withAnonymousVolumes' | 'anonymousPaths' | 'hostnames'>> {
   const [data, nodes] = await Promise.all([
     readVolumes(api),
     unless(403, api.json<{ ID: string; Description: { Hostname: string } }[]>('GET', '/nodes')),

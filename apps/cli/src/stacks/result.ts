@@ -43,8 +43,7 @@ export async function printSuccess(
           ? unconfirmed.length > 0
             ? 'is running, but not all its ports are confirmed'
             : upResult(steps, notes)
-          : undoResult({ restores, notes }) +
-            (hasFailedRequests(steps) ? ', but recent requests have failed' : '');
+          : withFailedRequests(undoResult({ restores, notes }), steps);
   const held = steps.filter(
     ({ action, state }) => state === 'queued' && action !== 'remove' && action !== 'keep',
   );
@@ -64,6 +63,11 @@ const hasFailedRequests = (steps: readonly Step[]): boolean =>
   );
 
 /** The cluster only warns of some failures, but a stack that has them is not called up. */
+const withFailedRequests = (text: string, steps: readonly Step[]): string =>
+  hasFailedRequests(steps)
+    ? `${text}, ${text.includes(', but ') ? 'and' : 'but'} recent requests have failed`
+    : text;
+
 function upResult(steps: readonly Step[], notes: readonly string[]): string {
   if (notes.some((note) => note.startsWith('Not in this deployment')))
     return 'is deployed, but not all its services are up';

@@ -88,6 +88,11 @@ export interface AlertTest {
   error?: string;
 }
 
+export interface AnonymousPaths {
+  service: string;
+  paths: Array<string>;
+}
+
 export interface AuditEntry {
   id: string;
   /** When the request arrived, in RFC 3339 format */
@@ -1942,6 +1947,8 @@ export interface VolumeHomeList {
   homes: Array<VolumeHome>;
   /** The services whose replicas have anonymous volumes, including an image's VOLUME */
   withAnonymousVolumes: Array<string>;
+  /** Where their running tasks mount those volumes, if their nodes report it */
+  anonymousPaths?: Array<AnonymousPaths>;
 }
 
 export interface VolumeList {

@@ -63,10 +63,12 @@ export interface ClusterState {
   /** The stack's own networks, and the others that it refers to. */
   networks: readonly LiveNetwork[];
   payloads: readonly LivePayload[];
-  /** This field and the next two are read only for the plan that the user sees. */
+  /** This field and the following ones are read only for the plan that the user sees. */
   volumes?: readonly LiveVolume[];
   /** The names of the services that have anonymous volumes. Only the cluster knows about an image's `VOLUME`. */
   withAnonymousVolumes?: readonly string[];
+  /** Where their tasks mount those volumes, if their nodes report it. */
+  anonymousPaths?: readonly { service: string; paths: readonly string[] }[];
   hostnames?: ReadonlyMap<string, string>;
 }
 

@@ -45,7 +45,9 @@ export function consequencesOf(
     ),
     tasks: live.isScheduled ? 0 : tasks,
     isRecreated: action === 'recreate',
-    hasAnonymousVolumes: data.some(({ name }) => name === `${spec.Name}:VOLUME`),
+    hasAnonymousVolumes: data.some(
+      ({ kind, state, services }) => kind === 'anonymous' && state !== 'new' && services.includes(spec.Name),
+    ),
   });
 }
 

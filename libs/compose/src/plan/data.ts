@@ -28,8 +28,10 @@ export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
    * mounts it any more.
    */
   state: 'kept' | 'new' | 'found' | 'missing' | 'node-removed' | 'unmounted';
-  /** A node that could not be asked may have files in this new volume. */
+  /** A node that could not be asked may have files in this new volume, or the next image may lack this `VOLUME`. */
   isUnchecked?: boolean;
+  /** Those of `nodes` on which its services get no task. */
+  leftNodes?: string[];
   /** For a volume without its data: a backup that has the data, and the command that restores it. */
   backup?: { description: string; command: string };
   /** For a volume without its data: the node of its standby, and the command that promotes it. */
@@ -108,7 +110,7 @@ function hasFirstFiles({ TaskTemplate }: ServiceSpec, volume: string): boolean {
   );
 }
 
-/** Returns one entry for all of an image's `VOLUME` directories, because the cluster does not know their paths. */
+/** Returns one entry for all of an image's `VOLUME` directories, because no spec has their paths. */
 function imageVolumesOf(spec: ServiceSpec, { services, withAnonymousVolumes }: ClusterState): ServiceData[] {
   const live =
     withAnonymousVolumes?.includes(spec.Name) && services.find(({ Spec }) => Spec.Name === spec.Name)?.Spec;

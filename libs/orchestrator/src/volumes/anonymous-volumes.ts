@@ -29,6 +29,14 @@ export function usesAnonymousVolumes(view: ClusterView, serviceId: ServiceId): b
   return containers.length === 0 || containers.some(({ hasAnonymousVolumes }) => hasAnonymousVolumes);
 }
 
+/** Where the tasks mount anonymous volumes. Undefined without tasks, or if an older node does not say it. */
+export function anonymousPathsOf(tasks: readonly Readonly<Task>[]): string[] | undefined {
+  const containers = tasks.flatMap(({ status }) => status.container ?? []);
+  const isKnown = containers.every((each) => !each.hasAnonymousVolumes || each.anonymousPaths);
+  if (tasks.length === 0 || !isKnown) return undefined;
+  return [...new Set(containers.flatMap(({ anonymousPaths = [] }) => anonymousPaths))].sort();
+}
+
 export function planReplicaNodes(
   view: ClusterView,
   services: Iterable<ServiceId>,

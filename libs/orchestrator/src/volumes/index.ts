@@ -3,6 +3,7 @@ export * from './tables.js';
 export * from './task-volumes.js';
 export { volumeRule } from './volume-rule.js';
 export {
+  anonymousPathsOf,
   anonymousVolumesNodeOf,
   carriesAnonymousVolumes,
   planReplicaNodes,

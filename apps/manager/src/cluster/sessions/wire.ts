@@ -221,6 +221,9 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
               ...(typeof container.exitCode === 'number' ? { exitCode: container.exitCode } : {}),
               ...(container.oomKilled === true ? { oomKilled: true } : {}),
               ...(container.hasAnonymousVolumes === true ? { hasAnonymousVolumes: true } : {}),
+              ...(Array.isArray(container.anonymousPaths) && {
+                anonymousPaths: container.anonymousPaths.slice(0, namesMax).map((path) => text(path)),
+              }),
               ...(isDigest(container.image?.id) && isDigest(container.image.digest)
                 ? { image: { id: container.image.id, digest: container.image.digest } }
                 : {}),

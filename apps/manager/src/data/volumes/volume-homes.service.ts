@@ -1,7 +1,9 @@
 /** Lists where the volumes of services are. Nodes are asked only for the sizes of split volumes. */
 import { isWanted, type ClusterStore, type ClusterView, type Service } from '#libs/model';
 import {
+  anonymousPathsOf,
   homeOf,
+  isLive,
   isPerNode,
   locationsOfVolume,
   needsSeveralNodes,
@@ -21,7 +23,7 @@ import { storeToken } from '../../api/edge/providers.js';
 import { inScope, type Access } from '../../api/routing/index.js';
 import { whyUnreachable } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
-import type { VolumeCopyDto, VolumeFaultDto, VolumeHomeDto } from './volumes.dto.js';
+import type { VolumeCopyDto, VolumeFaultDto, VolumeHomeDto, VolumeHomeListDto } from './volumes.dto.js';
 import { presentPromotable, presentRestorable } from './volumes.presenter.js';
 
 /** How long a size is cached. Measuring reads every directory of a volume, and the dashboard polls often. */
@@ -77,14 +79,20 @@ export class VolumeHomesService {
     return (await Promise.all(homes)).flat();
   }
 
-  withAnonymousVolumes(access: Access): string[] {
+  anonymousVolumes(access: Access): Omit<VolumeHomeListDto, 'homes'> {
     const view = this.store.view();
     const ids = new Set(Array.from(replicaNodes.rows(view).all(), ({ serviceId }) => serviceId));
-    return [...ids]
+    const services = [...ids]
       .filter((id) => usesAnonymousVolumes(view, id))
-      .map((id) => view.services.get(id)?.spec)
-      .flatMap((spec) => (spec && inScope(access, spec) ? spec.Name : []))
-      .sort();
+      .flatMap((id) => view.services.get(id) ?? [])
+      .filter(({ spec }) => inScope(access, spec));
+    return {
+      withAnonymousVolumes: services.map(({ spec }) => spec.Name).sort(),
+      anonymousPaths: services.flatMap(({ id, spec }) => {
+        const paths = anonymousPathsOf(view.tasksOfService(id).filter(isLive));
+        return paths?.length ? { service: spec.Name, paths } : [];
+      }),
+    };
   }
 
   async #measure(view: ClusterView, volume: string, copy: NodeReference): Promise<VolumeCopyDto> {

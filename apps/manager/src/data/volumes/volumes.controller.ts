@@ -62,7 +62,7 @@ export class VolumesController {
   async listVolumeHomes(@Caller() access: Access): Promise<VolumeHomeListDto> {
     return {
       homes: await this.homes.list(access),
-      withAnonymousVolumes: this.homes.withAnonymousVolumes(access),
+      ...this.homes.anonymousVolumes(access),
     };
   }
 

@@ -110,12 +110,22 @@ export class VolumeHomeDto {
   standby?: PromotableDto;
 }
 
+export class AnonymousPathsDto {
+  @Field('string') service!: string;
+  @Field(['string']) paths!: string[];
+}
+
 export class VolumeHomeListDto {
   @Field([VolumeHomeDto]) homes!: VolumeHomeDto[];
   @Field(['string'], {
     description: "The services whose replicas have anonymous volumes, including an image's VOLUME",
   })
   withAnonymousVolumes!: string[];
+  @Field([AnonymousPathsDto], {
+    optional: true,
+    description: 'Where their running tasks mount those volumes, if their nodes report it',
+  })
+  anonymousPaths?: AnonymousPathsDto[];
 }
 
 export class HomeRequestDto {

@@ -181,6 +181,8 @@ export interface DeployedService {
   image?: TaskImage;
   /** By slot: where its replicas had anonymous volumes or a host path when the deployment succeeded. */
   dataNodes?: Record<number, NodeReference>;
+  /** Where its tasks mounted anonymous volumes then, if that is known. */
+  anonymousPaths?: string[];
 }
 
 /** The spec with the digest of the image that its tag meant, if that was recorded. */

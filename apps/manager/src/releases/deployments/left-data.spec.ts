@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
 
 describe('a deployment of a replica with an anonymous volume', () => {
@@ -27,6 +28,49 @@ describe('a deployment of a replica with an anonymous volume', () => {
         'without the data of its anonymous volumes, which stays on n1',
       );
     });
+});
+
+describe('a deployment of an image with another VOLUME', () => {
+  const lost = (path: string): string =>
+    `web: it runs without its anonymous volume at ${path}, which stays until the service is removed`;
+  const after = (...lines: string[]): Stage => {
+    const stage = new Stage();
+    for (const line of lines) for (const each of [line, 'run 30']) stage.run(each);
+    return stage;
+  };
+
+  for (const next of ['web:2,anonymous=/18', 'web:2'])
+    for (const limit of [0, 5])
+      it(`warns of ${next} with a task history of ${limit}`, () => {
+        const stage = after(`history-limit ${limit}`, 'deploy web:1,anonymous', `deploy ${next}`);
+        expect(stage.run('warnings')).to.equal(lost('/data'));
+      });
+
+  it('warns only once', () => {
+    const stage = after('deploy web:1,anonymous', 'deploy web:2,anonymous=/18', 'deploy web:3,anonymous=/18');
+    expect(stage.run('warnings')).to.equal('web: no warning');
+  });
+
+  for (const first of ['web:1,anonymous', 'web:1'])
+    it(`says what an undo to ${first} leaves, in its plan and its result`, () => {
+      const stage = after(`deploy ${first}`, 'deploy web:2,anonymous=/18', 'undo');
+      expect(historyOf(stage.world.view, 'shop').at(-1)!.notes).to.include(
+        'Service shop_web no longer mounts an anonymous volume, which stays until the service is removed.',
+      );
+      expect(stage.run('warnings')).to.equal(lost('/data/18'));
+    });
+});
+
+describe('an undo that brings back a pruned service with an anonymous volume', () => {
+  it('says in its plan and its result that the data is gone', () => {
+    const stage = new Stage();
+    for (const line of ['deploy db:1,anonymous', 'deploy pg:1,anonymous prune=service:db', 'undo'])
+      for (const each of [line, 'run 30']) stage.run(each);
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.notes).to.include(
+      'Service shop_db gets anonymous volumes again. They start empty, because the earlier ones were deleted with it.',
+    );
+    expect(stage.run('warnings')).to.include('db: its earlier anonymous volumes were deleted with it');
+  });
 });
 
 describe("an undo that brings back a service while its volume's node is down", () => {

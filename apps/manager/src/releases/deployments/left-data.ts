@@ -1,5 +1,6 @@
 /** What becomes of a service whose data is on a node that cannot take its tasks. Pure. */
 import {
+  isJob,
   isWanted,
   satisfiesConstraints,
   type ClusterView,
@@ -8,6 +9,7 @@ import {
   type Task,
 } from '#libs/model';
 import {
+  anonymousPathsOf,
   anonymousVolumesNodeOf,
   dataNodesOf,
   dataWarningOf,
@@ -53,16 +55,22 @@ const isSameTemplate = (view: ClusterView, live: ServiceSpec, { TaskTemplate }: 
 export function withDataNodes(view: ClusterView, content: StackContent): StackContent {
   const services = content.services.map((service) => {
     const live = view.serviceByName(service.spec.Name);
-    const tasks = live?.spec.Mode?.Replicated ? view.tasksOfService(live.id).filter(runs) : [];
+    const tasks = live && !isJob(live.spec) ? view.tasksOfService(live.id).filter(runs) : [];
     // A service that the deployment has left out may run a later version.
     if (tasks.length === 0 || !isSameTemplate(view, live!.spec, service.spec)) return service;
-    const entries = tasks.slice(0, recordedSlotsMax).flatMap((task) => {
+    const replicas = live!.spec.Mode?.Replicated ? tasks.slice(0, recordedSlotsMax) : [];
+    const entries = replicas.flatMap((task) => {
       const node = view.nodes.get(task.nodeId ?? '');
       const hasData = task.status.container?.hasAnonymousVolumes || hostPathClaimsOf(view, task).length > 0;
       return node && hasData ? [[task.slot, referenceTo(node)] as const] : [];
     });
     const { dataNodes: _dataNodes, ...rest } = service;
-    return entries.length > 0 ? { ...rest, dataNodes: Object.fromEntries(entries) } : rest;
+    const anonymousPaths = anonymousPathsOf(tasks);
+    return {
+      ...rest,
+      ...(entries.length > 0 && { dataNodes: Object.fromEntries(entries) }),
+      ...(anonymousPaths && { anonymousPaths }),
+    };
   });
   return { ...content, services };
 }
@@ -127,7 +135,9 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
     deployment.kind === 'undo'
       ? deployment
       : historyOf(view, deployment.stack).findLast(({ state }) => state === 'succeeded');
-  const { dataNodes = {} } = release?.content.services.find(({ spec }) => spec.Name === step.name) ?? {};
+  const { dataNodes = {}, anonymousPaths: recorded } =
+    release?.content.services.find(({ spec }) => spec.Name === step.name) ?? {};
+  const isCreated = service?.rollouts?.some(({ id, kind }) => id === step.rolloutId && kind === 'create');
   const hasFailed = ({ revisionId }: Readonly<Task>): boolean =>
     (service?.rollouts ?? []).some(
       ({ to, state }) => to.revisionId === revisionId && (state === 'failed' || state === 'rolled-back'),
@@ -146,6 +156,8 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
     );
     if (!holders.includes(task)) return undefined;
     const dataNode = dataNodes[task.slot];
+    if (dataNode && isCreated)
+      return 'its earlier anonymous volumes were deleted with it, so it starts with empty ones';
     const other = view.nodes.get(left?.nodeId ?? '')?.description.hostname;
     if (isNode(view, dataNode, task.nodeId!))
       return other && `what another version wrote to its anonymous volumes stays on ${other}`;
@@ -158,8 +170,29 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
       ? `it uses ${claim.path} on another node than ${home.hostname}, where its earlier files stay`
       : undefined;
   };
-  const found = tasks
-    .filter(runs)
-    .flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? ofPath(task) ?? []);
+  const found = [
+    ...tasks
+      .filter(runs)
+      .flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? ofPath(task) ?? []),
+    ...(service ? unmountedWarnings(view, service, step, recorded) : []),
+  ];
   return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };
+}
+
+/** No spec shows that the next image has its `VOLUME` elsewhere, as PostgreSQL 18 has after 17. */
+function unmountedWarnings(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { rolloutId }: Step,
+  recorded: readonly string[] = [],
+): string[] {
+  const tasks = view.tasksOfService(service.id);
+  const { from } = service.rollouts?.find(({ id }) => id === rolloutId) ?? {};
+  const replaced = tasks.filter((task) => task.revisionId === from?.revisionId);
+  const present = anonymousPathsOf(tasks.filter(runs));
+  return [...new Set([...recorded, ...(anonymousPathsOf(replaced) ?? [])])]
+    .filter((path) => present !== undefined && !present.includes(path))
+    .map(
+      (path) => `it runs without its anonymous volume at ${path}, which stays until the service is removed`,
+    );
 }

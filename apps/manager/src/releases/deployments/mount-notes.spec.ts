@@ -59,7 +59,7 @@ describe("an undo's notes about mounts", () => {
 
   it('name the data that a service comes back to', () => {
     expect(notes('create', undefined, specOf(''))).to.deep.equal([
-      'Service db gets anonymous volumes again. They start empty, unless its nodes still have the earlier ones.',
+      'Service db gets anonymous volumes again. They start empty, because the earlier ones were deleted with it.',
     ]);
     expect(notes('update', specOf('new'), specOf('old'))).to.deep.equal([
       'Service db no longer mounts new. Its data stays where it is.',

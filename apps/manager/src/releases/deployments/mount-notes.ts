@@ -1,7 +1,7 @@
 /** Tells the user what an undo's changes of services mean for their data. Pure. */
 import { mountedDataOf } from '#libs/compose/changes';
 import type { ClusterView, ServiceSpec } from '#libs/model';
-import { dataNodesOf, isPerNode, usesAnonymousVolumes } from '#libs/orchestrator';
+import { anonymousPathsOf, dataNodesOf, isLive, isPerNode, usesAnonymousVolumes } from '#libs/orchestrator';
 import type { DeployedService, Step } from './deployment-table.js';
 import { formerService } from './parked-services.js';
 
@@ -15,18 +15,22 @@ export function mountNotes(
   return steps.flatMap(({ kind, name, action }) => {
     if (kind !== 'service' || action === 'keep') return [];
     const live = view.serviceByName(name);
-    const wanted = services.find(({ spec }) => spec.Name === name)?.spec;
+    const { spec: wanted, anonymousPaths } = services.find(({ spec }) => spec.Name === name) ?? {};
     const [dropped, added] = [onlyIn(live?.spec, wanted), onlyIn(wanted, live?.spec)];
     const isAnonymous = (data: { kind: string }): boolean => data.kind === 'anonymous';
     // Only the nodes know of an image's `VOLUME`.
     const hasAnonymous = live !== undefined && usesAnonymousVolumes(view, live.id);
     const named = (all: typeof added): typeof added =>
       all.filter((data) => !isAnonymous(data) && !replaced.includes(data.name));
+    const present = (live && anonymousPathsOf(view.tasksOfService(live.id).filter(isLive))) ?? [];
+    const dropsPath = anonymousPaths ? present.some((path) => !anonymousPaths.includes(path)) : false;
     return [
-      ...(hasAnonymous ? anonymousNotes(name, action, dropped.some(isAnonymous)) : []),
-      ...(added.some(isAnonymous) && !hasAnonymous && formerService(view, wanted!) === undefined
+      ...(hasAnonymous ? anonymousNotes(name, action, dropsPath || dropped.some(isAnonymous)) : []),
+      ...((added.some(isAnonymous) || anonymousPaths?.length) &&
+      !hasAnonymous &&
+      formerService(view, wanted!) === undefined
         ? [
-            `Service ${name} gets anonymous volumes again. They start empty, unless its nodes still have the earlier ones.`,
+            `Service ${name} gets anonymous volumes again. They start empty${live ? ', unless its nodes still have the earlier ones' : ', because the earlier ones were deleted with it'}.`,
           ]
         : []),
       ...named(dropped).map(

@@ -196,14 +196,15 @@ export function containerOf(
 ): Pick<Task['status'], 'container'> {
   if (task.status.container !== undefined) return { container: task.status.container };
   const { Env, Image = '' } = view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec ?? {};
-  const hasVolume = Env?.includes(imageVolume);
+  const path = Env?.find((each) => each.startsWith('VOLUME='))?.slice('VOLUME='.length);
+  const hasVolume = path !== undefined;
   const digest = taggedImage && !Image.includes('@') ? `sha256:${taggedImage.repeat(64)}` : undefined;
   if (state !== 'ready' || (!hasVolume && digest === undefined)) return {};
   return {
     container: {
       id: `of-${task.id}` as ContainerId,
       pid: 0,
-      ...(hasVolume && { hasAnonymousVolumes: true }),
+      ...(hasVolume && { hasAnonymousVolumes: true, anonymousPaths: [path] }),
       ...(digest !== undefined && { image: { id: digest, digest } }),
     },
   };

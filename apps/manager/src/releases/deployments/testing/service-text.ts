@@ -87,7 +87,7 @@ export function serviceOf(text: string): ServiceRequestDto {
   if (has('checked')) spec.TaskTemplate.ContainerSpec!.Healthcheck = { Test: ['CMD', 'true'] };
   if (has('hostname')) spec.TaskTemplate.ContainerSpec!.Hostname = values('hostname')[0]!;
   if (has('arg')) spec.TaskTemplate.ContainerSpec!.Args = values('arg');
-  if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
+  if (has('anonymous')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume + (values('anonymous')[0] ?? '')];
   if (has('exclusive')) {
     spec.Labels!['enxame.volumes.exclusive'] = 'true';
     if (!has('volume')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
