@@ -27,7 +27,7 @@ import { planSides } from './sides.js';
 import { isAsleepWithUpdate } from './sleeping.js';
 import { isOnTrial } from './status.js';
 import { startedAtMsOf } from './uptime.js';
-import { hasOpenErrors, judge, onlyOldFails, seemsToHang } from './verdict.js';
+import { hasOpenErrors, judge, lacksPages, onlyOldFails, seemsToHang } from './verdict.js';
 
 /**
  * Requests are not counted while there is no leader, so a new leader collects the gateways' reports for this long
@@ -189,7 +189,9 @@ function finishStep(board: ServiceBoard, rollout: RolloutProgress): void {
 }
 
 function isInDoubt({ input, service }: ServiceBoard, result: StepResult): boolean {
-  return hasOpenErrors(result) || seemsToHang(comparisonOf(input.view, service).new);
+  const traffic = comparisonOf(input.view, service);
+  const mayLackPages = rolloutSettings(service.spec).maxErrors < 1 && lacksPages(traffic);
+  return hasOpenErrors(result) || seemsToHang(traffic.new) || mayLackPages;
 }
 
 function needsPromotion(board: ServiceBoard, { strategy, step, steps }: RolloutProgress): boolean {

@@ -36,6 +36,8 @@ const rules = {
  * luck must not decide.
  */
 const badMin = { errors: 5, missing: 10, slow: 20 };
+/** Too few to fail a version, but if they are all that it has answered, its step waits for more requests. */
+const doubtfulMissingMin = 2;
 /** A request is slow if it takes twice the old version's 95th percentile, and at least this long. */
 const slowSecondsMin = 0.1;
 const requestsToPass = { min: 30, max: 300 };
@@ -75,7 +77,7 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
         );
   if (failed !== undefined)
     return { verdict: 'fail', reason: `${failed.problem}: ${describe(failed)}`, ...figures };
-  if (maxErrors < 1 && hasLostPages(traffic)) {
+  if (maxErrors < 1 && lacksPages(traffic, badMin.missing)) {
     const reason = `missing pages: all ${requests} requests got a 4xx or 5xx status on the new version, and ${traffic.old.errors + (traffic.old.missing ?? 0)} of ${traffic.old.requests} on the old`;
     return { verdict: 'fail', reason, ...figures };
   }
@@ -84,6 +86,12 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
     const reason = `${unanswered} of ${answered + unanswered} requests have had no response from the new version`;
     return { verdict: 'too-little-traffic', reason, ...figures };
   }
+  if (maxErrors < 1 && lacksPages(traffic))
+    return {
+      verdict: 'too-little-traffic',
+      reason: `all ${requests} requests got a 4xx or 5xx status on the new version`,
+      ...figures,
+    };
   const doubtful = tests.find((test) => shareOf(test.new) - shareOf(test.old) > test.margin);
   // The rule of three: 3/m requests without an error show that the share of errors is below m.
   const needed = Math.min(Math.max(3 / maxErrors, requestsToPass.min), requestsToPass.max);
@@ -97,11 +105,14 @@ export function judge(traffic: Comparison, maxErrors: number, moment: keyof type
 }
 
 /** Every site sends some 4xx statuses, and one client may ask for many, so they count only if nothing else is sent. */
-function hasLostPages({ old, new: { requests, errors, missing = 0 } }: Comparison): boolean {
+export function lacksPages(
+  { old, new: { requests, errors, missing = 0 } }: Comparison,
+  least = doubtfulMissingMin,
+): boolean {
   const hasWorked =
     old.requests >= badMin.errors &&
     !mayMissByChance((old.errors + (old.missing ?? 0)) / old.requests, missing);
-  return hasWorked && missing >= badMin.missing && missing + errors === requests;
+  return hasWorked && missing >= least && missing + errors === requests;
 }
 
 /** True if a site that often has no page, for this share of its requests, could lack one so many times in a row. */

@@ -280,10 +280,10 @@ class Stage {
   }
 }
 
-/** `3/100`: three of a hundred requests failed. */
+/** `3/100`: three of a hundred requests failed. `3/100/5`: five others found no page. */
 function requestsOf([text = '0/0']: string[] = []): Requests {
-  const [errors = 0, requests = 0] = text.split('/').map(Number);
-  return { errors, requests };
+  const [errors = 0, requests = 0, missing] = text.split('/').map(Number);
+  return { errors, requests, ...(missing !== undefined && { missing }) };
 }
 
 function specOf(base: ServiceSpec | undefined, name: string, options: Options): ServiceSpec {
