@@ -281,6 +281,7 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     for (const [answer, text] of [
       [500, 'GET / gets a 5xx status from service shop_web. See "enxame logs shop_web"'],
       [null, 'GET / gets no answer from service shop_web. See "enxame logs shop_web"'],
+      ['closed', 'GET / gets no answer from service shop_web. See "enxame logs shop_web"'],
       [200, undefined],
       [404, 'GET / gets a 4xx status from service shop_web. See "enxame logs shop_web"'],
       [401, undefined],

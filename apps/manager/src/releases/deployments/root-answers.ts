@@ -262,7 +262,11 @@ export async function answerTrouble(
     const live = view.serviceByName(spec.Name);
     if (live === undefined || isBackEnd(view, live)) return undefined;
     const [answer, isChanged] = [await answers.confirmed(view, live), !isSameSpec(view, live.spec, spec)];
-    if (!isTrouble(answer)) return undefined;
+    // A task that has just started may not listen yet.
+    const hasClosed =
+      answer === 'closed' &&
+      view.tasksOfService(live.id).every((task) => !runs(task) || task.status.upMs !== undefined);
+    if (!isTrouble(answer) && !hasClosed) return undefined;
     return `${faultOf(view, live, answer)}${isChanged ? ', after a change by other means' : ''}. See "enxame logs ${spec.Name}"`;
   });
   return (await Promise.all(troubles)).find(Boolean);
