@@ -3,7 +3,7 @@ import { mountedDataOf } from '#libs/compose/changes';
 import type { ClusterView, ServiceSpec } from '#libs/model';
 import { anonymousPathsOf, dataNodesOf, isLive, isPerNode, usesAnonymousVolumes } from '#libs/orchestrator';
 import type { DeployedService, Step } from './deployment-table.js';
-import { formerService } from './parked-services.js';
+import { formerService, swapsWithFormer } from './parked-services.js';
 
 /** `replaced`: the volumes that the undo restores from a snapshot. They have a note of their own. */
 export function mountNotes(
@@ -24,8 +24,14 @@ export function mountNotes(
       all.filter((data) => !isAnonymous(data) && !replaced.includes(data.name));
     const present = (live && anonymousPathsOf(view.tasksOfService(live.id).filter(isLive))) ?? [];
     const dropsPath = anonymousPaths ? present.some((path) => !anonymousPaths.includes(path)) : false;
+    const ofAnonymous =
+      live && action === 'recreate' && swapsWithFormer(view, live, wanted!)
+        ? [
+            `Service ${name} returns to the anonymous volumes of its former mode. What it has written since is kept until the next deployment succeeds.`,
+          ]
+        : anonymousNotes(name, action, dropsPath || dropped.some(isAnonymous));
     return [
-      ...(hasAnonymous ? anonymousNotes(name, action, dropsPath || dropped.some(isAnonymous)) : []),
+      ...(hasAnonymous ? ofAnonymous : []),
       ...((added.some(isAnonymous) || anonymousPaths?.length) &&
       !hasAnonymous &&
       formerService(view, wanted!) === undefined

@@ -13,7 +13,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { isHalted } from '#libs/orchestrator';
+import { isHalted, stableVersion } from '#libs/orchestrator';
 import { requireInScope, rootAccess } from '../../api/routing/index.js';
 import { modeOf } from '../../objects/services/admission/defaults.js';
 import {
@@ -86,6 +86,10 @@ export function formerService(view: ClusterView, spec: ServiceSpec): Readonly<Se
   const former = view.serviceByName(formerName(spec.Name, modeOf(spec)));
   return former !== undefined && isParked(former) ? former : undefined;
 }
+
+/** True if an undo parks this service aside, to bring back the one that a failed change of mode has parked. */
+export const swapsWithFormer = (view: ClusterView, live: Readonly<Service>, wanted: ServiceSpec): boolean =>
+  formerService(view, wanted) !== undefined && stableVersion(view, live) !== undefined;
 
 /** Parks a service under another name, because its successor in another mode needs this one, and its addresses. */
 export function planParkingAside(context: WriteContext, service: Readonly<Service>): Change[] {

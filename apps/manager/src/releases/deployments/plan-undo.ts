@@ -59,7 +59,7 @@ import {
   withLateCompletions,
 } from './one-off-services.js';
 import { stayingNotes, withReturnToData } from './left-data.js';
-import { isParked } from './parked-services.js';
+import { isParked, swapsWithFormer } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
 import type { Submission } from './plan-submission.js';
 import type { Requests } from './request-outcome.js';
@@ -226,7 +226,7 @@ export function planUndo(
   const steps =
     hasMigrated && request.cause ? withUntestedLast(view, stepsFor(services), services) : stepsFor(services);
   requireWritersInTurn(view, steps, services);
-  requireKeptVolumes(view, steps);
+  requireKeptVolumes(view, steps, services);
   if (request.cause === undefined) requireFreeRoutes(view, steps, services);
   const ofMounts = mountNotes(view, steps, services, restoredVolumes);
   notes.push(
@@ -277,10 +277,15 @@ export function planUndo(
 }
 
 /** Changing a service's mode removes the service, and with it the anonymous volumes that a working version has filled. */
-function requireKeptVolumes(view: ClusterView, steps: readonly Step[]): void {
+function requireKeptVolumes(
+  view: ClusterView,
+  steps: readonly Step[],
+  services: readonly DeployedService[],
+): void {
   for (const { name, action } of steps) {
     const live = action === 'recreate' ? view.serviceByName(name) : undefined;
-    if (live && usesAnonymousVolumes(view, live.id) && stableVersion(view, live) !== undefined)
+    if (!live || swapsWithFormer(view, live, services.find(({ spec }) => spec.Name === name)!.spec)) continue;
+    if (usesAnonymousVolumes(view, live.id) && stableVersion(view, live) !== undefined)
       throw refusal(
         `service ${name} would be created again in another mode, and lose its anonymous volumes. If you do not need their data, first run "docker service rm ${name}"`,
       );

@@ -24,7 +24,7 @@ import {
   type ServiceWrite,
   type WriteContext,
 } from '../../objects/services/service-changes.js';
-import { onFormerService, planParkingAside } from './parked-services.js';
+import { onFormerService, planParkingAside, swapsWithFormer } from './parked-services.js';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { differencesOf, fingerprintOf, isPartOf, runsOnce, withAutoscaledCount } from './stack-content.js';
 import { Transaction } from './transaction.js';
@@ -71,7 +71,9 @@ export function writeService(
   if (live !== undefined && modeOf(live.spec) !== modeOf(spec)) {
     // The deployment may still fail, so the volumes must outlast it. An undo's plan has a check of its own.
     const keepsData =
-      kind === 'deploy' && !isJob(live.spec) && usesAnonymousVolumes(transaction.view, live.id);
+      (kind === 'deploy' || swapsWithFormer(transaction.view, live, spec)) &&
+      !isJob(live.spec) &&
+      usesAnonymousVolumes(transaction.view, live.id);
     transaction.add((keepsData ? planParkingAside : planRemoval)(transaction.context, live));
     live = undefined;
   }
