@@ -70,11 +70,12 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
           ),
         ];
   const wanted = plan.services.map(({ spec }) => ({ after: spec }));
-  const leftovers = plan.leftovers.flatMap(({ kind, name, takeover, isBackedUp }) => {
+  const leftovers = plan.leftovers.flatMap(({ kind, name, takeover, isBackedUp, hasOpenRun }) => {
     if (!prunes) return `  ${kind} ${name} is no longer in the project; --prune removes it`;
     const spec = plan.departed.find(({ Name }) => kind === 'service' && Name === name);
     return [
       `  remove ${kind} ${name}${takeover ? `, before ${takeover.by.key} starts writing to ${takeover.data}` : ''}${isBackedUp ? '; its backups end' : ''}`,
+      ...(hasOpenRun ? [`      ! ${name} has a run in progress, which is stopped`] : []),
       ...(spec ? removalConsequences(spec, wanted) : []).map((text) => `      ! ${name} ${text}`),
     ];
   });

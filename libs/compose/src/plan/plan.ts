@@ -48,6 +48,8 @@ export interface Leftover {
   takeover?: Takeover;
   /** A service whose volumes are backed up on a schedule. */
   isBackedUp?: boolean;
+  /** A job or scheduled service that is at work now. */
+  hasOpenRun?: boolean;
 }
 
 /** Throws `ComposeError` if the project needs something that the cluster lacks. */
@@ -280,6 +282,10 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
           isInTheWay,
           takeover,
           isBackedUp: isBackedUp(spec) || undefined,
+          hasOpenRun:
+            ((live.isScheduled || isJob(spec)) &&
+              cluster.tasks.some((task) => task.ServiceID === id && isActive(task))) ||
+            undefined,
         });
       }),
     ...resources
