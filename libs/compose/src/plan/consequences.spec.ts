@@ -291,3 +291,14 @@ describe('the consequences of a plan', () => {
     ).to.deep.equal(['stops on the nodes that do not meet its new constraints']);
   });
 });
+
+describe("the plan of a change of mode beside an image's VOLUME", () => {
+  it('says that the data is lost', () => {
+    const cluster = { ...deployed(stackOf(withWeb(''))), withAnonymousVolumes: ['shop_web'] };
+    const next = stackOf(withWeb('deploy: {mode: global}'));
+    const { services, data } = planStack(next, cluster, imagesOf(next));
+    expect(consequencesOf(services[0]!, data)).to.include(
+      'loses the data of its anonymous volumes once the deployment has succeeded',
+    );
+  });
+});

@@ -46,7 +46,8 @@ export function consequencesOf(
     tasks: live.isScheduled ? 0 : tasks,
     isRecreated: action === 'recreate',
     hasAnonymousVolumes: data.some(
-      ({ kind, state, services }) => kind === 'anonymous' && state !== 'new' && services.includes(spec.Name),
+      ({ kind, name, state, services }) =>
+        kind === 'anonymous' && services.includes(spec.Name) && (state !== 'new' || name.endsWith(':VOLUME')),
     ),
   });
 }
@@ -68,7 +69,8 @@ export function consequencesOfChange(change: ServiceChange): string[] {
       hasNewConstraint(change) &&
       'stops on the nodes that do not meet its new constraints',
     change.isRecreated &&
-      mountedDataOf(before).some(({ kind }) => kind === 'anonymous') &&
+      !change.goesBack &&
+      hadAnonymous(change) &&
       'loses the data of its anonymous volumes once the deployment has succeeded',
     to !== 0 && downtimeOf(change, leavesSoleWriter(change) ? tasks : (to ?? tasks)),
     ...secondWriterLines(before, after),
@@ -76,6 +78,9 @@ export function consequencesOfChange(change: ServiceChange): string[] {
     ...labelConsequences(before, after),
   ].filter((each) => typeof each === 'string');
 }
+
+const hadAnonymous = ({ before, hasAnonymousVolumes }: ServiceChange): boolean =>
+  hasAnonymousVolumes || mountedDataOf(before).some(({ kind }) => kind === 'anonymous');
 
 export function isBackedUp(spec: ServiceSpec): boolean {
   return settingsOf(spec).backup.schedule !== undefined;
@@ -176,11 +181,9 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   if (hasSteps || (atOnce > 0 && atOnce < count)) return undefined;
   const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';
   // Only the node knows whether the next image declares the same volume.
-  const hadAnonymous =
-    change.hasAnonymousVolumes || mountedDataOf(before).some(({ kind }) => kind === 'anonymous');
   const isSingleWriter =
     settingsOf(after).volumes.isExclusive &&
-    (hadAnonymous || mountedDataOf(after).some(({ isWritable }) => isWritable));
+    (hadAnonymous(change) || mountedDataOf(after).some(({ isWritable }) => isWritable));
   if (order === 'start-first' && !isSingleWriter && !leavesSoleWriter(change)) {
     return replacesTasks && hostPortsOf(after).length > 0
       ? `is down while ${which}, unless another node has its host port free`
