@@ -81,7 +81,7 @@ const isAborted = (view: ClusterView, steps: readonly Step[]): boolean =>
     steps.filter(({ state }) => state === 'rolled-back'),
   ).some((service) => /^(aborted|rolled back) by /.test(latestRollout(view, service).cause ?? ''));
 
-/** True if an unsuccessful release has migrated the data, and brought a version live that may work. */
+/** True if an unsuccessful release has migrated the data, and brought a version live that may work. A cron job is no proof of that. */
 function hasGoneOnFromMigration(
   view: ClusterView,
   earlier: readonly Readonly<Deployment>[],
@@ -92,11 +92,16 @@ function hasGoneOnFromMigration(
   );
   const isLive = (
     row: Readonly<Deployment>,
-    { stage, state, isJob, hasWritten, rolloutId = '' }: Step,
+    { stage, state, isJob, hasWritten, text, rolloutId = '' }: Step,
   ): boolean =>
     state === 'waiting'
       ? findRollout(view, rolloutId)?.state === 'succeeded'
-      : stage === 'services' && state === 'done' && !isJob && hasWritten === true && mayWork(row);
+      : stage === 'services' &&
+        state === 'done' &&
+        !isJob &&
+        hasWritten === true &&
+        !/^(scheduled|untried)/.test(text) &&
+        mayWork(row);
   return (
     first >= 0 &&
     earlier.slice(first).some((row) => row.kind === 'deploy' && row.steps.some((step) => isLive(row, step)))
