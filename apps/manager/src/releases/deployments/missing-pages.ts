@@ -50,10 +50,10 @@ export function lostRequests(
 }
 
 /** The first requests may have reached an old back end. */
-function lastRunOf(current: readonly Batch[]): readonly Batch[] {
+function lastRunOf(current: readonly Batch[], least = 2 * countMin): readonly Batch[] {
   const end = current.findIndex(({ requests, missing = 0 }) => requests > missing);
   const run = current.slice(0, end < 0 ? undefined : end);
-  return total(run, 'missing') >= 2 * countMin ? run : [];
+  return total(run, 'missing') >= least ? run : [];
 }
 
 /** A scanner gets the same answers from the old tasks, and the visitors' successes go on beside it. */
@@ -62,17 +62,20 @@ function replacesSuccesses(
   { older, before }: Pick<ServiceRequests, 'older' | 'before'>,
 ): boolean {
   if (successesIn(before) < countMin) return false;
+  if (lastRunOf(older, countMin).length > 0) return false;
+  const usualShare = 1 - successesIn(before) / total(before, 'requests');
+  const olderShare = total(older, 'missing') / total(older, 'requests');
   const run = total(lastRunOf(lost), 'missing');
-  const earlierShares = [
-    1 - successesIn(before) / total(before, 'requests'),
-    total(older, 'missing') / total(older, 'requests'),
-  ];
-  if (earlierShares.some((share) => mayMissByChance(share, run))) return false;
+  if ([usualShare, olderShare].some((share) => mayMissByChance(share, run))) return false;
   const beside = older.filter(({ atMs }) => atMs >= lost.at(-1)!.atMs);
   if (total(beside, 'requests') >= countMin) return true;
-  const spanMs = (newest: Batch, oldest: Batch): number => newest.atMs - oldest.atMs + trafficPeriodsMs.busy;
-  const rate = successesIn(before) / spanMs(before[0]!, before.at(-1)!);
-  const expected = rate * spanMs(lost[0]!, lost.at(-1)!);
+  const spanMs = (batches: readonly Batch[]): number =>
+    batches[0]!.atMs - batches.at(-1)!.atMs + trafficPeriodsMs.busy;
+  const [expected, usual] = [successesIn(before), total(before, 'rejected')].map(
+    (count) => (count * spanMs(lost)) / spanMs(before),
+  ) as [number, number];
+  // A poller that always got a 4xx status may be all that is left while the visitors pause.
+  if (usualShare > shares.problem && total(lost, 'missing') - usual < shares.failure * expected) return false;
   const served = successesIn(lost) - total(lost, 'missing');
   return expected >= visitsMin && served <= shares.failure * expected;
 }

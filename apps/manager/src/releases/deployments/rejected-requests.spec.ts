@@ -59,6 +59,24 @@ describe('a release of a site without a page at /', () => {
     expect(stateAfter('deploy web:3,site,replicas=2,in-turn')).to.equal('succeeded');
   });
 
+  for (const seconds of [2, 4])
+    it(`succeeds if that scanner begins ${seconds} s later`, () => {
+      stage.visitors = new Visitors(6, (tag) => answer(tag));
+      stateAfter('deploy web:1,site,replicas=3,in-turn');
+      for (const line of ['deploy web:3,site,replicas=3,in-turn', `quietly ${seconds}`]) stage.run(line);
+      answer = () => 'not-found';
+      expect(stateAfter('quietly 1')).to.equal('succeeded');
+    });
+
+  it('succeeds as a sole writer if its visitors pause, and a poller goes on getting a 4xx status', () => {
+    let count = 0;
+    stage.visitors = new Visitors(12, () => (++count % 2 === 0 ? 'not-found' : 'ok'));
+    stateAfter('deploy web:1,site,volume');
+    const { requests } = stage.visitors;
+    stage.visitors = Object.assign(new Visitors(6, () => 'not-found'), { requests });
+    expect(stateAfter('deploy web:3,site,volume')).to.equal('succeeded');
+  });
+
   it('succeeds as a sole writer beside a scanner that outnumbers its visitors', () => {
     stateAfter('deploy web:1,site,volume');
     let count = 0;
