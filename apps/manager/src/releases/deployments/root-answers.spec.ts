@@ -293,6 +293,15 @@ describe('a deployment of a web server whose visitors are not counted', () => {
         expect(await trouble()).to.equal(text);
       });
 
+    it('has trouble with a closed port only if every task has it, also after a crash', async () => {
+      await stateAfter(15, deploy('1', ',replicas=2'));
+      await stateAfter(60, 'crash web');
+      const ports = ['closed', 200];
+      Object.defineProperty(answers, 1, { get: () => ports.shift() ?? 'closed' });
+      expect(await trouble()).to.equal(undefined);
+      expect(await trouble()).to.include('GET / gets no answer');
+    });
+
     it('has no trouble after a single error', async () => {
       await stateAfter(15, deploy('1'));
       answers[1] = 500;

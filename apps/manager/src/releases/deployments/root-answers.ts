@@ -109,9 +109,12 @@ export class RootAnswers {
     return ageMs < freshMs ? question.answer : undefined;
   }
 
-  /** Asks now, and again if the answer is bad, because one request may fail by chance, or be slow. */
+  /**
+   * Asks now, and again if the answer is bad, because one request may fail by chance, or be slow. A closed port counts
+   * only on all tasks, because one of them may be starting.
+   */
   async confirmed(view: ClusterView, service: Readonly<Service>): Promise<Answer> {
-    const ask = this.#askerOf(view, service);
+    const ask = this.#askerOf(view, service, 'closed');
     for (let asks = 1; ; asks++) {
       const answer = (await ask?.()) ?? 'unknown';
       if (!isTrouble(answer) || asks >= (answer === 'silent' ? silentAsks : 2)) return answer;
@@ -119,7 +122,11 @@ export class RootAnswers {
   }
 
   /** Undefined if the service has no web server that runs. */
-  #askerOf(view: ClusterView, service: Readonly<Service>): (() => Promise<Answer>) | undefined {
+  #askerOf(
+    view: ClusterView,
+    service: Readonly<Service>,
+    onlyIfAll?: Answer,
+  ): (() => Promise<Answer>) | undefined {
     // A task outlives a change of constraints, and an undo that only names its image by digest.
     const templates = new TemplateComparison(view);
     const tasks = view
@@ -134,7 +141,7 @@ export class RootAnswers {
       const all = await Promise.all(
         tasks.map((task) => this.#answerOf(task, ports).catch(() => 'unasked' as const)),
       );
-      return worstFirst.find((each) => all.includes(each))!;
+      return worstFirst.find((each) => each !== onlyIfAll && all.includes(each)) ?? all[0]!;
     };
   }
 
@@ -262,11 +269,7 @@ export async function answerTrouble(
     const live = view.serviceByName(spec.Name);
     if (live === undefined || isBackEnd(view, live)) return undefined;
     const [answer, isChanged] = [await answers.confirmed(view, live), !isSameSpec(view, live.spec, spec)];
-    // A task that has just started may not listen yet.
-    const hasClosed =
-      answer === 'closed' &&
-      view.tasksOfService(live.id).every((task) => !runs(task) || task.status.upMs !== undefined);
-    if (!isTrouble(answer) && !hasClosed) return undefined;
+    if (!isTrouble(answer) && answer !== 'closed') return undefined;
     return `${faultOf(view, live, answer)}${isChanged ? ', after a change by other means' : ''}. See "enxame logs ${spec.Name}"`;
   });
   return (await Promise.all(troubles)).find(Boolean);
