@@ -25,6 +25,7 @@ function describe(data: DataPlan): string {
     const kept = nodes.filter((node) => !leftNodes.includes(node));
     return `! its service leaves ${leftNodes.join(', ')}, and runs without the data there${kept.length > 0 ? `; kept on ${kept.join(', ')}` : ''}`;
   }
+  if (data.isRevived) return 'starts with the data that the service last had in this mode';
   if (kind === 'anonymous' && isUnchecked)
     return `kept${where} only if the new image has this VOLUME too; otherwise the service starts without that data`;
   if (state === 'missing') return `missing${where}; its tasks wait, see "enxame status"`;

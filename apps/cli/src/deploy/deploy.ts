@@ -110,7 +110,7 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   const staying = options.prune ? [] : plan.departed.map(({ Name }) => Name);
   const listed = plan.data.filter(({ services }) => !services.every((name) => staying.includes(name)));
   const changing = plan.services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
-  const placed = withDepartures(await checkData(api, listed, cluster), fit);
+  const placed = withDepartures(await checkData(api, listed, cluster), fit, changing);
   const data = await withImageVolumes(api, placed, changing, cluster);
   const chosen = refusals.length > 0 ? [] : await chooseFirstData(stack, data, options, terminal);
   const report: Report = {

@@ -7,7 +7,7 @@ import {
   removalConsequences,
   takeoverConsequences,
 } from '#libs/compose/changes';
-import { isJob } from '#libs/model';
+import { formerName, isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
 import { dataLines } from './data-report.js';
@@ -71,6 +71,15 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
         ];
   const wanted = plan.services.map(({ spec }) => ({ after: spec }));
   const leftovers = plan.leftovers.flatMap(({ kind, name, takeover, isBackedUp, hasOpenRun }) => {
+    const successor = plan.services.find(({ spec: { Name } }) =>
+      ['replicated', 'global'].some((mode) => kind === 'service' && name === formerName(Name, mode)),
+    );
+    if (
+      successor &&
+      plan.data.some(({ isRevived, services }) => isRevived && services.includes(successor.spec.Name))
+    )
+      return [];
+    if (successor) return `  remove service ${name}, with the anonymous volumes that it has kept`;
     if (!prunes) return `  ${kind} ${name} is no longer in the project; --prune removes it`;
     const spec = plan.departed.find(({ Name }) => kind === 'service' && Name === name);
     return [

@@ -68,7 +68,7 @@ describe("the plan's data, when its service may get other nodes", () => {
   const lineOf = (data: DataPlan, next: string[], fits = true): string => {
     const nodes = next.map((node) => ({ node, tasks: 1 }));
     const services = [{ name: 'db', fits, wanted: 1, placed: 1, nodes, details: [] }];
-    return textOf(withDepartures([data], { fits, services }));
+    return textOf(withDepartures([data], { fits, services }, []));
   };
 
   it('names the nodes that it leaves', () => {

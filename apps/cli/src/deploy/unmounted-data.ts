@@ -8,10 +8,18 @@ import { requestsAtOnce } from './stack-client.js';
 type Fit = Operations['checkPlacement']['response'];
 
 /** A pinned volume holds its service on its node, but an anonymous volume or a host path may not. */
-export function withDepartures(data: readonly DataPlan[], fit: Fit | undefined): DataPlan[] {
+export function withDepartures(
+  data: readonly DataPlan[],
+  fit: Fit | undefined,
+  services: readonly Pick<ServicePlan, 'spec'>[],
+): DataPlan[] {
+  // The check omits a paused node, on which a global service keeps its task.
+  const replicated = (fit?.services ?? []).filter(
+    ({ name }) => !services.some(({ spec }) => spec.Name === name && spec.Mode?.Global),
+  );
   return data.map((each) => {
     const mayBeLeft = each.kind === 'anonymous' || (each.kind === 'host-path' && !each.isPerNode);
-    const users = each.services.flatMap((user) => fit?.services.find(({ name }) => name === user) ?? []);
+    const users = each.services.flatMap((user) => replicated.find(({ name }) => name === user) ?? []);
     const isPlaced = users.length === each.services.length && users.every(({ fits }) => fits);
     const next = users.flatMap(({ nodes }) => nodes.map(({ node }) => node));
     if (!mayBeLeft || each.state !== 'kept' || !isPlaced || next.length === 0) return each;

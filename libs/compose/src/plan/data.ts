@@ -2,6 +2,7 @@
 import {
   becomesExclusive,
   firstFilesDirectory,
+  formerName,
   isJob,
   secondWriterWarning,
   serviceLabels,
@@ -30,6 +31,8 @@ export interface DataPlan extends Pick<ServiceData, 'kind' | 'name'> {
   state: 'kept' | 'new' | 'found' | 'missing' | 'node-removed' | 'unmounted';
   /** A node that could not be asked may have files in this new volume, or the next image may lack this `VOLUME`. */
   isUnchecked?: boolean;
+  /** The service returns to a mode whose anonymous volumes a failed deployment has left. */
+  isRevived?: boolean;
   /** Those of `nodes` on which its services get no task. */
   leftNodes?: string[];
   /** For a volume without its data: a backup that has the data, and the command that restores it. */
@@ -89,11 +92,17 @@ export function planData(
         services: users.map(({ Name }) => Name),
       };
       if (!after.has(name)) return [{ ...data, state: 'unmounted' }];
-      if (kind === 'anonymous' && users.some((spec) => afresh.has(spec))) return [{ ...data, state: 'new' }];
+      if (kind === 'anonymous' && users.some((spec) => afresh.has(spec))) {
+        const isRevived = users.some((spec) => departed.some(({ Spec }) => Spec.Name === formerNameOf(spec)));
+        return [{ ...data, state: 'new', ...(isRevived && { isRevived }) }];
+      }
       return [{ ...data, state: known.has(name) || before.has(name) ? 'kept' : 'new' }];
     })
     .sort(byText(({ name }) => name));
 }
+
+const formerNameOf = ({ Name, Mode }: ServiceSpec): string =>
+  formerName(Name, Mode?.Global ? 'global' : 'replicated');
 
 function nodesOf(specs: readonly ServiceSpec[], { services, tasks, hostnames }: ClusterState): string[] {
   const ids = new Set(services.filter(({ Spec }) => specs.includes(Spec)).map(({ ID }) => ID));

@@ -25,6 +25,8 @@ export const tokenStackLabel = 'com.enxame.token-stack';
  * of its spec is gone.
  */
 export const parkedLabel = 'com.enxame.stopped-by-undo';
+/** The name of such a service while one in another mode has its own. */
+export const formerName = (name: string, mode: string): string => `${name}-was-${mode}`;
 
 /** The stack whose tokens may reach a service with these labels. */
 export const ownerStackOf = (labels: Readonly<Record<string, string>> | undefined): string | undefined =>

@@ -1,5 +1,8 @@
+import type { ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
+import { checkFit } from '../../scheduling/placement/check-fit.js';
 import { historyOf } from './deployment-table.js';
+import { serviceOf } from './testing/service-text.js';
 import { Stage } from './testing/stage.js';
 
 describe('a deployment of a replica with an anonymous volume', () => {
@@ -46,6 +49,11 @@ describe('a deployment of an image with another VOLUME', () => {
         expect(stage.run('warnings')).to.equal(lost('/data'));
       });
 
+  it('does not say that the volume stays if the mode changes too', () => {
+    const stage = after('deploy web:1,anonymous', 'deploy web:2,anonymous=/18,global');
+    expect(stage.run('warnings')).to.equal('web: no warning');
+  });
+
   it('warns only once', () => {
     const stage = after('deploy web:1,anonymous', 'deploy web:2,anonymous=/18', 'deploy web:3,anonymous=/18');
     expect(stage.run('warnings')).to.equal('web: no warning');
@@ -59,6 +67,24 @@ describe('a deployment of an image with another VOLUME', () => {
       );
       expect(stage.run('warnings')).to.equal(lost('/data/18'));
     });
+});
+
+describe('the placement check for a replica with an anonymous volume', () => {
+  it('names the node of the slot that was left after scaling down', () => {
+    const stage = new Stage();
+    const lines = [
+      'node n2',
+      'deploy web:1,anonymous,replicas=2',
+      'cut-off n1',
+      'deploy web:1,anonymous',
+      'revive n1',
+    ];
+    for (const line of lines)
+      for (const each of [line, ...(line.startsWith('cut') ? [] : ['run 40'])]) stage.run(each);
+    const task = [...stage.world.view.tasks.all()].find(({ desiredState }) => desiredState === 'running')!;
+    const { services } = checkFit(stage.world, [serviceOf('web:2,anonymous').spec as ServiceSpec], []);
+    expect([task.slot, services[0]!.nodes]).to.deep.equal([2, [{ node: task.nodeId, tasks: 1 }]]);
+  });
 });
 
 describe('an undo that brings back a pruned service with an anonymous volume', () => {

@@ -17,6 +17,7 @@ import {
   hostPathClaimsOf,
   hostPaths,
   isNode,
+  isScheduled,
   isUnplaceable,
   mayRunUnseen,
   referenceTo,
@@ -55,7 +56,8 @@ const isSameTemplate = (view: ClusterView, live: ServiceSpec, { TaskTemplate }: 
 export function withDataNodes(view: ClusterView, content: StackContent): StackContent {
   const services = content.services.map((service) => {
     const live = view.serviceByName(service.spec.Name);
-    const tasks = live && !isJob(live.spec) ? view.tasksOfService(live.id).filter(runs) : [];
+    const tasks =
+      live && !isJob(live.spec) && !isScheduled(view, live) ? view.tasksOfService(live.id).filter(runs) : [];
     // A service that the deployment has left out may run a later version.
     if (tasks.length === 0 || !isSameTemplate(view, live!.spec, service.spec)) return service;
     const replicas = live!.spec.Mode?.Replicated ? tasks.slice(0, recordedSlotsMax) : [];
@@ -174,7 +176,7 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
     ...tasks
       .filter(runs)
       .flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? ofPath(task) ?? []),
-    ...(service ? unmountedWarnings(view, service, step, recorded) : []),
+    ...(service && step.action === 'update' ? unmountedWarnings(view, service, step, recorded) : []),
   ];
   return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };
 }

@@ -4,6 +4,7 @@
  * or secret, and is left out of the stack's content. A deployment that includes it again finds the data. Pure.
  */
 import {
+  formerName,
   parkedLabel,
   stackLabel,
   tokenStackLabel,
@@ -78,8 +79,6 @@ export function planParking(context: WriteContext, service: Readonly<Service>): 
     } as Change;
   });
 }
-
-const formerName = (name: string, mode: string): string => `${name}-was-${mode}`;
 
 /** The service of this name and mode that was parked aside, if there is one. */
 export function formerService(view: ClusterView, spec: ServiceSpec): Readonly<Service> | undefined {

@@ -161,7 +161,13 @@ function countOf(view: ClusterView, service: Readonly<Service>): number {
 function seatsOf(view: ClusterView, service: Readonly<Service>): Seat[] {
   if (isGlobal(service)) return globalNodes(view, service).map((nodeId) => ({ slot: 0, nodeId }));
   const first = service.spec.Mode?.ReplicatedJob === undefined ? 1 : 0;
-  return Array.from({ length: countOf(view, service) }, (_, index) => ({ slot: first + index }));
+  const count = countOf(view, service);
+  // Scaling down can leave any slots, and their anonymous volumes decide where the next tasks go.
+  const taken =
+    first === 0 ? [] : view.tasksOfService(service.id).filter((task) => isWanted(task) && task.slot > 0);
+  const slots = new Set(taken.map(({ slot }) => slot).sort((a, b) => a - b));
+  for (let slot = first; slots.size < count; slot++) slots.add(slot);
+  return [...slots].slice(0, count).map((slot) => ({ slot }));
 }
 
 /**
