@@ -7,7 +7,7 @@ import {
   removalConsequences,
   takeoverConsequences,
 } from '#libs/compose/changes';
-import { formerName, isJob } from '#libs/model';
+import { isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
 import { dataLines } from './data-report.js';
@@ -34,7 +34,9 @@ const fieldsShownMax = 6;
 export function changesAnything({ plan, prunes }: Pick<Report, 'plan' | 'prunes'>): boolean {
   const resources = plan.networks.length + plan.payloads.length + (prunes ? plan.leftovers.length : 0);
   return (
-    resources > 0 || plan.services.some(({ action, needsBuild }) => action !== 'unchanged' || needsBuild)
+    resources > 0 ||
+    plan.formerModes.length > 0 ||
+    plan.services.some(({ action, needsBuild }) => action !== 'unchanged' || needsBuild)
   );
 }
 
@@ -71,15 +73,6 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
         ];
   const wanted = plan.services.map(({ spec }) => ({ after: spec }));
   const leftovers = plan.leftovers.flatMap(({ kind, name, takeover, isBackedUp, hasOpenRun }) => {
-    const successor = plan.services.find(({ spec: { Name } }) =>
-      ['replicated', 'global'].some((mode) => kind === 'service' && name === formerName(Name, mode)),
-    );
-    if (
-      successor &&
-      plan.data.some(({ isRevived, services }) => isRevived && services.includes(successor.spec.Name))
-    )
-      return [];
-    if (successor) return `  remove service ${name}, with the anonymous volumes that it has kept`;
     if (!prunes) return `  ${kind} ${name} is no longer in the project; --prune removes it`;
     const spec = plan.departed.find(({ Name }) => kind === 'service' && Name === name);
     return [
@@ -105,6 +98,9 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
     ...services,
     ...resources,
     ...leftovers,
+    ...plan.formerModes.map(
+      (name) => `  remove service ${name}, with the anonymous volumes that it has kept`,
+    ),
     ...(report.unchecked ?? []).map(
       (image) => `  image ${image} could not be checked for a newer version, and stays as it is`,
     ),

@@ -93,7 +93,9 @@ export function planData(
       };
       if (!after.has(name)) return [{ ...data, state: 'unmounted' }];
       if (kind === 'anonymous' && users.some((spec) => afresh.has(spec))) {
-        const isRevived = users.some((spec) => departed.some(({ Spec }) => Spec.Name === formerNameOf(spec)));
+        const isRevived = users.some((spec) =>
+          cluster.services.some(({ Spec }) => Spec.Name === formerNameOf(spec)),
+        );
         return [{ ...data, state: 'new', ...(isRevived && { isRevived }) }];
       }
       return [{ ...data, state: known.has(name) || before.has(name) ? 'kept' : 'new' }];

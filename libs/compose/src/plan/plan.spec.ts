@@ -1,4 +1,4 @@
-import { imageLabel, plainVolumeLabel } from '#libs/model';
+import { imageLabel, parkedLabel, plainVolumeLabel } from '#libs/model';
 import { expect } from 'chai';
 import type { Stack } from '../convert/stack.js';
 import { stackOf, withWeb } from '../testing/example-project.js';
@@ -56,7 +56,7 @@ describe('planning a stack', () => {
     } = planStack(stack, deployed(stack), imagesOf(stack));
     expect([services[0]?.action, others]).to.deep.equal([
       'unchanged',
-      { networks: [], payloads: [], leftovers: [], departed: [], warnings: [] },
+      { networks: [], payloads: [], leftovers: [], departed: [], formerModes: [], warnings: [] },
     ]);
   });
 
@@ -243,6 +243,23 @@ describe('planning a stack', () => {
       return planStack(next, { ...before, services, tasks: [task] }, imagesOf(next)).leftovers[0]!.hasOpenRun;
     };
     expect([hasOpenRun('running'), hasOpenRun('complete')]).to.deep.equal([true, undefined]);
+  });
+
+  it('does not prune the service that keeps the volumes of another mode, but says what becomes of it', () => {
+    const [replicated, global] = ['', '\ndeploy: {mode: global}'].map((mode) =>
+      stackOf(withWeb(`volumes: [/a]${mode}`)),
+    );
+    const [cluster, [live]] = [deployed(replicated!), deployed(global!).services];
+    const Spec = { ...live!.Spec, Name: 'shop_web-was-global', Labels: { [parkedLabel]: 'true' } };
+    const services = [...cluster.services, { ...live!, ID: 'former', Spec }];
+    const outcomes = [replicated!, global!].map((next) => {
+      const { leftovers, formerModes, data } = planStack(next, { ...cluster, services }, imagesOf(next));
+      return [leftovers, formerModes, data.map(({ isRevived }) => isRevived)];
+    });
+    expect(outcomes).to.deep.equal([
+      [[], ['shop_web-was-global'], [undefined]],
+      [[], [], [true]],
+    ]);
   });
 
   it('names the line of a missing external network, and of a network that cannot change', () => {

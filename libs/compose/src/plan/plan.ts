@@ -1,5 +1,14 @@
 /** Compares a stack with the cluster. The same plan feeds `--dry-run`, the question to the user and the deployment. */
-import { hookNameOf, bridgeNetwork, hostNetwork, isJob, plainVolumeLabel, serviceLabels } from '#libs/model';
+import {
+  formerName,
+  parkedLabel,
+  hookNameOf,
+  bridgeNetwork,
+  hostNetwork,
+  isJob,
+  plainVolumeLabel,
+  serviceLabels,
+} from '#libs/model';
 import { type ContainerSpec, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { ComposeError, type Warning } from '../contract.js';
@@ -33,6 +42,8 @@ export interface Plan {
   leftovers: Leftover[];
   /** The specs of the services among `leftovers`. */
   departed: ServiceSpec[];
+  /** Stopped services that keep the anonymous volumes of another mode. The deployment's success removes them. */
+  formerModes: string[];
   /** The cluster's networks by their IDs, which is how live specs name them. */
   networkNames: Names['networks'];
   data: DataPlan[];
@@ -108,6 +119,11 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack)),
     leftovers,
     departed: departed.map(({ Spec }) => Spec),
+    formerModes: planned
+      .map(({ spec }) => formerName(spec.Name, spec.Mode?.Global ? 'replicated' : 'global'))
+      .filter((name) =>
+        cluster.services.some(({ Spec }) => Spec.Name === name && Spec.Labels?.[parkedLabel]),
+      ),
     networkNames: names.networks,
     data: planData(planned, departed, cluster),
     warnings: stack.networks.flatMap(({ at, spec }) => {
@@ -263,9 +279,12 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
       labels: Labels,
     })),
   ];
+  const isFormerMode = ({ Name, Labels, Mode }: ServiceSpec): boolean =>
+    Labels?.[parkedLabel] !== undefined &&
+    planned.some(({ spec }) => Name === formerName(spec.Name, Mode?.Global ? 'global' : 'replicated'));
   return [
     ...cluster.services
-      .filter((live) => !wanted.has(live.Spec.Name) && !isInactive(live))
+      .filter((live) => !wanted.has(live.Spec.Name) && !isInactive(live) && !isFormerMode(live.Spec))
       .map((live): Leftover => {
         const takeover = findTakeover(live, planned, cluster);
         const isInTheWay =
