@@ -4,6 +4,8 @@
  */
 import { parseReference } from '#libs/images/reference';
 import {
+  bridgeNetwork,
+  hostNetwork,
   imageBaseName,
   imageRefusal,
   stackOfName,
@@ -108,7 +110,9 @@ export class Ownership {
       if (specs.length === 0) continue;
       if (!inScope(this.#access, service.spec))
         throw forbidden(this.#access, `may not ${action}: a service outside the token's stacks uses it`);
-      const refusal = specs.map((spec) => templateRefusal(this.#view, spec.TaskTemplate)).find(Boolean);
+      const refusal = specs
+        .map((spec) => templateRefusal(this.#view, withoutRemovedNetworks(this.#view, spec)))
+        .find(Boolean);
       if (refusal !== undefined)
         throw forbidden(
           this.#access,
@@ -120,6 +124,17 @@ export class Ownership {
   #outside(reason: string): Error {
     return forbidden(this.#access, `is limited to ${describeStacks(this.#access)}, and ${reason}`);
   }
+}
+
+/** An earlier spec may name a network that has been removed since, and so gives no access. */
+function withoutRemovedNetworks(
+  view: ClusterView,
+  { TaskTemplate }: ServiceSpec,
+): ServiceSpec['TaskTemplate'] {
+  const Networks = TaskTemplate.Networks?.filter(
+    ({ Target = '' }) => Target === hostNetwork || Target === bridgeNetwork || view.networks.get(Target),
+  );
+  return { ...TaskTemplate, ...(Networks && { Networks }) };
 }
 
 export function imagesOf({ TaskTemplate: { ContainerSpec: container } }: ServiceSpec): string[] {

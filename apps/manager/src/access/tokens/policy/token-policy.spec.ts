@@ -524,6 +524,18 @@ describe('what a token may write', function () {
     expectRefusal(await api.call(deployer, 'POST /build?t=tools:1'), 'service shop_web uses it');
   });
 
+  it("lets a deployer build an image whose earlier spec names a removed network, but not the host's", async () => {
+    const on = (Target: string) => spec({ Image: 'tools:1' }, { Networks: [{ Target }] });
+    await asRoot('/networks/create', { Name: 'shop_old', Driver: 'overlay' });
+    await asRoot('/services/create', on('shop_old'));
+    await asRoot(updatePath(), spec({ Image: 'tools:1' }));
+    const { id } = api.local.store.view().networkByName('shop_old')!;
+    await api.local.store.propose([{ op: 'delete', table: 'networks', id }]);
+    expect((await api.call(deployer, 'POST /build?t=tools:1')).status).not.to.equal(403);
+    await asRoot(updatePath(), on('host'));
+    expectRefusal(await api.call(deployer, 'POST /build?t=tools:1'), 'the network host');
+  });
+
   it('has the node check a volume that a rollback mounts again', async () => {
     await asRoot('/services/create', volume('shop_host'));
     await asRoot(updatePath(), spec());
