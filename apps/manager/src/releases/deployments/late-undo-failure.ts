@@ -2,7 +2,7 @@
  * Decides whether the whole stack returns from an undo that has failed. A service that fails in its rollout returns by
  * itself, while all that it needs is still in place. Later, its dependencies may be undone or pruned. Pure.
  */
-import { stableVersion } from '#libs/orchestrator';
+import { isScheduled, latestRollout, stableVersion } from '#libs/orchestrator';
 import { hasMadeWay, historyOf, type Deployment, type StackContent, type Step } from './deployment-table.js';
 import { withLateCompletions } from './one-off-services.js';
 import { servesSomeRequests, type RequestInput } from './request-outcome.js';
@@ -67,7 +67,10 @@ export function servingContent(
   const services = content.services.flatMap((each) => {
     const { after = [] } = latest.content.services.find(({ spec }) => spec.Name === each.spec.Name) ?? {};
     if (runsOnce(view, each.spec)) return each;
-    const stable = stableVersion(view, view.serviceByName(each.spec.Name)!);
+    const live = view.serviceByName(each.spec.Name)!;
+    // A cron job or a stopped service has nothing to prove, and belongs to the versions that serve.
+    const isIdle = isScheduled(view, live) || latestRollout(view, live).state === 'untried';
+    const stable = isIdle ? live : stableVersion(view, live);
     return stable
       ? { spec: stable.spec, after, auth: view.revisions.get(stable.revisionId)?.registryAuth }
       : { ...each, isUnproven: true as const };
