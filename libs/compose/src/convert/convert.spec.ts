@@ -330,6 +330,14 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     }
   });
 
+  it('deploys a secret from a variable that only a label names, by its key or its full name', () => {
+    for (const name of ['users', 'shop_users']) {
+      const file = withWeb(`labels: {enxame.http.auth: ${name}}`, 'secrets: {users: {environment: USERS}}');
+      const { payloads } = stackOf(file, { shell: { USERS: 'a:b' } });
+      expect(payloads.map(({ spec }) => spec.Name)).to.deep.equal(['shop_users']);
+    }
+  });
+
   it("warns if a secret's variable is empty", () => {
     const file = withWeb('secrets: [pw]', 'secrets: {pw: {environment: PW}}');
     const warningsFor = (PW: string): string =>

@@ -101,7 +101,11 @@ export class Resources {
    * secret.
    */
   secretName(text: string, user: Field): string {
-    return this.#root.get('secrets').get(text).isDeclared ? this.payload('secret', text, user) : text;
+    const secrets = this.#root.get('secrets');
+    const key = secrets.get(text).isDeclared
+      ? text
+      : secrets.children().find((each) => this.#nameOf(each) === text && this.#hasSource(each))?.key;
+    return key === undefined ? text : this.payload('secret', key, user);
   }
 
   /** Like `docker stack deploy`, adds unused secrets and configs that come from files, but not unused networks. */
@@ -109,13 +113,24 @@ export class Resources {
     for (const kind of ['secret', 'config', 'network', 'volume'] as const) {
       for (const declared of this.#root.get(`${kind}s`).children()) {
         if (this.#used.has(declared)) continue;
-        const file = declared.get('file');
-        const hasFile =
-          file.text() !== undefined && this.project.sources.stat(file.path(), file.at) !== undefined;
-        if (hasFile && (kind === 'secret' || kind === 'config')) this.payload(kind, declared.key, declared);
+        if (this.#hasFile(declared) && (kind === 'secret' || kind === 'config'))
+          this.payload(kind, declared.key, declared);
         else declared.skip();
       }
     }
+  }
+
+  /** A secret whose file or variable this machine lacks may be on the cluster already. */
+  #hasSource(declared: Field): boolean {
+    const variable = declared.get('environment').text();
+    return variable === undefined
+      ? this.#hasFile(declared)
+      : this.project.environment.get(variable) !== undefined;
+  }
+
+  #hasFile(declared: Field): boolean {
+    const file = declared.get('file');
+    return file.text() !== undefined && this.project.sources.stat(file.path(), file.at) !== undefined;
   }
 
   #lookUp(

@@ -262,6 +262,16 @@ describe('planning a stack', () => {
     ]);
   });
 
+  it('does not prune a secret that a route still names', () => {
+    const login = 'labels: {enxame.http: a.test, enxame.http.auth: shop_users}';
+    const cluster = deployed(
+      stackOf(withWeb(login, 'secrets: {users: {environment: USERS}}'), { shell: { USERS: 'a:b' } }),
+    );
+    const leftoversFor = (next: Stack) =>
+      planStack(next, cluster, imagesOf(next)).leftovers.map(({ name }) => name);
+    expect([login, ''].map((web) => leftoversFor(stackOf(withWeb(web))))).to.deep.equal([[], ['shop_users']]);
+  });
+
   it('names the line of a missing external network, and of a network that cannot change', () => {
     const external = stackOf(withWeb('networks: [proxy]', 'networks: {proxy: {external: true}}'));
     expect(() => summary(external, empty)).to.throw(

@@ -7,6 +7,7 @@ import {
   hostNetwork,
   isJob,
   plainVolumeLabel,
+  routeSecretsOf,
   serviceLabels,
 } from '#libs/model';
 import { type ContainerSpec, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
@@ -263,6 +264,11 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
     stack.inactive.some((each) => name === each || name.startsWith(hookNameOf(each)));
   const ports = new Set(stack.services.flatMap(({ spec }) => publishedPortsOf(spec)));
   const inUse = new Set(resourcesOf(stack));
+  const staying = [
+    ...stack.services.map(({ spec }) => spec),
+    ...cluster.services.filter(isInactive).map(({ Spec }) => Spec),
+  ];
+  for (const name of staying.flatMap(routeSecretsOf)) inUse.add(`secret ${name}`);
   for (const { Spec } of cluster.services.filter(isInactive)) {
     const { Networks = [], ContainerSpec: container } = Spec.TaskTemplate;
     for (const { Target } of Networks)

@@ -105,3 +105,9 @@ function readLabel(label: Label, spec: Labelled): { value: unknown; error?: Enxa
     return { value: label.defaultValue, error: label.invalid(spec, error.message) };
   }
 }
+
+/** The names of the secrets that the gateway reads for a service. No task needs to mount them. */
+export function routeSecretsOf(spec: Labelled): string[] {
+  const { http, certificate } = settingsOf(spec);
+  return [http.auth ?? [], certificate.secrets ?? []].flat();
+}

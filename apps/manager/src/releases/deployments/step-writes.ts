@@ -4,6 +4,7 @@ import {
   EnxameError,
   isEnxameError,
   isWanted,
+  routeSecretsOf,
   satisfiesConstraints,
   type Change,
   type ClusterView,
@@ -429,6 +430,11 @@ function remove(transaction: Transaction, deployment: Readonly<Deployment>, step
     transaction.add([{ op: 'delete', table: 'networks', id: network.id }]);
   } else {
     const table = `${kind}s` as const;
+    const guarded = [...view.services.all()].find(
+      ({ spec }) => kind === 'secret' && routeSecretsOf(spec).includes(step.name),
+    );
+    if (guarded)
+      throw new EnxameError('conflict', `it is in use by the route of service ${guarded.spec.Name}`);
     // Try a deletion on a scratch transaction, which throws if the object is in use. Then keep the object as an old
     // version, which an undo can restore.
     new Transaction(context).add([{ op: 'delete', table, id } as Change]);
