@@ -66,12 +66,12 @@ describe('the traffic counter', () => {
     });
   });
 
-  it('counts the pages that a version lacks or denies, but no limit, and no refusal of the gateway', () => {
-    for (const status of [200, 401, 403, 404, 429, 499])
+  it('counts the pages that a version lacks or denies, but no refusal of the gateway', () => {
+    for (const status of [200, 401, 403, 404, 429, 499, 500])
       counter.record({ ...request, status, isFromTask: true });
     counter.record({ ...request, status: 403 });
     counter.report();
-    expect(reports[0]!.services[web.serviceId]!.revisions[request.revisionId!]).to.include({ missing: 3 });
+    expect(reports[0]!.services[web.serviceId]!.revisions[request.revisionId!]).to.include({ missing: 4 });
   });
 
   it("tells the gateway's own redirects from a task's", () => {

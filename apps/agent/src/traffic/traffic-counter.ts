@@ -2,7 +2,6 @@
 import type { Log } from '#libs/log';
 import {
   emptyTraffic,
-  isMissingPage,
   observe,
   trafficPeriodsMs,
   type RevisionId,
@@ -131,9 +130,8 @@ export class TrafficCounter {
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
     if (status === 499) add(revision, 'abandoned', request.count);
-    // Unlike a probe, visitors can log in. If none of them gets in, the version has probably got a wrong key.
-    else if (request.isFromTask && (isMissingPage(status) || status === 401))
-      add(revision, 'missing', request.count);
+    // 401 and 429 count too: a wrong key or limit turns all visitors away.
+    else if (request.isFromTask && status >= 400 && !isError) add(revision, 'missing', request.count);
   }
 
   /** Counts against the revision, but not against the route: the client saw no error. */
