@@ -36,16 +36,13 @@ export function lostRequests(
   counted: ServiceRequests,
   moment: 'during' | 'end',
 ): number {
-  const { current, before } = counted;
+  const { current } = counted;
   if (total(current, 'missing') === 0) return 0;
   const isPage = hadPage(view, service);
   if (isPage && moment === 'during') return 0;
   const isMost = total(current, 'missing') >= mostShare * total(current, 'requests');
   const lost = isMost && !isPage ? current : lastRunOf(current);
-  const isLost =
-    lost.length > 0 &&
-    replacesSuccesses(lost, isPage ? { older: [], before } : counted) &&
-    isJudged(view, service);
+  const isLost = lost.length > 0 && replacesSuccesses(lost, counted, isPage) && isJudged(view, service);
   return isLost ? total(lost, 'missing') : 0;
 }
 
@@ -60,6 +57,7 @@ function lastRunOf(current: readonly Batch[], least = 2 * countMin): readonly Ba
 function replacesSuccesses(
   lost: readonly Batch[],
   { older, before }: Pick<ServiceRequests, 'older' | 'before'>,
+  isPage: boolean,
 ): boolean {
   if (successesIn(before) < countMin) return false;
   if (lastRunOf(older, countMin).length > 0) return false;
@@ -68,7 +66,7 @@ function replacesSuccesses(
   const run = total(lastRunOf(lost), 'missing');
   if ([usualShare, olderShare].some((share) => mayMissByChance(share, run))) return false;
   const beside = older.filter(({ atMs }) => atMs >= lost.at(-1)!.atMs);
-  if (total(beside, 'requests') >= countMin) return true;
+  if (!isPage && total(beside, 'requests') >= countMin) return true;
   const spanMs = (batches: readonly Batch[]): number =>
     batches[0]!.atMs - batches.at(-1)!.atMs + trafficPeriodsMs.busy;
   const [expected, usual] = [successesIn(before), total(before, 'rejected')].map(

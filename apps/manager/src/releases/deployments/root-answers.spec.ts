@@ -275,6 +275,14 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(stage.run('spec web')).to.equal(`spec: ${image}`);
     });
 
+  it('succeeds if it keeps its page, and a client that begins with it gets a 4xx status from both versions', async () => {
+    let answer: 'ok' | 'not-found' = 'ok';
+    stage.visitors = new Visitors(2, () => answer);
+    await stateAfter(20, 'deploy web:1,site,replicas=2,in-turn');
+    answer = 'not-found';
+    expect(await stateAfter(90, 'deploy web:2,site,replicas=2,in-turn')).to.equal('succeeded');
+  });
+
   describe('that has succeeded', () => {
     const trouble = () => answerTrouble(stage.world.view, stage.answers!, 'shop');
 
