@@ -1,12 +1,22 @@
 /** Plans the part of an undo that restores a snapshot, and keeps services stopped meanwhile. Pure. */
 import { mountedDataOf } from '#libs/compose/changes';
-import { formatSpan, type Change, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import {
+  formatSpan,
+  isTerminal,
+  runLabel,
+  type Change,
+  type ClusterView,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
 import {
   dataNodesOf,
   isLostVolume,
+  isScheduled,
   keptSnapshots,
   lostVolumes,
   servicesMounting,
+  TemplateComparison,
   type NodeReference,
   type SnapshotCopy,
   type StackSnapshot,
@@ -288,7 +298,9 @@ export function restoreStep(
     return live !== undefined && (action !== 'keep' || !isUp(view, live));
   });
   const mounting = volumes.flatMap(({ name }) => servicesMounting(view, name).map(({ spec }) => spec.Name));
-  const stops = [...new Set([...changing.map(({ name }) => name), ...mounting])].sort();
+  const stops = [
+    ...new Set([...changing.map(({ name }) => name), ...mounting, ...lateWriters(view, snapshot.stack)]),
+  ].sort();
   return {
     action: 'restore',
     state: 'running',
@@ -298,6 +310,32 @@ export function restoreStep(
     stops,
     announcements: notes,
   };
+}
+
+/**
+ * The services with work under way that began on the present data: a cron run, an `enxame run`, or a task that an earlier
+ * undo has replaced. It may write through the network, and its second half must not reach the restored data.
+ */
+function lateWriters(view: ClusterView, stack: string): string[] {
+  const own = servicesOf(view, stack);
+  const runs = [...view.services.all()].filter(({ spec }) =>
+    own.some((each) => each.spec.Name === spec.Labels?.[runLabel]),
+  );
+  const templates = new TemplateComparison(view);
+  const isAtWork = (service: Readonly<Service>): boolean =>
+    view
+      .tasksOfService(service.id)
+      .filter(
+        ({ status, nodeId = '' }) =>
+          !isTerminal(status.state) && view.nodes.get(nodeId)?.status.state === 'ready',
+      )
+      .some(
+        (task) =>
+          runs.includes(service) ||
+          isScheduled(view, service) ||
+          !templates.runsButForConstraints(task, service.revisionId),
+      );
+  return [...own, ...runs].filter(isAtWork).map(({ spec }) => spec.Name);
 }
 
 /** True from the first swap until every service has its old spec. A stop in between would run new code on old data. */
