@@ -54,6 +54,13 @@ describe('a deployment of an image with another VOLUME', () => {
     expect(stage.run('warnings')).to.equal('web: no warning');
   });
 
+  it('warns of a new VOLUME beside a named volume', () => {
+    const stage = after('deploy web:1,volume', 'deploy web:2,volume,anonymous=/18');
+    expect(stage.run('warnings')).to.include(
+      'web: its image has a new VOLUME at /data/18, which started empty',
+    );
+  });
+
   it('warns only once', () => {
     const stage = after('deploy web:1,anonymous', 'deploy web:2,anonymous=/18', 'deploy web:3,anonymous=/18');
     expect(stage.run('warnings')).to.equal('web: no warning');

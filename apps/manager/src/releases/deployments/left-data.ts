@@ -1,4 +1,5 @@
 /** What becomes of a service whose data is on a node that cannot take its tasks. Pure. */
+import { sharableDataOf } from '#libs/compose/changes';
 import {
   isJob,
   isWanted,
@@ -176,7 +177,9 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
     ...tasks
       .filter(runs)
       .flatMap((task) => dataWarningOf(view, task) ?? anonymous(task) ?? ofPath(task) ?? []),
-    ...(service && step.action === 'update' ? unmountedWarnings(view, service, step, recorded) : []),
+    ...(service && step.action === 'update'
+      ? unmountedWarnings(view, service, step, recorded, deployment.kind === 'deploy')
+      : []),
   ];
   return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };
 }
@@ -186,15 +189,28 @@ function unmountedWarnings(
   view: ClusterView,
   service: Readonly<Service>,
   { rolloutId }: Step,
-  recorded: readonly string[] = [],
+  recorded: readonly string[] | undefined,
+  isDeploy: boolean,
 ): string[] {
   const tasks = view.tasksOfService(service.id);
   const { from } = service.rollouts?.find(({ id }) => id === rolloutId) ?? {};
   const replaced = tasks.filter((task) => task.revisionId === from?.revisionId);
   const present = anonymousPathsOf(tasks.filter(runs));
-  return [...new Set([...recorded, ...(anonymousPathsOf(replaced) ?? [])])]
-    .filter((path) => present !== undefined && !present.includes(path))
-    .map(
-      (path) => `it runs without its anonymous volume at ${path}, which stays until the service is removed`,
-    );
+  const earlier = [...new Set([...(recorded ?? []), ...(anonymousPathsOf(replaced) ?? [])])];
+  const { Mounts = [] } = service.spec.TaskTemplate.ContainerSpec ?? {};
+  const hasOwnData = isDeploy && recorded !== undefined && sharableDataOf(service.spec).length > 0;
+  const added = (hasOwnData ? (present ?? []) : []).filter(
+    (path) => !earlier.includes(path) && !Mounts.some(({ Target }) => Target === path),
+  );
+  return [
+    ...earlier
+      .filter((path) => present !== undefined && !present.includes(path))
+      .map(
+        (path) => `it runs without its anonymous volume at ${path}, which stays until the service is removed`,
+      ),
+    ...added.map(
+      (path) =>
+        `its image has a new VOLUME at ${path}, which started empty. If the program keeps its data there now, it runs without the data that it had`,
+    ),
+  ];
 }
