@@ -174,7 +174,10 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
   if (listenedAtMs > nowMs) board.wakeAt(listenedAtMs);
   else if (rollout.phase === 'testing') finishStep(board, rollout);
   // Start a new window, so that hours of good requests do not hide a failure that starts later.
-  else if (result.verdict === 'pass')
+  else if (
+    result.verdict === 'pass' ||
+    (comparisonOf(board.input.view, board.service).new.missing && !isInDoubt(board, result))
+  )
     board.patchService({ rollout: { ...rollout, windowMs: nowMs, waited: undefined } });
 }
 

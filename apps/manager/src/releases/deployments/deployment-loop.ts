@@ -93,7 +93,10 @@ export class DeploymentLoop extends LeaderLoop {
         for (const [id, { revisions = {} }] of Object.entries(report.services))
           if (
             failing.get(id) ||
-            Object.values(revisions).some(({ errors, abandoned }) => errors || abandoned)
+            Object.values(revisions).some(
+              ({ requests, errors, abandoned, missing }) =>
+                errors || abandoned || (missing && missing === requests),
+            )
           )
             this.#suspects.add(id as ServiceId);
         if (this.#suspects.size > 0) this.reconciler.kick('requests have failed');

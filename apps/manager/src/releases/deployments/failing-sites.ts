@@ -11,6 +11,7 @@ import {
 } from '#libs/model';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
+import { hasTurnedVisitorsAway } from './missing-pages.js';
 import type { RecentRequests } from './recent-requests.js';
 import { countMin, hasSuccess, roundMs, total, type Batch } from './request-shares.js';
 import { isRouted } from './route-outcome.js';
@@ -97,13 +98,19 @@ export function planFailingSites(
     const [service, row] = [view.services.get(id), rows.get(id)];
     if (service === undefined || !isRouted(view, service)) return row ? failingSites.delete(id) : [];
     const { revisionId, spec } = service;
-    const { recent, current } = requests.of(view, service, nowMs);
+    const counted = requests.of(view, service, nowMs);
+    const { recent, current } = counted;
     const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
     const servedAtMs = recent.find((batch) => hasSuccess([batch]))?.atMs ?? -Infinity;
     if (latest?.state === 'succeeded') {
       const fromMs = Math.max(servedAtMs, changedAtMs(view, latest, nowMs)) + roundMs;
       const since = (batches: readonly Batch[]): Batch[] => batches.filter(({ atMs }) => atMs > fromMs);
-      const failures = total(since(recent), 'faults') + total(since(current), 'rejected');
+      // A deployment has judged its own version's 4xx statuses, and later ones may be a scanner's.
+      const isLost = hasTurnedVisitorsAway(counted) && changedServices(view, latest).includes(service);
+      const failures =
+        total(since(recent), 'faults') +
+        total(since(current), 'rejected') +
+        (isLost ? total(since(current), 'missing') : 0);
       const known = failingAfter(view, service);
       // One more failure shows that a later deployment was no cure.
       if (failures >= (known === undefined ? countMin : 1)) {

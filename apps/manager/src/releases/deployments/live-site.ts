@@ -15,9 +15,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { doubtAbout, replicasOf } from './final-verdict.js';
 import type { Verdict } from './judge-service.js';
+import { lostRequests } from './missing-pages.js';
 import { completionOf } from './one-off-services.js';
 import { requestFailure, uncountedRequests, type RequestInput } from './request-outcome.js';
-import { hasRecovered, hasSuccess, shares, whyBroken, whyHanging } from './request-shares.js';
+import { countMin, hasRecovered, hasSuccess, shares, whyBroken, whyHanging } from './request-shares.js';
 import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js';
 
 /** As long as an unchanged service gets to recover. */
@@ -91,7 +92,8 @@ export function troubleWhileWaiting(
     const failing = `the latest requests to service ${step.name} have failed. ${advice}`;
     // A new leader has no counts, which does not show that the errors are over.
     const isUnrefuted = earlier === failing && !hasSuccess(counted.recent);
-    if (isBroken || isUnrefuted || whyHanging(service, counted, counted.recent)) return failing;
+    const isLost = lostRequests(view, service, counted, 'end') >= countMin;
+    if (isBroken || isUnrefuted || isLost || whyHanging(service, counted, counted.recent)) return failing;
   }
   return undefined;
 }

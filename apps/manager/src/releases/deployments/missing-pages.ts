@@ -24,6 +24,8 @@ export function hadPage(view: ClusterView, service: Readonly<Service>): boolean 
 
 /** The rest may be a monitor's health checks. */
 const mostShare = 1 - shares.problem;
+/** After a longer pause, the requests may come from other clients. */
+const pauseMsMax = 30_000;
 
 /**
  * How many requests that used to succeed a site has answered with a 4xx status, since it or a back end has changed.
@@ -44,6 +46,33 @@ export function lostRequests(
   const lost = isMost && !isPage ? current : lastRunOf(current);
   const isLost = lost.length > 0 && replacesSuccesses(lost, counted, isPage) && isJudged(view, service);
   return isLost ? total(lost, 'missing') : 0;
+}
+
+/** True while a site's latest requests all got a 4xx status, but are too few for a verdict. */
+export function mayHaveLostRequests(
+  view: ClusterView,
+  service: Readonly<Service>,
+  counted: ServiceRequests,
+): boolean {
+  const { current, older, before } = counted;
+  const [run, earlier] = [lastRunOf(current, 1), total(before, 'requests')];
+  const isNew = run.length > 0 && (run.length === current.length || total(run, 'missing') > 1);
+  return (
+    isNew &&
+    total(run, 'missing') < 2 * countMin &&
+    successesIn(before) >= Math.max(countMin, mostShare * earlier) &&
+    lastRunOf(older, 1).length === 0 &&
+    isJudged(view, service)
+  );
+}
+
+/** True if a version has answered only with 4xx statuses, right after its predecessor served the visitors. */
+export function hasTurnedVisitorsAway({ current, older, before }: ServiceRequests): boolean {
+  if (current.length === 0 || lastRunOf(current).length < current.length) return false;
+  const justBefore = before.filter(({ atMs }) => current.at(-1)!.atMs - atMs < pauseMsMax);
+  const served = Math.max(successesIn(justBefore), successesIn(older) - total(older, 'missing'));
+  const olderShare = total(older, 'missing') / total(older, 'requests');
+  return served >= countMin && !mayMissByChance(olderShare, total(current, 'missing'));
 }
 
 /** The first requests may have reached an old back end. */

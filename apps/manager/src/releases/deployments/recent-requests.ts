@@ -15,7 +15,7 @@ import {
   type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
-import { isScheduled, isWorker } from '#libs/orchestrator';
+import { isScheduled, isWorker, TemplateComparison } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen, isUndoneByHand } from './deployment-table.js';
 import {
   countMin,
@@ -61,11 +61,20 @@ export class RecentRequests {
     // A gateway's first report says nothing about how the waiting requests have changed.
     const last = this.#lastReports.get(nodeId)?.services ?? services;
     this.#lastReports.set(nodeId, { services, atMs: nowMs });
+    const templates = new TemplateComparison(view);
     for (const id of Object.keys({ ...last, ...services }) as ServiceId[]) {
       const service = view.services.get(id);
       if (service === undefined) continue;
       const traffic = services[id] ?? { open: 0, held: 0, revisions: {} };
-      const isCurrent = (revisionId: string): boolean => revisionId === service.revisionId;
+      // A task outlives a change of constraints, and one that only names its image by digest.
+      const isCurrent = (revisionId: string): boolean =>
+        revisionId === service.revisionId ||
+        view
+          .tasksOfService(id)
+          .some(
+            (task) =>
+              task.revisionId === revisionId && templates.runsButForConstraints(task, service.revisionId),
+          );
       const ofCurrent = partOf(traffic, last[id], isCurrent, nowMs);
       // A version that was rolled back can still end its last requests, which say nothing about the one that serves.
       const isOlder = (revisionId: string): boolean =>
@@ -74,7 +83,7 @@ export class RecentRequests {
           view.tasksOfService(id).some((task) => task.revisionId === revisionId && isWanted(task)));
       const ofOlder = partOf(traffic, last[id], isOlder, nowMs);
       const batch: Batch = {
-        ...batchOf(traffic, service.revisionId, nowMs),
+        ...batchOf(traffic, isCurrent, nowMs),
         stuck: ofCurrent.stuck + ofOlder.stuck,
       };
       // Gateways avoid a task that hangs, so the requests that it already has may be all that a new leader learns of it.
@@ -217,7 +226,7 @@ function startingBeside(view: ClusterView, { spec }: Readonly<Service>): Readonl
 
 function batchOf(
   { routes = {}, revisions }: ServiceTraffic,
-  current: RevisionId,
+  isCurrent: (revisionId: string) => boolean,
   atMs: number,
 ): Omit<Batch, 'stuck'> {
   const sum = (key: 'requests' | 'errors' | 'rejected' | 'redirected' | 'unanswered' | 'faults'): number =>
@@ -230,7 +239,9 @@ function batchOf(
     rejected: sum('rejected'),
     unanswered: sum('unanswered'),
     faults: sum('faults'),
-    hasOwnError: sum('errors') > sum('unanswered') && (revisions[current]?.errors ?? 0) > 0,
+    hasOwnError:
+      sum('errors') > sum('unanswered') &&
+      Object.entries(revisions).some(([id, { errors }]) => errors > 0 && isCurrent(id)),
   };
 }
 

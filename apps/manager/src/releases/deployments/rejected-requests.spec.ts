@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { historyOf } from './deployment-table.js';
+import { isStillFailing } from './failing-sites.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 
@@ -99,6 +100,52 @@ describe('a release of a site without a page at /', () => {
         stateAfter(`deploy web:1,site,${shape}`);
         expect(stateAfter(`deploy web:${tag},site,${shape}`)).to.equal(state);
       });
+
+  for (const shape of ['replicas=2,in-turn', 'volume'])
+    it(`is no target of an undo if it was made by hand, with ${shape}`, () => {
+      stateAfter(`deploy web:1,site,${shape}`);
+      stateAfter('update web:2');
+      const { view } = stage.world;
+      expect(isStillFailing(view, view.serviceByName('shop_web')!)).to.equal(true);
+      expect(stateAfter(`deploy web:3,site,${shape}`)).to.equal('succeeded');
+      expect([stateAfter('undo'), stage.run('spec web')]).to.deep.equal(['succeeded', 'spec: demo:1']);
+    });
+
+  it('is not failing after a change by hand if a scanner comes later', () => {
+    stateAfter('deploy web:1,site,volume');
+    stateAfter('update web:3');
+    answer = () => 'not-found';
+    stateAfter('quietly 120');
+    const { view } = stage.world;
+    expect(isStillFailing(view, view.serviceByName('shop_web')!)).to.equal(false);
+  });
+
+  for (const shape of ['replicas=2,in-turn', 'volume'])
+    it(`fails with one visit every three seconds, and ${shape}`, () => {
+      let count = 0;
+      stage.visitors = new Visitors(1, (tag) => (++count % 6 === 0 ? answer(tag) : 'avoided'));
+      stateAfter(`deploy web:1,site,${shape}`);
+      stateAfter(`deploy web:2,site,${shape}`);
+      expect(stateAfter('quietly 1')).to.equal('failed');
+    });
+
+  it('fails for a new back end also if the site has kept its tasks through a change of constraints', () => {
+    stage.visitors = new Visitors(2, (_web, api) => answer(api));
+    const stack = (tag: number, more = ''): string => `deploy api:${tag} web:1,site,arg=http://api${more}`;
+    expect([stack(1), stack(1, ',on=n1'), stack(2, ',on=n1')].map(stateAfter).join()).to.equal(
+      'succeeded,succeeded,failed',
+    );
+  });
+
+  it('is reported if it begins while the version waits for its promotion', () => {
+    let isLate = false;
+    stage.visitors = new Visitors(2, (tag) => (isLate ? answer(tag) : 'ok'));
+    stateAfter('deploy web:1,site,manual');
+    expect([stateAfter('deploy web:2,site,manual'), latest().reason]).to.deep.equal(['waiting', undefined]);
+    isLate = true;
+    stateAfter('quietly 1');
+    expect(latest().reason).to.include('the latest requests to service shop_web have failed');
+  });
 
   it('succeeds if only a third of its requests get one', () => {
     let count = 0;

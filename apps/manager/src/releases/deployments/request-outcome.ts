@@ -5,7 +5,7 @@ import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { isStillFailing } from './failing-sites.js';
-import { lostRequests, onPurposeAdvice } from './missing-pages.js';
+import { lostRequests, mayHaveLostRequests, onPurposeAdvice } from './missing-pages.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
   countMin,
@@ -275,6 +275,8 @@ export function uncountedRequests(
     view,
     steps.filter(({ hasWritten }) => hasWritten),
   ).filter((service) => hasOnlyFailed(requests.of(view, service, nowMs)));
+  const mayBeLost = (service: Readonly<Service>): boolean =>
+    mayHaveLostRequests(view, service, requests.of(view, service, nowMs));
   const isUndecided = (step: Step): boolean =>
     servicesOf(view, [step]).some((service) => {
       const { recent, current, older, before } = requests.of(view, service, nowMs);
@@ -305,7 +307,8 @@ export function uncountedRequests(
   const waits =
     (isEarly(sinceMs) && servicesOf(view, steps).some(isUnheard)) ||
     (isEarly(sinceMs) && !isUndo && steps.some(isUndecided)) ||
-    (Math.abs(nowMs - sinceMs) < waitsMs.long && suspects.length > 0) ||
+    (Math.abs(nowMs - sinceMs) < waitsMs.long &&
+      (suspects.length > 0 || servicesOf(view, steps).some(mayBeLost))) ||
     (Math.abs(nowMs - sinceMs) < answerMsMax && servicesOf(view, steps).some(awaitsAnswer)) ||
     (isEarly(requests.countedSinceMs) && servicesOf(view, steps).some(isSite)) ||
     (isEarly(sinceMs) &&
