@@ -335,6 +335,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       const file = withWeb(`labels: {enxame.http.auth: ${name}}`, 'secrets: {users: {environment: USERS}}');
       const { payloads } = stackOf(file, { shell: { USERS: 'a:b' } });
       expect(payloads.map(({ spec }) => spec.Name)).to.deep.equal(['shop_users']);
+      if (name !== 'users') expect(stackOf(file, { shell: { USERS: '' } }).payloads).to.deep.equal([]);
     }
   });
 

@@ -120,12 +120,10 @@ export class Resources {
     }
   }
 
-  /** A secret whose file or variable this machine lacks may be on the cluster already. */
+  /** A secret whose file or value this machine lacks may be on the cluster already. */
   #hasSource(declared: Field): boolean {
     const variable = declared.get('environment').text();
-    return variable === undefined
-      ? this.#hasFile(declared)
-      : this.project.environment.get(variable) !== undefined;
+    return variable === undefined ? this.#hasFile(declared) : Boolean(this.project.environment.get(variable));
   }
 
   #hasFile(declared: Field): boolean {
