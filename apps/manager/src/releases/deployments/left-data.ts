@@ -197,10 +197,12 @@ function unmountedWarnings(
   const replaced = tasks.filter((task) => task.revisionId === from?.revisionId);
   const present = anonymousPathsOf(tasks.filter(runs));
   const earlier = [...new Set([...(recorded ?? []), ...(anonymousPathsOf(replaced) ?? [])])];
-  const { Mounts = [] } = service.spec.TaskTemplate.ContainerSpec ?? {};
+  const mounts = [service.spec, service.previousSpec].flatMap(
+    (spec) => spec?.TaskTemplate.ContainerSpec?.Mounts ?? [],
+  );
   const hasOwnData = isDeploy && recorded !== undefined && sharableDataOf(service.spec).length > 0;
   const added = (hasOwnData ? (present ?? []) : []).filter(
-    (path) => !earlier.includes(path) && !Mounts.some(({ Target }) => Target === path),
+    (path) => !earlier.includes(path) && !mounts.some(({ Target }) => Target === path),
   );
   return [
     ...earlier
