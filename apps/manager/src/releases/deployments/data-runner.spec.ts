@@ -2,10 +2,12 @@ import { eventually } from '#libs/concurrency/testing';
 import {
   EnxameError,
   formatBytes,
+  runLabel,
   supportedFeatures,
   type Clones,
   type Node,
   type NodeId,
+  type ServiceId,
 } from '#libs/model';
 import {
   heldServices,
@@ -301,6 +303,18 @@ describe('the data of a deployment', () => {
       'cannot restore the snapshot: on node node-2: Free at least 1 MB',
       'Free that space, and then run: enxame stack undo shop --to 1 --with-data',
     ]);
+  });
+
+  it('also stops a command that begins while the snapshot is copied back', async () => {
+    await deploy();
+    const { spec, revisionId } = store.view().serviceByName('shop_db')!;
+    const run = { ...spec, Name: 'run', Labels: { [runLabel]: 'shop_db' }, TaskTemplate: {} };
+    nodes.hook = (event) =>
+      event === 'clone node-2' &&
+      store.propose([
+        { op: 'put', table: 'services', object: { id: newId<ServiceId>(), spec: run, revisionId } },
+      ]);
+    expect((await undo()).data!.stops).to.include('run');
   });
 
   it('refuses at once if a node is down or older', async () => {

@@ -313,29 +313,26 @@ export function restoreStep(
 }
 
 /**
- * The services with work under way that began on the present data: a cron run, an `enxame run`, or a task that an earlier
- * undo has replaced. It may write through the network, and its second half must not reach the restored data.
+ * The services whose work may begin on the present data and end after the restore: a cron job, an `enxame run`, or a task
+ * that an earlier undo has replaced. They may write through the network, and half their work must not reach the restored data.
  */
-function lateWriters(view: ClusterView, stack: string): string[] {
+export function lateWriters(view: ClusterView, stack: string): string[] {
   const own = servicesOf(view, stack);
   const runs = [...view.services.all()].filter(({ spec }) =>
     own.some((each) => each.spec.Name === spec.Labels?.[runLabel]),
   );
   const templates = new TemplateComparison(view);
-  const isAtWork = (service: Readonly<Service>): boolean =>
+  const hasOldTask = ({ id, revisionId }: Readonly<Service>): boolean =>
     view
-      .tasksOfService(service.id)
+      .tasksOfService(id)
       .filter(
         ({ status, nodeId = '' }) =>
           !isTerminal(status.state) && view.nodes.get(nodeId)?.status.state === 'ready',
       )
-      .some(
-        (task) =>
-          runs.includes(service) ||
-          isScheduled(view, service) ||
-          !templates.runsButForConstraints(task, service.revisionId),
-      );
-  return [...own, ...runs].filter(isAtWork).map(({ spec }) => spec.Name);
+      .some((task) => !templates.runsButForConstraints(task, revisionId));
+  return [...own.filter((each) => isScheduled(view, each) || hasOldTask(each)), ...runs].map(
+    ({ spec }) => spec.Name,
+  );
 }
 
 /** True from the first swap until every service has its old spec. A stop in between would run new code on old data. */

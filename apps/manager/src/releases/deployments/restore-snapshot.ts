@@ -20,7 +20,7 @@ import { planReplaced } from '../../data/volume-backups/replaced-data.js';
 import { checkOnlyTasksUse } from '../../data/volumes/move-rules.js';
 import type { HeldLock } from '../../data/volumes/volume-locks.js';
 import type { DataRun } from './data-run.js';
-import { placesOf, requireNoJob } from './data-undo.js';
+import { lateWriters, placesOf, requireNoJob } from './data-undo.js';
 import { planHolds } from './holds.js';
 import type { DataVolume, Deployment } from './deployment-table.js';
 import { refusal } from './snapshot-rules.js';
@@ -50,7 +50,13 @@ export async function restoreSnapshot(run: DataRun, lock: HeldLock): Promise<voi
     await requireReplaceable(run, [...digests.keys()], signal);
     await write((now, deployment) => {
       if (!deployment.data!.isStopping) requireNoJob(now, stack);
-      const stopping = { ...deployment.data!, isStopping: true as const, text: 'stopping the services' };
+      const stops = [...new Set([...deployment.data!.stops, ...lateWriters(now, stack)])];
+      const stopping = {
+        ...deployment.data!,
+        stops,
+        isStopping: true as const,
+        text: 'stopping the services',
+      };
       return { data: stopping, changes: planHolds(now, { ...deployment, data: stopping }) };
     });
     while (hasTasksToStop(view(), run.read())) await sleep(pollMs, undefined, { signal });

@@ -25,14 +25,8 @@ describe('an undo with data', () => {
     return planUndo(context, 'shop', { to: 1, withData: true }).record.data?.stops;
   };
 
-  it('stops only the services of the volumes, if an undo has brought the others back', () => {
-    expect(stopsAfter(() => undefined)).to.deep.equal(['shop_db']);
-  });
-
-  it('stops a cron run that is under way', () => {
-    expect(
-      stopsAfter((stage) => ['spoil done fine', 'quietly 55'].forEach((line) => void stage.run(line))),
-    ).to.deep.equal(['shop_bill', 'shop_db']);
+  it('stops a cron job, whose run may begin meanwhile, but no service that an undo has brought back', () => {
+    expect(stopsAfter(() => undefined)).to.deep.equal(['shop_bill', 'shop_db']);
   });
 
   it('stops a task of the newer version that is still draining', () => {
@@ -47,7 +41,7 @@ describe('an undo with data', () => {
         },
       ];
     });
-    expect(stops).to.deep.equal(['shop_db', 'shop_web']);
+    expect(stops).to.deep.equal(['shop_bill', 'shop_db', 'shop_web']);
   });
 
   it('stops an "enxame run" of one of its services', () => {
@@ -61,7 +55,7 @@ describe('an undo with data', () => {
       });
       stage.run('quietly 2');
     });
-    expect(stops).to.deep.equal(['run', 'shop_db']);
+    expect(stops).to.deep.equal(['run', 'shop_bill', 'shop_db']);
   });
 });
 
