@@ -67,8 +67,8 @@ export function mayHaveLostRequests(
 }
 
 /** True if a version has answered only with 4xx statuses, right after its predecessor served the visitors. */
-export function hasTurnedVisitorsAway({ current, older, before }: ServiceRequests): boolean {
-  if (current.length === 0 || lastRunOf(current).length < current.length) return false;
+export function hasTurnedVisitorsAway({ current, older, before, isUnserved }: ServiceRequests): boolean {
+  if (!isUnserved || current.length === 0 || lastRunOf(current).length < current.length) return false;
   const justBefore = before.filter(({ atMs }) => current.at(-1)!.atMs - atMs < pauseMsMax);
   const served = Math.max(successesIn(justBefore), successesIn(older) - total(older, 'missing'));
   const olderShare = total(older, 'missing') / total(older, 'requests');

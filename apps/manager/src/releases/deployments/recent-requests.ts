@@ -90,7 +90,12 @@ export class RecentRequests {
       if (last === services && holdOnRollout(view, service) !== undefined)
         ofCurrent.stuck += traffic.revisions[service.revisionId]?.waiting ?? 0;
       // On a quiet site, errors must be kept until there are enough for a verdict.
-      const { recent, current, older, before, visitedAtMs } = this.#listsOf(view, service, nowMs, 1);
+      const { recent, current, older, before, visitedAtMs, isUnserved } = this.#listsOf(
+        view,
+        service,
+        nowMs,
+        1,
+      );
       if (batch.errors > 0) {
         batch.index = view.index;
         batch.deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
@@ -107,6 +112,7 @@ export class RecentRequests {
         revisionId: service.revisionId,
         sites: sitesOf(service),
         visitedAtMs: batch.requests > 0 ? nowMs : visitedAtMs,
+        isUnserved: isUnserved && successesIn([ofCurrent]) <= total([ofCurrent], 'missing'),
         recent: withBatch(recent, batch),
         current: withBatch(current, ofCurrent),
         older: withBatch(older, ofOlder),
@@ -152,6 +158,7 @@ export class RecentRequests {
       older: listed('older'),
       before: known?.before ?? [],
       visitedAtMs: known?.visitedAtMs,
+      isUnserved: known && (known.revisionId !== service.revisionId || known.isUnserved),
     };
   }
 }

@@ -114,7 +114,8 @@ describe('a release of a site without a page at /', () => {
   it('is not failing after a change by hand if a scanner comes later', () => {
     stateAfter('deploy web:1,site,volume');
     stateAfter('update web:3');
-    answer = () => 'not-found';
+    let count = 0;
+    answer = () => (++count % 8 === 0 ? 'not-found' : 'avoided');
     stateAfter('quietly 120');
     const { view } = stage.world;
     expect(isStillFailing(view, view.serviceByName('shop_web')!)).to.equal(false);

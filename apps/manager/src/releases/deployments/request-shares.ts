@@ -42,6 +42,8 @@ export interface ServiceRequests {
   before: readonly Batch[];
   /** The requests that the current version's tasks have yet to answer. */
   waiting: number;
+  /** This leader has seen the version arrive, and no request to it has had a page since. */
+  isUnserved?: boolean | undefined;
   /** When any of its versions last had a request. */
   visitedAtMs?: number | undefined;
 }
