@@ -22,6 +22,8 @@ export function progressText(stack: string, { state, text }: Step): string {
 
 /** What an undo that succeeded has achieved, as the end of a sentence about the stack. */
 export function undoResult({ restores, notes }: Pick<Deployment, 'restores' | 'notes'>): string {
+  if (notes.some((note) => note.includes('Only the proven versions')))
+    return `is back at the versions that had proven themselves by the end of deployment ${restores}`;
   return notes.some(isAboutDigests)
     ? `has the specs of deployment ${restores} again, but perhaps not its images`
     : `is back at deployment ${restores}${notes.some(isAboutMigrations) ? ', but its data may have later migrations' : ''}`;

@@ -24,4 +24,18 @@ describe('an undo that fails on the data that an unsuccessful release has migrat
         'spec: demo:2',
       ]);
     });
+
+  it('returns to the proven version if it was automatic, and the latest one fails too', () => {
+    const [stage, failing] = [new Stage(), new Set<string>()];
+    stage.visitors = new Visitors(3, (tag) => (failing.has(tag) ? 'error' : 'ok'));
+    const deploy = (job: string, web: number, worker: string): string =>
+      `deploy migrate:${job},job web:${web},site,replicas=2,in-turn worker:${worker}`;
+    for (const line of [deploy('done', 1, '1'), 'quietly 60', deploy('done2', 2, 'crash'), 'quietly 60'])
+      stage.run(line);
+    failing.add('1');
+    for (const line of [`${deploy('done2', 3, '3')} on-failure=rollback`, 'quietly 9']) stage.run(line);
+    failing.add('3');
+    stage.run('quietly 120');
+    expect(stage.run('spec web')).to.equal('spec: demo:2');
+  });
 });

@@ -43,7 +43,7 @@ export function takesUndoBack(
   return services.every(({ state }) => state === 'done') || services.some(followedTooEarly);
 }
 
-/** The proven versions that unsuccessful deployments have left, if requests show that they work. No record has that mix. */
+/** The proven versions that unsuccessful deployments have left, if requests show that they work, or only a later one has failed. No record has that mix. */
 export function servingContent(
   { view, nowMs, requests }: RequestInput,
   stack: string,
@@ -55,12 +55,20 @@ export function servingContent(
     service,
     counted: requests.of(view, service, nowMs),
   }));
+  const failing = sites.filter(
+    ({ service, counted }) =>
+      whyBroken(service, counted, shares.failure) ?? whyHanging(service, counted, counted.recent),
+  );
+  // The latest deployment's own version is not among the proven ones, so its failure says nothing against them.
+  const isReplaced = ({ service }: (typeof sites)[number]): boolean => {
+    const stable = stableVersion(view, service)?.spec;
+    const others = [service.spec, ...target.services.map(({ spec }) => spec)].filter(
+      ({ Name }) => Name === service.spec.Name,
+    );
+    return stable !== undefined && !others.some((spec) => isSameSpec(view, spec, stable));
+  };
   if (
-    !sites.some(({ counted }) => hasSuccess(counted.recent)) ||
-    sites.some(
-      ({ service, counted }) =>
-        whyBroken(service, counted, shares.failure) ?? whyHanging(service, counted, counted.recent),
-    )
+    failing.length > 0 ? !failing.every(isReplaced) : !sites.some(({ counted }) => hasSuccess(counted.recent))
   )
     return undefined;
   const content = contentOf(view, stack);
