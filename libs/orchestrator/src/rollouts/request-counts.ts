@@ -56,7 +56,9 @@ export function countRequests(
     if (!judged.has(revisionId)) continue;
     const side = revisionId === rollout.revisionId ? 'new' : 'old';
     const { requests, errors, latency } = traffic;
-    counts[side] = added(counts[side], keepsUnanswered ? traffic : { requests, errors, latency });
+    // Before the switch, only testers reach the new version, and they ask for missing pages on purpose.
+    const counted = side === 'new' && service.traffic?.percent === 0 ? { ...traffic, missing: 0 } : traffic;
+    counts[side] = added(counts[side], keepsUnanswered ? counted : { requests, errors, latency });
   }
   const fields = { ...counts, revisionId: rollout.revisionId, windowMs: rollout.windowMs };
   const row = requestCounts.rows(view).get(id);

@@ -111,7 +111,8 @@ function isJudged(view: ClusterView, service: Readonly<Service>): boolean {
   const stack = service.spec.Labels?.[stackLabel] ?? '';
   const latest = historyOf(view, stack).at(-1);
   const mayFail = (each: Readonly<Service>): boolean => rolloutRules(each).failureAction !== 'continue';
-  if (latest?.kind !== 'deploy' || !mayFail(service)) return false;
+  // A version without a share of the traffic gets only its testers' requests.
+  if (latest?.kind !== 'deploy' || !mayFail(service) || service.traffic?.percent === 0) return false;
   return latest.content.services
     .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])
     .filter(({ id, spec }) => id === service.id || calls(view, service.spec, spec))

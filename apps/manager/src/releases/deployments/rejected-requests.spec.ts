@@ -141,8 +141,11 @@ describe('a release of a site without a page at /', () => {
   it('is reported if it begins while the version waits for its promotion', () => {
     let isLate = false;
     stage.visitors = new Visitors(2, (tag) => (isLate ? answer(tag) : 'ok'));
-    stateAfter('deploy web:1,site,manual');
-    expect([stateAfter('deploy web:2,site,manual'), latest().reason]).to.deep.equal(['waiting', undefined]);
+    stateAfter('deploy web:1,site,manual,canary');
+    expect([stateAfter('deploy web:2,site,manual,canary'), latest().reason]).to.deep.equal([
+      'waiting',
+      undefined,
+    ]);
     isLate = true;
     stateAfter('quietly 1');
     expect(latest().reason).to.include('the latest requests to service shop_web have failed');
