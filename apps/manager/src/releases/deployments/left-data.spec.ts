@@ -1,7 +1,10 @@
 import type { ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
+import { rootAccess } from '../../api/routing/index.js';
 import { checkFit } from '../../scheduling/placement/check-fit.js';
+import { consequenceNotes } from './consequences.js';
 import { historyOf } from './deployment-table.js';
+import { planUndo } from './plan-undo.js';
 import { serviceOf } from './testing/service-text.js';
 import { Stage } from './testing/stage.js';
 
@@ -92,6 +95,19 @@ describe('the placement check for a replica with an anonymous volume', () => {
     const { services } = checkFit(stage.world, [serviceOf('web:2,anonymous').spec as ServiceSpec], []);
     expect([task.slot, services[0]!.nodes]).to.deep.equal([2, [{ node: task.nodeId, tasks: 1 }]]);
   });
+});
+
+describe('the plan of an undo of a failed change of mode', () => {
+  for (const isPaused of [true, false])
+    it(`${isPaused ? 'warns' : 'does not warn'} that the node with the former data takes no tasks`, () => {
+      const stage = new Stage();
+      const lines = ['deploy db:1,anonymous web:1', 'node n2', 'deploy db:2,anonymous,global web:crash'];
+      for (const line of [...lines, ...(isPaused ? ['pause n1'] : [])])
+        for (const each of [line, 'run 30']) stage.run(each);
+      const { view, nowMs, newId } = stage.world;
+      const { record } = planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', {});
+      expect(consequenceNotes(view, record).join().includes('because n1 takes no tasks')).to.equal(isPaused);
+    });
 });
 
 describe('an undo that brings back a pruned service with an anonymous volume', () => {

@@ -5,6 +5,7 @@ import {
   isWanted,
   satisfiesConstraints,
   type ClusterView,
+  type Node,
   type Service,
   type ServiceSpec,
   type Task,
@@ -22,6 +23,7 @@ import {
   isUnplaceable,
   mayRunUnseen,
   referenceTo,
+  replicaNodes,
   resolveNode,
   type NodeReference,
 } from '#libs/orchestrator';
@@ -33,6 +35,7 @@ import {
   type StackContent,
   type Step,
 } from './deployment-table.js';
+import { formerService } from './parked-services.js';
 import { servicesOf } from './route-outcome.js';
 import { isSameSpec } from './stack-content.js';
 
@@ -82,6 +85,9 @@ function soleNodeOf({ dataNodes = {} }: DeployedService): NodeReference | undefi
   return Object.keys(dataNodes).length === 1 ? dataNodes[1] : undefined;
 }
 
+const takesTasks = ({ status, spec }: Readonly<Node>): boolean =>
+  status.state !== 'down' && spec.Availability === 'active';
+
 /** The first replica's task, and the node on which its next task would look for its data under this spec. */
 function homeOf(view: ClusterView, spec: ServiceSpec) {
   const live = view.serviceByName(spec.Name);
@@ -91,8 +97,7 @@ function homeOf(view: ClusterView, spec: ServiceSpec) {
   const home = path ? resolveNode(view, path.node) : anonymousVolumesNodeOf(view, task);
   if (home === undefined || !satisfiesConstraints(home, spec.TaskTemplate.Placement?.Constraints))
     return undefined;
-  const isOpen = home.status.state !== 'down' && home.spec.Availability === 'active';
-  return { task, home, isOpen, isPath: path !== undefined };
+  return { task, home, isOpen: takesTasks(home), isPath: path !== undefined };
 }
 
 /** Dropping a constraint replaces no task, so a replica that a failed deployment has moved needs a restart to return. */
@@ -110,6 +115,14 @@ export function withReturnToData(view: ClusterView, service: DeployedService): D
 /** For an undo. A replica that has moved for good has newer data where it is, so it does not return by itself. */
 export function stayingNotes(view: ClusterView, service: DeployedService): string[] {
   const [{ spec }, dataNode] = [service, soleNodeOf(service)];
+  const former = formerService(view, spec);
+  if (former !== undefined)
+    return replicaNodes
+      .rows(view)
+      .startingWith(`${former.id}/`)
+      .flatMap(({ nodeId }) => view.nodes.get(nodeId) ?? [])
+      .filter((node) => !takesTasks(node))
+      .map(({ description }) => closedNote(spec.Name, description.hostname));
   const found = homeOf(view, spec);
   if (dataNode === undefined || found === undefined) return [];
   const [{ task, home, isOpen, isPath }, { hostname }] = [found, dataNode];
@@ -123,10 +136,11 @@ export function stayingNotes(view: ClusterView, service: DeployedService): strin
     ? [
         `Service ${spec.Name} returns to its data on ${hostname}. What it has written on ${present} stays there.`,
       ]
-    : [
-        `Service ${spec.Name} starts without the data of its anonymous volumes, because ${hostname} takes no tasks. To keep that data, make the node active first.`,
-      ];
+    : [closedNote(spec.Name, hostname)];
 }
+
+const closedNote = (name: string, hostname: string): string =>
+  `Service ${name} starts without the data of its anonymous volumes, because ${hostname} takes no tasks. To keep that data, make the node active first.`;
 
 /** A replica whose volumes are not pinned starts elsewhere with empty ones. The result must say so. */
 export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Deployment>, step: Step): Step {

@@ -27,7 +27,7 @@ export function mountNotes(
     const ofAnonymous =
       live && action === 'recreate' && swapsWithFormer(view, live, wanted!)
         ? [
-            `Service ${name} returns to the anonymous volumes of its former mode. What it has written since is kept until the next deployment succeeds.`,
+            `Service ${name} returns to its former mode. What it has written to anonymous volumes since is kept until the next deployment succeeds.`,
           ]
         : anonymousNotes(name, action, dropsPath || dropped.some(isAnonymous));
     return [
