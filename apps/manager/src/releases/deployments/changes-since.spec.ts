@@ -27,6 +27,19 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('run 60')).to.equal(undefined);
   });
 
+  it('is still reported, and fails a repeated deployment, once it has fallen asleep', () => {
+    let answer: Answer = 'ok';
+    stage.visitors = new Visitors(2, () => answer);
+    const deploy = 'deploy api:1 web:2,site,sleeps,after=api';
+    expect(troubleAfter(deploy, 'run 40')).to.equal(undefined);
+    answer = 'error';
+    troubleAfter('run 10');
+    answer = 'avoided';
+    expect(troubleAfter('sleep web', 'run 90')).to.contain('shop_web fails its requests');
+    troubleAfter(deploy, 'run 90');
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
+  });
+
   it('is reported until the task that follows a crash has outlived the monitor time', () => {
     troubleAfter('run 120', 'crash web');
     const seen = Array.from({ length: 30 }, () => troubleAfter('run 0.5')?.split('.')[0]);

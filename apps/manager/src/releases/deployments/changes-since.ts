@@ -10,7 +10,7 @@ import {
 } from '#libs/model';
 import { isScheduled, latestRollout, TemplateComparison, updateRules } from '#libs/orchestrator';
 import { historyOf, type Deployment } from './deployment-table.js';
-import { isStillFailing } from './failing-sites.js';
+import { failsInItsSleep, isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
 import { keepsCrashing } from './live-site.js';
 import type { RequestInput } from './request-outcome.js';
@@ -45,8 +45,9 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
   for (const spec of releasedSpecs(view, row)) {
     const live = view.serviceByName(spec.Name);
     if (live === undefined) return `service ${spec.Name} has been removed`;
-    if (isScheduled(view, live) || wantedReplicas(live) === 0) continue;
-    const ofTasks = taskTrouble(input, row, live);
+    const isStopped = wantedReplicas(live) === 0;
+    if (isScheduled(view, live) || (isStopped && !failsInItsSleep(view, live))) continue;
+    const ofTasks = isStopped ? undefined : taskTrouble(input, row, live);
     const what = ofTasks ?? requestTrouble(input, row, live);
     if (what === undefined) continue;
     const change = isSameSpec(view, live.spec, spec) ? '' : ', after a change by other means';

@@ -1,6 +1,7 @@
 /** Stores which released services have failed their latest requests, because the counts end with their leader. Pure. */
 import {
   FeatureTable,
+  scaleRangeOf,
   stackLabel,
   type Change,
   type ClusterView,
@@ -63,6 +64,10 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
   };
   return !later.some((row) => row.data?.action === 'restore' || mayHaveCured(row));
 }
+
+/** Falling asleep cures nothing: the next visitor wakes the same version. */
+export const failsInItsSleep = (view: ClusterView, service: Readonly<Service>): boolean =>
+  scaleRangeOf(service.spec)?.min === 0 && isStillFailing(view, service);
 
 /** The services of a release that have been changed by other means. */
 export const changedServices = (view: ClusterView, { content }: Readonly<Deployment>): Readonly<Service>[] =>

@@ -26,6 +26,7 @@ export function hadPage(view: ClusterView, service: Readonly<Service>): boolean 
 const mostShare = 1 - shares.problem;
 /** After a longer pause, the requests may come from other clients. */
 const pauseMsMax = 30_000;
+const spreadMsMin = 20_000;
 
 /**
  * How many requests that used to succeed a site has answered with a 4xx status, since it or a back end has changed.
@@ -59,7 +60,7 @@ export function mayHaveLostRequests(
   const isNew = run.length > 0 && (run.length === current.length || total(run, 'missing') > 1);
   return (
     isNew &&
-    total(run, 'missing') < 2 * countMin &&
+    lastRunOf(current).length === 0 &&
     successesIn(before) >= Math.max(countMin, mostShare * earlier) &&
     lastRunOf(older, 1).length === 0 &&
     isJudged(view, service)
@@ -79,7 +80,9 @@ export function hasTurnedVisitorsAway({ current, older, before, isUnserved }: Se
 function lastRunOf(current: readonly Batch[], least = 2 * countMin): readonly Batch[] {
   const end = current.findIndex(({ requests, missing = 0 }) => requests > missing);
   const run = current.slice(0, end < 0 ? undefined : end);
-  return total(run, 'missing') >= least ? run : [];
+  // A page's files are asked for at once, so fewer requests are enough if they are far apart.
+  const isSpread = run.length >= countMin && run[0]!.atMs - run.at(-1)!.atMs >= spreadMsMin;
+  return total(run, 'missing') >= least || isSpread ? run : [];
 }
 
 /** A scanner gets the same answers from the old tasks, and the visitors' successes go on beside it. */

@@ -121,10 +121,14 @@ describe('a release of a site without a page at /', () => {
     expect(isStillFailing(view, view.serviceByName('shop_web')!)).to.equal(false);
   });
 
-  for (const shape of ['replicas=2,in-turn', 'volume'])
-    it(`fails with one visit every three seconds, and ${shape}`, () => {
+  for (const [seconds, shape] of [
+    [3, 'replicas=2,in-turn'],
+    [3, 'volume'],
+    [6, 'replicas=2,in-turn'],
+  ] as const)
+    it(`fails with one visit every ${seconds} seconds, and ${shape}`, () => {
       let count = 0;
-      stage.visitors = new Visitors(1, (tag) => (++count % 6 === 0 ? answer(tag) : 'avoided'));
+      stage.visitors = new Visitors(1, (tag) => (++count % (2 * seconds) === 0 ? answer(tag) : 'avoided'));
       stateAfter(`deploy web:1,site,${shape}`);
       stateAfter(`deploy web:2,site,${shape}`);
       expect(stateAfter('quietly 1')).to.equal('failed');

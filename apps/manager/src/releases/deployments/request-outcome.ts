@@ -4,7 +4,7 @@ import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#lib
 import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
-import { isStillFailing } from './failing-sites.js';
+import { failsInItsSleep, isStillFailing } from './failing-sites.js';
 import { lostRequests, mayHaveLostRequests, onPurposeAdvice } from './missing-pages.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
@@ -76,7 +76,8 @@ function failureOf(
 ): RouteFailure | undefined {
   const { view, nowMs, requests, isUndo, isRescue } = input;
   const [service] = servicesOf(view, [step]);
-  if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return undefined;
+  if (service === undefined || requests === undefined) return undefined;
+  if (wantedReplicas(service) === 0 && !failsInItsSleep(view, service)) return undefined;
   const counted = requests.of(view, service, nowMs);
   const name = service.spec.Name;
   const failure = (what: string, waitMs: number, isDoubt: boolean): RouteFailure => ({
@@ -373,7 +374,12 @@ export const servesSomeRequests = (input: RequestInput, service: Readonly<Servic
 export function withErrorWarning({ view, nowMs, requests }: RequestInput, given: Step): Step {
   const step = withoutRequestWarning(given);
   const [service] = servicesOf(view, [step]);
-  const { recent = [], current = [], before = [] } = (service && requests?.of(view, service, nowMs)) ?? {};
+  const {
+    recent = [],
+    current = [],
+    before = [],
+    isUnserved,
+  } = (service && requests?.of(view, service, nowMs)) ?? {};
   const warned = (what: string): Step => ({
     ...step,
     warnings: [...(step.warnings ?? []), `${what}. See "enxame logs ${step.name}"`],
@@ -389,7 +395,7 @@ export function withErrorWarning({ view, nowMs, requests }: RequestInput, given:
   // The recent requests include the successes of the old tasks that were replaced last.
   const lastSuccess = recent.findIndex((batch) => hasSuccess([batch]));
   const rejected = total(recent.slice(0, lastSuccess < 0 ? undefined : lastSuccess), 'rejected');
-  return rejected >= 2 * countMin && hasSuccess(before)
+  return rejected >= (isUnserved ? visitsMin : 2 * countMin) && hasSuccess(before)
     ? warned(`its last ${rejected} requests got a 4xx status`)
     : step;
 }
