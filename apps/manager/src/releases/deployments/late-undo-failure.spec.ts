@@ -38,4 +38,18 @@ describe('an undo that fails on the data that an unsuccessful release has migrat
     stage.run('quietly 120');
     expect(stage.run('spec web')).to.equal('spec: demo:2');
   });
+
+  it('does not return only a cron job to that release', () => {
+    const stage = new Stage();
+    let isMigrated = false;
+    stage.visitors = new Visitors(3, () => (isMigrated ? 'error' : 'ok'));
+    const run = (line: string): void => [line, 'quietly 120'].forEach((each) => void stage.run(each));
+    run('deploy migrate:done,job web:1,site side:1,cron');
+    run('deploy migrate:done2,job web:crash,site side:2,cron');
+    stage.run('undo');
+    isMigrated = true;
+    run('quietly 1');
+    expect(historyOf(stage.world.view, 'shop')).to.have.length(3);
+    expect(stage.run('spec side')).to.equal('spec: demo:1');
+  });
 });

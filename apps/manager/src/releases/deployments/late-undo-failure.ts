@@ -2,6 +2,7 @@
  * Decides whether the whole stack returns from an undo that has failed. A service that fails in its rollout returns by
  * itself, while all that it needs is still in place. Later, its dependencies may be undone or pruned. Pure.
  */
+import type { Service } from '#libs/model';
 import { isScheduled, latestRollout, stableVersion } from '#libs/orchestrator';
 import { hasMadeWay, historyOf, type Deployment, type StackContent, type Step } from './deployment-table.js';
 import { withLateCompletions } from './one-off-services.js';
@@ -72,13 +73,14 @@ export function servingContent(
   )
     return undefined;
   const content = contentOf(view, stack);
+  // A cron job or a stopped service has nothing to prove, and follows the versions that serve.
+  const isIdle = (live: Readonly<Service>): boolean =>
+    isScheduled(view, live) || latestRollout(view, live).state === 'untried';
   const services = content.services.flatMap((each) => {
     const { after = [] } = latest.content.services.find(({ spec }) => spec.Name === each.spec.Name) ?? {};
     if (runsOnce(view, each.spec)) return each;
     const live = view.serviceByName(each.spec.Name)!;
-    // A cron job or a stopped service has nothing to prove, and belongs to the versions that serve.
-    const isIdle = isScheduled(view, live) || latestRollout(view, live).state === 'untried';
-    const stable = isIdle ? live : stableVersion(view, live);
+    const stable = isIdle(live) ? live : stableVersion(view, live);
     return stable
       ? { spec: stable.spec, after, auth: view.revisions.get(stable.revisionId)?.registryAuth }
       : { ...each, isUnproven: true as const };
@@ -87,6 +89,7 @@ export function servingContent(
   const isTarget = services.every(
     ({ spec }) =>
       runsOnce(view, spec) ||
+      isIdle(view.serviceByName(spec.Name)!) ||
       target.services.some((each) => each.spec.Name === spec.Name && isSameSpec(view, spec, each.spec)),
   );
   return isTarget ? undefined : withLateCompletions(view, { ...content, services });
