@@ -16,6 +16,20 @@ describe("a stack's history", () => {
     ]);
   });
 
+  it('shows a new password that changed no service', () => {
+    const row = {
+      number: 2,
+      state: 'succeeded',
+      author: 'root',
+      startedAt: '2026-01-01T00:00:00Z',
+      steps: [],
+    };
+    const [, line] = historyLines([
+      { ...row, notes: ['The secret e_users gets new content.'] } as unknown as Deployment,
+    ]);
+    expect(line).to.include('secret e_users: update');
+  });
+
   it('marks a version that was found failing', () => {
     const row = { number: 2, kind: 'existing', state: 'succeeded', author: 'unknown', hasFailedLater: true };
     const [, line] = historyLines([{ ...row, startedAt: '2026-01-01T00:00:00Z' } as Deployment]);

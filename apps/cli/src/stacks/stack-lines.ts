@@ -158,6 +158,11 @@ function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment)
   const changes = steps
     .filter((step) => step.action !== 'keep' || step.changes.length > 0)
     .map((step) => `${titleOf(stack, step)}: ${actionText(step, notes)}${unapplied[step.state] ?? ''}`);
+  // No step shows a change of a secret that only a route names.
+  const renewed = notes.flatMap(
+    (note) => /^The (secret \S+) gets (new|its earlier) content/.exec(note)?.[1] ?? [],
+  );
+  if (changes.length === 0) changes.push(...renewed.map((secret) => `${secret}: update`));
   const more = changes.splice(changesShownMax).length;
   return [
     ...(message ? [`"${message}"`] : []),

@@ -8,6 +8,7 @@ import {
   EnxameError,
   invalidArgument,
   isEnxameError,
+  routeSecretsOf,
   stackLabel,
   type Change,
   type ClusterView,
@@ -139,7 +140,12 @@ export function planSubmission(
       commit: request.commit,
       onFailure: request.onFailure ?? 'stop',
       ...snapshot,
-      notes: [...unrecorded, ...snapshot.notes, ...rerunNotes(view, steps)],
+      notes: [
+        ...unrecorded,
+        ...snapshot.notes,
+        ...rerunNotes(view, steps),
+        ...routeSecretNotes(before, view, specs),
+      ],
       steps,
       content: {
         services: [...services, ...others.map((service) => lastProven(view, stack, service))],
@@ -295,6 +301,15 @@ function addNetwork(transaction: Transaction, stack: string, sent: object): void
   if (view.networkByName(body.Name) !== undefined) return;
   const spec = checkedNetworkSpec(view, access, body);
   transaction.add([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
+}
+
+/** No service changes for a secret that only a route names, so no step shows it. */
+function routeSecretNotes(before: ClusterView, view: ClusterView, specs: readonly ServiceSpec[]): string[] {
+  return [...new Set(specs.flatMap(routeSecretsOf))]
+    .filter(
+      (name) => before.secretByName(name) && before.secretByName(name)!.id !== view.secretByName(name)?.id,
+    )
+    .map((name) => `The secret ${name} gets new content.`);
 }
 
 function putPayload(transaction: Transaction, stack: string, noun: PayloadNoun, sent: object): void {
