@@ -2,7 +2,7 @@
  * A version becomes stable when its rollout succeeds, but its deployment judges it for longer and by more rules. If the
  * deployment then finds fault with it, the version before it becomes the stable one again. Pure.
  */
-import type { ClusterView, Service, ServiceSpec } from '#libs/model';
+import { stackLabel, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { latestRollout, refutation, refutationOf, stableVersion } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
@@ -59,6 +59,21 @@ export function isUnreleased(view: ClusterView, stack: string, service: Readonly
     refutationOf(view, service) !== undefined ||
     history.slice(at + 1).some(({ steps }) => steps.some((step) => step.objectId === id && step.hasWritten))
   );
+}
+
+/** True if an unsuccessful deployment had put another version in place. That need not be the service's previous spec. */
+export function followsFailedVersion(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
+  const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
+  return history
+    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1, -1)
+    .filter(({ steps }) =>
+      steps.some((step) => step.objectId === id && step.hasWritten && step.state !== 'failed'),
+    )
+    .flatMap(({ content }) => content.services)
+    .some(
+      ({ spec: own }) =>
+        own.Name === spec.Name && !isSameSpec(view, own, { ...own, TaskTemplate: spec.TaskTemplate }),
+    );
 }
 
 /** True if an unsuccessful deployment's new image runs in one service, and another still has the image that it was to replace. */

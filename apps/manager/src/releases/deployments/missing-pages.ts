@@ -2,7 +2,7 @@
 import { stackLabel, trafficPeriodsMs, type ClusterView, type Service } from '#libs/model';
 import { mayMissByChance, rolloutRules } from '#libs/orchestrator';
 import { historyOf } from './deployment-table.js';
-import { isUnreleased } from './failed-versions.js';
+import { followsFailedVersion, isUnreleased } from './failed-versions.js';
 import {
   countMin,
   shares,
@@ -39,13 +39,15 @@ export function lostRequests(
   counted: ServiceRequests,
   moment: 'during' | 'end',
 ): number {
-  const { current } = counted;
+  const { current, before } = counted;
   if (total(current, 'missing') === 0) return 0;
+  const older = controlOf(view, service, counted);
   const isPage = hadPage(view, service);
   if (isPage && moment === 'during') return 0;
   const isMost = total(current, 'missing') >= mostShare * total(current, 'requests');
   const lost = isMost && !isPage ? current : lastRunOf(current);
-  const isLost = lost.length > 0 && replacesSuccesses(lost, counted, isPage) && isJudged(view, service);
+  const isLost =
+    lost.length > 0 && replacesSuccesses(lost, { older, before }, isPage) && isJudged(view, service);
   return isLost ? total(lost, 'missing') : 0;
 }
 
@@ -55,14 +57,14 @@ export function mayHaveLostRequests(
   service: Readonly<Service>,
   counted: ServiceRequests,
 ): boolean {
-  const { current, older, before } = counted;
+  const { current, before } = counted;
   const [run, earlier] = [lastRunOf(current, 1), total(before, 'requests')];
   const isNew = run.length > 0 && (run.length === current.length || total(run, 'missing') > 1);
   return (
     isNew &&
     lastRunOf(current).length === 0 &&
     successesIn(before) >= Math.max(countMin, mostShare * earlier) &&
-    lastRunOf(older, 1).length === 0 &&
+    lastRunOf(controlOf(view, service, counted), 1).length === 0 &&
     isJudged(view, service)
   );
 }
@@ -74,6 +76,15 @@ export function hasTurnedVisitorsAway({ current, older, before, isUnserved }: Se
   const served = Math.max(successesIn(justBefore), successesIn(older) - total(older, 'missing'));
   const olderShare = total(older, 'missing') / total(older, 'requests');
   return served >= countMin && !mayMissByChance(olderShare, total(current, 'missing'));
+}
+
+/** The old tasks' requests, unless those tasks are of a failed release, which may have the same fault. */
+function controlOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { older }: ServiceRequests,
+): readonly Batch[] {
+  return older.length > 0 && followsFailedVersion(view, service) ? [] : older;
 }
 
 /** The first requests may have reached an old back end. */

@@ -39,6 +39,16 @@ describe('a release of a site without a page at /', () => {
     expect([stateAfter('undo'), stage.run('spec web')]).to.deep.equal(['succeeded', 'spec: demo:1']);
   });
 
+  for (const shape of ['replicas=2,in-turn', 'replicas=2'])
+    it(`fails after a failed release with the same fault, on a quiet site with ${shape}`, () => {
+      let count = 0;
+      stage.visitors = new Visitors(1, (tag) => (++count % 6 === 0 ? answer(tag) : 'avoided'));
+      const states = ['1', '2', '2,arg=next', '3'].map((tag) =>
+        stateAfter(`deploy web:${tag},site,${shape}`),
+      );
+      expect(states.join()).to.equal('succeeded,failed,failed,succeeded');
+    });
+
   it('fails if the answers come from a new back end', () => {
     stage.visitors = new Visitors(2, (_web, api) => answer(api));
     const stack = (tag: number): string => `deploy api:${tag} web:1,site,arg=http://api`;
