@@ -151,7 +151,9 @@ export async function printFailure(
     await Promise.all(steps.filter(({ state }) => state === 'rolled-back').map(hasReturned))
   ).every(Boolean);
   const isDeclined = notes.some((note) => /^Nothing (else )?was undone.* migrated/.test(note));
-  const isUnchanged = steps.every(({ action }) => action === 'keep');
+  const isUnchanged =
+    steps.every(({ action }) => action === 'keep') &&
+    !notes.some((note) => note.endsWith('gets new content.'));
   const isRemoved = await wasRemoved(api, deployment);
   const canUndo =
     !isRemoved &&

@@ -8,6 +8,7 @@ import { isStoppedByHand } from './final-verdict.js';
 import { changedByOthers, plainLabelsOf } from './manual-changes.js';
 import { failsEveryRequest, servesSomeRequests, type RequestInput } from './request-outcome.js';
 import { isRouted, servicesOf } from './route-outcome.js';
+import { renewsRouteSecret } from './route-secrets.js';
 import { isSameContent } from './stack-content.js';
 import { hasFailed } from './step-waits.js';
 
@@ -28,7 +29,11 @@ export function whyNotUndone(
   const { view } = input;
   const history = historyOf(view, deployment.stack);
   const since = history.filter(({ number }) => number > to);
-  if (!steps.some(({ hasWritten }) => hasWritten) && !hasLeftChanges(view, deployment))
+  if (
+    !steps.some(({ hasWritten }) => hasWritten) &&
+    !hasLeftChanges(view, deployment) &&
+    !renewsRouteSecret(deployment)
+  )
     return 'Nothing was undone, because no service was changed.';
   const written = writtenBy(since);
   const settled = steps.filter(

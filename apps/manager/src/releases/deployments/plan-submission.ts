@@ -8,7 +8,6 @@ import {
   EnxameError,
   invalidArgument,
   isEnxameError,
-  routeSecretsOf,
   stackLabel,
   type Change,
   type ClusterView,
@@ -47,6 +46,7 @@ import { isUp } from './judge-service.js';
 import { rerunNotes } from './lost-jobs.js';
 import { changedByOthers, plainLabelsOf } from './manual-changes.js';
 import { withLateCompletions } from './one-off-services.js';
+import { requireUsableSecrets, routeSecretNotes } from './route-secrets.js';
 import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
 import { requireFreeRoutes } from './site-handover.js';
 import { planSnapshot } from './snapshot-rules.js';
@@ -128,6 +128,7 @@ export function planSubmission(
   const others = present.services.filter(({ spec }) => stays('service', spec.Name));
   const specs = [...services, ...others].map(({ spec }) => spec);
   requireWholeData(before, stack, specs);
+  for (const spec of specs) requireUsableSecrets(before, view, spec);
   const snapshot = planSnapshot(transaction.context, { stack, snapshot: request.snapshot, specs, steps });
   const record = addRecord(
     transaction,
@@ -301,15 +302,6 @@ function addNetwork(transaction: Transaction, stack: string, sent: object): void
   if (view.networkByName(body.Name) !== undefined) return;
   const spec = checkedNetworkSpec(view, access, body);
   transaction.add([{ op: 'put', table: 'networks', object: { id: newId<NetworkId>(), spec, blocks: {} } }]);
-}
-
-/** No service changes for a secret that only a route names, so no step shows it. */
-function routeSecretNotes(before: ClusterView, view: ClusterView, specs: readonly ServiceSpec[]): string[] {
-  return [...new Set(specs.flatMap(routeSecretsOf))]
-    .filter(
-      (name) => before.secretByName(name) && before.secretByName(name)!.id !== view.secretByName(name)?.id,
-    )
-    .map((name) => `The secret ${name} gets new content.`);
 }
 
 function putPayload(transaction: Transaction, stack: string, noun: PayloadNoun, sent: object): void {
