@@ -27,6 +27,17 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('run 60')).to.equal(undefined);
   });
 
+  it('is reported if its first requests all fail, within a second of the end', () => {
+    let answer: Answer = 'avoided';
+    stage.visitors = new Visitors(8, () => answer);
+    troubleAfter('deploy api:1 web:2,site,after=api');
+    while (historyOf(stage.world.view, 'shop').at(-1)!.state === 'running') troubleAfter('run 0.5');
+    answer = 'error';
+    troubleAfter('run 0.5');
+    answer = 'avoided';
+    expect(troubleAfter('run 30')).to.contain('shop_web fails its requests');
+  });
+
   it('is still reported, and fails a repeated deployment, once it has fallen asleep', () => {
     let answer: Answer = 'ok';
     stage.visitors = new Visitors(2, () => answer);

@@ -81,6 +81,8 @@ export interface Dependency {
   isRequired: boolean;
 }
 
+export type Visits = Record<'requests' | 'successes' | 'rejected' | 'spanMs', number>;
+
 export interface Step {
   stage: (typeof stages)[number];
   kind: (typeof objectKinds)[number];
@@ -139,6 +141,8 @@ export interface Step {
   hadPage?: true;
   /** The same when it was last asked. Absent if there was no answer to judge. */
   hasPage?: boolean;
+  /** The service's last requests at the gateways before its stack began to change. */
+  visits?: Visits;
   warnings?: string[];
 }
 

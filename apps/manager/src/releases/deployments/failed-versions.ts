@@ -61,19 +61,13 @@ export function isUnreleased(view: ClusterView, stack: string, service: Readonly
   );
 }
 
-/** True if an unsuccessful deployment had put another version in place. That need not be the service's previous spec. */
+/** True if an earlier deployment since the last release has changed the service, and left it so. */
 export function followsFailedVersion(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
   const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
   return history
-    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1, -1)
-    .filter(({ steps }) =>
-      steps.some((step) => step.objectId === id && step.hasWritten && step.state !== 'failed'),
-    )
-    .flatMap(({ content }) => content.services)
-    .some(
-      ({ spec: own }) =>
-        own.Name === spec.Name && !isSameSpec(view, own, { ...own, TaskTemplate: spec.TaskTemplate }),
-    );
+    .slice(history.findLastIndex(({ state, kind }) => state === 'succeeded' && kind !== 'existing') + 1, -1)
+    .flatMap(({ steps }) => steps)
+    .some(({ objectId, hasWritten, state }) => objectId === id && hasWritten && state !== 'rolled-back');
 }
 
 /** True if an unsuccessful deployment's new image runs in one service, and another still has the image that it was to replace. */

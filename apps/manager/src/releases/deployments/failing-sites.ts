@@ -12,7 +12,7 @@ import {
 } from '#libs/model';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
-import { hasTurnedVisitorsAway } from './missing-pages.js';
+import { hasTurnedVisitorsAway, isCutOffByHand, mayFail } from './missing-pages.js';
 import type { RecentRequests } from './recent-requests.js';
 import { countMin, hasSuccess, roundMs, total, type Batch } from './request-shares.js';
 import { isRouted } from './route-outcome.js';
@@ -108,10 +108,19 @@ export function planFailingSites(
     const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
     const servedAtMs = recent.find((batch) => hasSuccess([batch]))?.atMs ?? -Infinity;
     if (latest?.state === 'succeeded') {
-      const fromMs = Math.max(servedAtMs, changedAtMs(view, latest, nowMs)) + roundMs;
+      // Failures from before the deployment's end may be reported late. They are not held against a version that has served.
+      const hasOnlyFailed = !hasSuccess(recent) && recent.every(({ hasOwnError }) => hasOwnError);
+      const fromMs = Math.max(servedAtMs, changedAtMs(view, latest, nowMs)) + (hasOnlyFailed ? 0 : roundMs);
       const since = (batches: readonly Batch[]): Batch[] => batches.filter(({ atMs }) => atMs > fromMs);
-      // A deployment has judged its own version's 4xx statuses, and later ones may be a scanner's.
-      const isLost = hasTurnedVisitorsAway(counted) && changedServices(view, latest).includes(service);
+      const changed = (): Readonly<Service>[] => changedServices(view, latest);
+      // A deployment on a quiet site may end before its version has had enough requests for a verdict.
+      const isNew = (): boolean =>
+        changed().includes(service) ||
+        (latest.kind === 'deploy' &&
+          mayFail(service) &&
+          latest.steps.some((step) => step.objectId === id && step.hasWritten));
+      const isLost =
+        (hasTurnedVisitorsAway(counted) && isNew()) || isCutOffByHand(view, service, counted, changed);
       const failures =
         total(since(recent), 'faults') +
         total(since(current), 'rejected') +
@@ -119,7 +128,7 @@ export function planFailingSites(
       const known = failingAfter(view, service);
       // One more failure shows that a later deployment was no cure.
       if (failures >= (known === undefined ? countMin : 1)) {
-        const isChanged = (): true | undefined => changedServices(view, latest).length > 0 || undefined;
+        const isChanged = (): true | undefined => changed().length > 0 || undefined;
         const followsChange = row?.deployment === latest.number ? row.followsChange : isChanged();
         const fields = { revisionId, deployment: latest.number, followsChange };
         if (known === latest.number) return [];

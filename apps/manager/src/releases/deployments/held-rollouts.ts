@@ -75,7 +75,7 @@ interface Evidence {
   /** Undefined if that is not known. */
   olderServe: boolean | undefined;
   olderHang: boolean;
-  /** Visitors reach the old tasks but not the new ones, whose node may be lost without the leader knowing yet. */
+  /** Visitors reach the old tasks but not the new ones, by chance or because their node is lost. */
   isBypassed: boolean;
   /** The latest errors came while a job ran, or another service had no task. */
   isBesideOutage: boolean;
@@ -96,7 +96,8 @@ export function withTrial(input: RequestInput, after: ClusterView, step: Step): 
   if (!isRouted(view, old))
     return tasksOf(view, old).current > 0 && sitesServe({ ...input, requests }, old) ? onTrial : step;
   const { recent, before } = requests.of(view, old, nowMs);
-  const visits = recent.filter(({ atMs }) => nowMs - atMs < trialsMs.usual);
+  const isVisited = nowMs - (recent[0]?.atMs ?? -Infinity) < trialsMs.usual;
+  const visits = recent.filter(({ atMs }) => isVisited && nowMs - atMs < trialsMs.bypassed);
   // An earlier step of this deployment may be why the site fails just now.
   const beganAtMs = historyOf(view, old.spec.Labels?.[stackLabel] ?? '').at(-1)?.begunAtMs ?? nowMs;
   const hasServed = hasSuccess(before.filter(({ atMs }) => beganAtMs - atMs < trialsMs.usual));
@@ -321,7 +322,9 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
     batches: current,
     lost,
     isBesideOutage: counted.recent.some((batch) => batch.isBesideOutage),
-    isBypassed: successesIn(older.filter(({ atMs }) => atMs > answeredAtMs)) >= countMin,
+    isBypassed:
+      successesIn(older.filter(({ atMs }) => atMs > answeredAtMs)) >= countMin ||
+      (current.length === 0 && nowMs - (counted.visitedAtMs ?? -Infinity) < trialsMs.usual),
     fault: isBroken || (neverServed && wasClean && total(current, 'errors') > 1) ? 'errors' : otherFault,
     olderHang: ageMs >= trialsMs.usual && total(older, 'stuck') >= countMin && !hasSuccess(older),
     olderServe: total(older, 'requests') < countMin ? undefined : serves(older),

@@ -1,10 +1,11 @@
 /** Whether a version has lost its pages. `GET /` does not show that of an API, but its visitors do. Pure. */
-import { stackLabel, trafficPeriodsMs, type ClusterView, type Service } from '#libs/model';
+import { stackLabel, type ClusterView, type Service } from '#libs/model';
 import { mayMissByChance, rolloutRules } from '#libs/orchestrator';
-import { historyOf } from './deployment-table.js';
+import { historyOf, type Visits } from './deployment-table.js';
 import { followsFailedVersion, isUnreleased } from './failed-versions.js';
 import {
   countMin,
+  pauseMsMax,
   shares,
   successesIn,
   total,
@@ -13,6 +14,7 @@ import {
   type ServiceRequests,
 } from './request-shares.js';
 import { calls } from './service-calls.js';
+import { usualVisits, visitsIn } from './usual-visits.js';
 
 /** True if a deployment since the last success has found a page at `/`. Many programs never have one. */
 export function hadPage(view: ClusterView, service: Readonly<Service>): boolean {
@@ -24,8 +26,6 @@ export function hadPage(view: ClusterView, service: Readonly<Service>): boolean 
 
 /** The rest may be a monitor's health checks. */
 const mostShare = 1 - shares.problem;
-/** After a longer pause, the requests may come from other clients. */
-const pauseMsMax = 30_000;
 const spreadMsMin = 20_000;
 
 /**
@@ -39,15 +39,16 @@ export function lostRequests(
   counted: ServiceRequests,
   moment: 'during' | 'end',
 ): number {
-  const { current, before } = counted;
-  if (total(current, 'missing') === 0) return 0;
-  const older = controlOf(view, service, counted);
+  const { current } = counted;
+  const usual = total(current, 'missing') > 0 && usualVisits(view, service, counted);
+  if (!usual) return 0;
+  const older = controlOf(view, service, counted, moment);
   const isPage = hadPage(view, service);
-  if (isPage && moment === 'during') return 0;
+  const isUndo = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.kind === 'undo';
+  if ((isPage || isUndo) && moment === 'during') return 0;
   const isMost = total(current, 'missing') >= mostShare * total(current, 'requests');
   const lost = isMost && !isPage ? current : lastRunOf(current);
-  const isLost =
-    lost.length > 0 && replacesSuccesses(lost, { older, before }, isPage) && isJudged(view, service);
+  const isLost = lost.length > 0 && replacesSuccesses(lost, older, usual, isPage) && isJudged(view, service);
   return isLost ? total(lost, 'missing') : 0;
 }
 
@@ -57,14 +58,14 @@ export function mayHaveLostRequests(
   service: Readonly<Service>,
   counted: ServiceRequests,
 ): boolean {
-  const { current, before } = counted;
-  const [run, earlier] = [lastRunOf(current, 1), total(before, 'requests')];
+  const { current } = counted;
+  const run = lastRunOf(current, 1);
   const isNew = run.length > 0 && (run.length === current.length || total(run, 'missing') > 1);
+  const usual = isNew && lastRunOf(current).length === 0 ? usualVisits(view, service, counted) : undefined;
   return (
-    isNew &&
-    lastRunOf(current).length === 0 &&
-    successesIn(before) >= Math.max(countMin, mostShare * earlier) &&
-    lastRunOf(controlOf(view, service, counted), 1).length === 0 &&
+    usual !== undefined &&
+    (1 - usual.successes / usual.requests) ** total(run, 'missing') <= shares.problem &&
+    lastRunOf(controlOf(view, service, counted, 'end'), 1).length === 0 &&
     isJudged(view, service)
   );
 }
@@ -73,18 +74,40 @@ export function mayHaveLostRequests(
 export function hasTurnedVisitorsAway({ current, older, before, isUnserved }: ServiceRequests): boolean {
   if (!isUnserved || current.length === 0 || lastRunOf(current).length < current.length) return false;
   const justBefore = before.filter(({ atMs }) => current.at(-1)!.atMs - atMs < pauseMsMax);
-  const served = Math.max(successesIn(justBefore), successesIn(older) - total(older, 'missing'));
+  const served = successesIn(justBefore) + successesIn(older) - total(older, 'missing');
   const olderShare = total(older, 'missing') / total(older, 'requests');
-  return served >= countMin && !mayMissByChance(olderShare, total(current, 'missing'));
+  return served >= visitsMin && !mayMissByChance(olderShare, total(current, 'missing'));
 }
 
-/** The old tasks' requests, unless those tasks are of a failed release, which may have the same fault. */
+/** True if a site has answered only with 4xx statuses since it or a back end was updated by hand. */
+export function isCutOffByHand(
+  view: ClusterView,
+  { id, spec }: Readonly<Service>,
+  { current, served = [], isBrokenByHand }: ServiceRequests,
+  changed: () => readonly Readonly<Service>[],
+): boolean {
+  const run = isBrokenByHand ? total(lastRunOf(current), 'missing') : 0;
+  const { requests, successes } = visitsIn(served);
+  return (
+    run > 0 &&
+    successes >= countMin &&
+    !mayMissByChance(1 - successes / requests, run) &&
+    changed().some((each) => each.id === id || calls(view, spec, each.spec))
+  );
+}
+
+/**
+ * The old tasks' requests, unless those tasks may have the same fault. That they call a new back end counts only at the
+ * end, because a rollback of the site would not help.
+ */
 function controlOf(
   view: ClusterView,
   service: Readonly<Service>,
-  { older }: ServiceRequests,
+  { older, isBrokenByHand }: ServiceRequests,
+  moment: 'during' | 'end',
 ): readonly Batch[] {
-  return older.length > 0 && followsFailedVersion(view, service) ? [] : older;
+  if (older.length === 0 || isBrokenByHand || followsFailedVersion(view, service)) return [];
+  return moment === 'end' && suspectsOf(view, service).some(({ id }) => id !== service.id) ? [] : older;
 }
 
 /** The first requests may have reached an old back end. */
@@ -99,38 +122,49 @@ function lastRunOf(current: readonly Batch[], least = 2 * countMin): readonly Ba
 /** A scanner gets the same answers from the old tasks, and the visitors' successes go on beside it. */
 function replacesSuccesses(
   lost: readonly Batch[],
-  { older, before }: Pick<ServiceRequests, 'older' | 'before'>,
+  older: readonly Batch[],
+  before: Visits,
   isPage: boolean,
 ): boolean {
-  if (successesIn(before) < countMin) return false;
   if (lastRunOf(older, countMin).length > 0) return false;
-  const usualShare = 1 - successesIn(before) / total(before, 'requests');
+  const usualShare = 1 - before.successes / before.requests;
   const olderShare = total(older, 'missing') / total(older, 'requests');
   const run = total(lastRunOf(lost), 'missing');
   if ([usualShare, olderShare].some((share) => mayMissByChance(share, run))) return false;
   const beside = older.filter(({ atMs }) => atMs >= lost.at(-1)!.atMs);
   if (!isPage && total(beside, 'requests') >= countMin) return true;
-  const spanMs = (batches: readonly Batch[]): number =>
-    batches[0]!.atMs - batches.at(-1)!.atMs + trafficPeriodsMs.busy;
-  const [expected, usual] = [successesIn(before), total(before, 'rejected')].map(
-    (count) => (count * spanMs(lost)) / spanMs(before),
-  ) as [number, number];
+  const scale = visitsIn(lost).spanMs / before.spanMs;
+  const [expected, usual] = [scale * before.successes, scale * before.rejected];
   // A poller that always got a 4xx status may be all that is left while the visitors pause.
   if (usualShare > shares.problem && total(lost, 'missing') - usual < shares.failure * expected) return false;
   const served = successesIn(lost) - total(lost, 'missing');
   return expected >= visitsMin && served <= shares.failure * expected;
 }
 
-function isJudged(view: ClusterView, service: Readonly<Service>): boolean {
+export const mayFail = (service: Readonly<Service>): boolean =>
+  rolloutRules(service).failureAction !== 'continue';
+
+// A version without a share of the traffic gets only its testers' requests.
+const isJudged = (view: ClusterView, service: Readonly<Service>): boolean =>
+  mayFail(service) && service.traffic?.percent !== 0 && suspectsOf(view, service).length > 0;
+
+/** Those of the site and its back ends that the release has changed. */
+function suspectsOf(view: ClusterView, service: Readonly<Service>): Readonly<Service>[] {
   const stack = service.spec.Labels?.[stackLabel] ?? '';
-  const latest = historyOf(view, stack).at(-1);
-  const mayFail = (each: Readonly<Service>): boolean => rolloutRules(each).failureAction !== 'continue';
-  // A version without a share of the traffic gets only its testers' requests.
-  if (latest?.kind !== 'deploy' || !mayFail(service) || service.traffic?.percent === 0) return false;
-  return latest.content.services
+  const history = historyOf(view, stack);
+  const latest = history.at(-1);
+  // No deployment has judged a stack that was recorded as it was found.
+  const { kind } = history.find(({ number }) => number === latest?.restores) ?? {};
+  return (latest?.kind === 'deploy' || kind === 'existing' ? latest!.content.services : [])
     .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])
     .filter(({ id, spec }) => id === service.id || calls(view, service.spec, spec))
-    .some((each) => mayFail(each) && isUnreleased(view, stack, each));
+    .filter(
+      (each) =>
+        mayFail(each) &&
+        (isUnreleased(view, stack, each) ||
+          (kind === 'existing' &&
+            latest!.steps.some((step) => step.objectId === each.id && step.hasWritten))),
+    );
 }
 
 export const onPurposeAdvice =

@@ -23,6 +23,7 @@ import {
 import { refuteVersions, type TrafficFault } from './failed-versions.js';
 import { crashesJudgedUntil, failedIfStopped, withDisplacedWarning } from './final-verdict.js';
 import { holdOf, withTrial } from './held-rollouts.js';
+import { withUsualVisits } from './usual-visits.js';
 import { closed } from './history.js';
 import { planHolds } from './holds.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
@@ -168,6 +169,9 @@ export function planDeployment(
     });
   });
   const judged = watched
+    .map((step) =>
+      withUsualVisits(input.view, (each) => input.requests?.of(input.view, each, input.nowMs), step),
+    )
     .map((step) =>
       withFailingWarning(input, withLostWork(input.view, failedIfStopped(input.view, deployment, step))),
     )

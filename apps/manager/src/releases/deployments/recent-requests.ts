@@ -15,12 +15,13 @@ import {
   type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
-import { isScheduled, isWorker, TemplateComparison } from '#libs/orchestrator';
+import { isScheduled, isWorker, latestRollout, TemplateComparison } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen, isUndoneByHand } from './deployment-table.js';
 import {
   countMin,
   hasRecovered,
   hasSuccess,
+  pauseMsMax,
   roundMs,
   successesIn,
   total,
@@ -28,6 +29,7 @@ import {
   type ServiceRequests,
 } from './request-shares.js';
 import { servicesOf } from './route-outcome.js';
+import { isSameSpec } from './stack-content.js';
 
 /** Failures from before the stack began to change say nothing about the present once they are this old. */
 const recentMs = 60_000;
@@ -49,7 +51,11 @@ const isBackOnOtherSites = (
 export class RecentRequests {
   readonly #services = new Map<
     ServiceId,
-    Omit<ServiceRequests, 'waiting'> & { revisionId: RevisionId; sites: string | undefined }
+    Omit<ServiceRequests, 'waiting'> & {
+      revisionId: RevisionId;
+      sites: string | undefined;
+      successAtMs: number | undefined;
+    }
   >();
   readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
 
@@ -90,12 +96,8 @@ export class RecentRequests {
       if (last === services && holdOnRollout(view, service) !== undefined)
         ofCurrent.stuck += traffic.revisions[service.revisionId]?.waiting ?? 0;
       // On a quiet site, errors must be kept until there are enough for a verdict.
-      const { recent, current, older, before, visitedAtMs, isUnserved } = this.#listsOf(
-        view,
-        service,
-        nowMs,
-        1,
-      );
+      const lists = this.#listsOf(view, service, nowMs, 1);
+      const { recent, current, older, before, served = [], visitedAtMs, isUnserved } = lists;
       if (batch.errors > 0) {
         batch.index = view.index;
         batch.deployment = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
@@ -108,7 +110,17 @@ export class RecentRequests {
         changingSinceMs(view, service) === Infinity &&
         !isUndoneByHand(view, service) &&
         !(hasErrors && lacksBackEnd(view, service));
+      const successAtMs = hasSuccess([batch]) ? nowMs : this.#services.get(id)?.successAtMs;
+      const isBrokenByHand =
+        !hasSuccess([batch]) &&
+        (lists.isBrokenByHand ||
+          (batch.requests > 0 &&
+            nowMs - (successAtMs ?? -Infinity) < pauseMsMax &&
+            isChangingByHand(view, service, nowMs)));
+      const cleanRun = cleanRunOf(withBatch(recent, batch), before);
       this.#services.set(service.id, {
+        successAtMs,
+        isBrokenByHand,
         revisionId: service.revisionId,
         sites: sitesOf(service),
         visitedAtMs: batch.requests > 0 ? nowMs : visitedAtMs,
@@ -116,8 +128,12 @@ export class RecentRequests {
         recent: withBatch(recent, batch),
         current: withBatch(current, ofCurrent),
         older: withBatch(older, ofOlder),
-        before:
-          cleanRunOf(withBatch(recent, batch), before) ?? (isSettled ? withBatch(before, batch) : before),
+        before: cleanRun ?? (isSettled ? withBatch(before, batch) : before),
+        served:
+          cleanRun ??
+          ((isSettled || servesAgain(view, service, served, successAtMs)) && !isBrokenByHand
+            ? withBatch(served, batch)
+            : skipping(served, batch, nowMs - (visitedAtMs ?? nowMs))),
       });
     }
   }
@@ -157,6 +173,8 @@ export class RecentRequests {
       current: listed('current'),
       older: listed('older'),
       before: known?.before ?? [],
+      served: known?.served ?? [],
+      isBrokenByHand: known?.isBrokenByHand,
       visitedAtMs: known?.visitedAtMs,
       isUnserved: known && (known.revisionId !== service.revisionId || known.isUnserved),
     };
@@ -188,6 +206,30 @@ export function changingSinceMs(view: ClusterView, { spec }: Readonly<Service>):
   const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
   const first = history[history.findLastIndex(({ state }) => state === 'succeeded') + 1];
   return first?.begunAtMs ?? first?.createdAtMs ?? Infinity;
+}
+
+/** A quiet site may have had few requests before a deployment that failed. Those after it count once one has succeeded. */
+function servesAgain(
+  view: ClusterView,
+  { spec }: Readonly<Service>,
+  served: readonly Batch[],
+  successAtMs = -Infinity,
+): boolean {
+  if (total(served, 'requests') >= requestsKept) return false;
+  const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
+  return latest !== undefined && !isOpen(latest) && successAtMs > latest.updatedAtMs + roundMs;
+}
+
+/** True during a rollout in the service's stack that no deployment has started, and shortly after it. */
+function isChangingByHand(view: ClusterView, { spec }: Readonly<Service>, nowMs: number): boolean {
+  const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
+  if (latest === undefined || isOpen(latest)) return false;
+  return latest.content.services.some(({ spec: released }) => {
+    const live = view.serviceByName(released.Name);
+    if (live === undefined || isJob(released)) return false;
+    const { endedAtMs = nowMs } = latestRollout(view, live);
+    return nowMs - endedAtMs < pauseMsMax && !isSameSpec(view, live.spec, released);
+  });
 }
 
 /** True for a job that runs, such as a migration, and for a service with no running task. */
@@ -279,6 +321,10 @@ function partOf(
     hasOwnError: false,
   };
 }
+
+/** Moves the batches' times forward, so that a period whose requests are left out does not look like a pause. */
+const skipping = (batches: readonly Batch[], { requests }: Batch, periodMs: number): readonly Batch[] =>
+  requests === 0 ? batches : batches.map((each) => ({ ...each, atMs: each.atMs + periodMs }));
 
 function withBatch(batches: readonly Batch[], batch: Batch): readonly Batch[] {
   if (batch.requests === 0 && batch.stuck === 0) return batches;

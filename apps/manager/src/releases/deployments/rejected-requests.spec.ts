@@ -49,6 +49,17 @@ describe('a release of a site without a page at /', () => {
       expect(states.join()).to.equal('succeeded,failed,failed,succeeded');
     });
 
+  for (const phase of [0, 1, 2, 3, 4, 5])
+    it(`keeps an old task until a visitor of a quiet site has tried a new one, in phase ${phase}`, () => {
+      let count = phase;
+      stage.visitors = new Visitors(1, (tag) =>
+        ++count % 11 > 0 ? 'avoided' : tag === '2' ? 'error' : 'ok',
+      );
+      stateAfter('deploy web:1,site,replicas=2,in-turn');
+      stateAfter('deploy web:2,site,replicas=2,in-turn');
+      expect([stateAfter('quietly 60'), stage.run('spec web')]).to.deep.equal(['failed', 'spec: demo:1']);
+    });
+
   it('fails if the answers come from a new back end', () => {
     stage.visitors = new Visitors(2, (_web, api) => answer(api));
     const stack = (tag: number): string => `deploy api:${tag} web:1,site,arg=http://api`;

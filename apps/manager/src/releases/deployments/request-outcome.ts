@@ -100,13 +100,13 @@ function failureOf(
   const isAside = !step.hasWritten && servicesOf(view, steps).some((each) => servesSomeRequests(input, each));
   const isUncured = !isAside && isStillFailing(view, service);
   const what = worse ?? (isAside ? undefined : whyDead(service, counted));
+  const lost = lostRequests(view, service, counted, 'end');
+  if (lost >= countMin)
+    return {
+      reason: `${lost} recent requests to service ${name} got a 4xx status, and worked before. ${isUndo ? `See "enxame stack history ${history.at(-1)!.stack}" for an earlier version` : onPurposeAdvice}`,
+      waitMs: waitsMs.usual,
+    };
   if (what === undefined) {
-    const lost = lostRequests(view, service, counted, 'end');
-    if (lost >= countMin)
-      return {
-        reason: `${lost} recent requests to service ${name} got a 4xx status, and worked before. ${onPurposeAdvice}`,
-        waitMs: waitsMs.usual,
-      };
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
     if (hang !== undefined && !(isUndo && answers))
@@ -272,10 +272,11 @@ export function uncountedRequests(
       !hasSuccess(recent.filter(({ atMs }) => atMs > Math.max(sinceMs - roundMs, nowMs - lateMs)))
     );
   };
-  const suspects = servicesOf(
-    view,
-    steps.filter(({ hasWritten }) => hasWritten),
-  ).filter((service) => hasOnlyFailed(requests.of(view, service, nowMs)));
+  const isAffected = ({ hasWritten, visits }: Step): boolean =>
+    hasWritten === true || (visits !== undefined && steps.some((step) => step.hasWritten));
+  const suspects = servicesOf(view, steps.filter(isAffected))
+    .map((service) => requests.of(view, service, nowMs))
+    .filter((counted) => hasOnlyFailed(counted) || hasBegunToFail(counted));
   const mayBeLost = (service: Readonly<Service>): boolean =>
     mayHaveLostRequests(view, service, requests.of(view, service, nowMs));
   const isUndecided = (step: Step): boolean =>
@@ -288,8 +289,15 @@ export function uncountedRequests(
         step.hasWritten &&
         visits.length >= visitsMin &&
         (current.length === 0 || (wasHelped && countAfter(service, sinceMs + roundMs) < countMin));
+      // The next visitor of a quiet site may be the first to meet what the deployment has changed behind it.
+      const isUnconfirmed =
+        !step.hasWritten &&
+        isAffected(step) &&
+        visits.length >= visitsMin &&
+        !hasSuccess(recent.slice(0, 1).filter(({ atMs }) => sinceMs - atMs < roundMs));
       return (
         isUnasked ||
+        isUnconfirmed ||
         looksBad(
           recent.filter(({ atMs }) => sinceMs - atMs < waitsMs.usual),
           before,
@@ -327,6 +335,24 @@ const hasOnlyFailed = ({ recent, current }: Pick<ServiceRequests, 'recent' | 'cu
   recent.some(({ hasOwnError }) => hasOwnError) &&
   !hasSuccess(current) &&
   total(current, 'errors') < countMin;
+
+/** The same for a site that had worked until its last requests. */
+function hasBegunToFail({ recent, before }: ServiceRequests): boolean {
+  const run = recent.slice(
+    0,
+    Math.max(
+      0,
+      recent.findIndex((batch) => hasSuccess([batch])),
+    ),
+  );
+  const errors = total(run, 'errors');
+  return (
+    errors > 1 &&
+    errors < countMin &&
+    total(before, 'errors') === 0 &&
+    run.some(({ hasOwnError }) => hasOwnError)
+  );
+}
 
 /** True for new failures that are too few for a verdict so far. */
 function looksBad(batches: readonly Batch[], before: readonly Batch[]): boolean {

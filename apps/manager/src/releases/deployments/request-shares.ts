@@ -40,6 +40,10 @@ export interface ServiceRequests {
   older: readonly Batch[];
   /** From when the stack's latest deployment had succeeded, so that a retry is judged like the first try. */
   before: readonly Batch[];
+  /** The same, without those that have failed since a change by hand. */
+  served?: readonly Batch[];
+  /** Its successes ended during a rollout in its stack that no deployment had started, and none has followed. */
+  isBrokenByHand?: boolean | undefined;
   /** The requests that the current version's tasks have yet to answer. */
   waiting: number;
   /** This leader has seen the version arrive, and no request to it has had a page since. */
@@ -50,6 +54,8 @@ export interface ServiceRequests {
 
 /** Within this time, every gateway that has requests reports. */
 export const roundMs = 1.5 * trafficPeriodsMs.busy;
+/** After a longer pause, the requests may come from other clients. */
+export const pauseMsMax = 30_000;
 /** Every site has a few errors. */
 export const countMin = 5;
 /** With fewer recent requests, a site cannot be expected to get more. */
