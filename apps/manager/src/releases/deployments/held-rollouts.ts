@@ -12,7 +12,7 @@ import type { BackEndChecks } from './back-end-checks.js';
 import { errorsText, historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
 import { keepsCrashing } from './live-site.js';
-import { lostRequests, onPurposeAdvice } from './missing-pages.js';
+import { lostRequests, onPurposeAdvice, servesNothing } from './missing-pages.js';
 import { calls } from './service-calls.js';
 import { failingShare, mayStartSlowly, type RequestInput, type Requests } from './request-outcome.js';
 import {
@@ -72,6 +72,8 @@ interface Evidence {
   fault: 'errors' | 'hangs' | 'missing' | undefined;
   /** As `lostRequests`. */
   lost: number;
+  /** Visitors still come, and the new tasks have answered all of them with a 4xx status. */
+  mayBeLost: boolean;
   /** Undefined if that is not known. */
   olderServe: boolean | undefined;
   olderHang: boolean;
@@ -268,14 +270,14 @@ function isCalm(batches: readonly Batch[], nowMs: number): boolean {
 }
 
 function isTrialOver(
-  { batches, olderServe, isBypassed, lost }: Evidence,
+  { batches, olderServe, isBypassed, lost, mayBeLost }: Evidence,
   { older }: Tasks,
   { ageMs, monitorMs }: Record<'ageMs' | 'monitorMs', number>,
 ): boolean {
   // If the old tasks fail too, as after a migration, new ones that work cannot come soon enough.
   if (olderServe === false && hasSuccess(batches) && serves(batches)) return true;
   // Good answers say nothing about a crash that is yet to come, and that must find old tasks still serving.
-  if (older > 0 && ageMs < monitorMs) return false;
+  if (older > 0 && ageMs < (mayBeLost ? Math.max(monitorMs, trialsMs.suspect) : monitorMs)) return false;
   const [good, bad] = [
     successesIn(batches) - lost,
     total(batches, 'errors') + total(batches, 'stuck') + lost,
@@ -317,14 +319,16 @@ function evidenceOf(input: Input, service: Readonly<Service>, ageMs: number): Ev
     (isPrompt && total(current, 'stuck') > stuckMax);
   const answeredAtMs = current.find((batch) => hasSuccess([batch]))?.atMs ?? nowMs - ageMs;
   const lost = lostRequests(view, service, counted, 'during');
+  const isVisited = nowMs - (counted.visitedAtMs ?? -Infinity) < trialsMs.usual;
   const otherFault = hangs ? 'hangs' : lost >= countMin ? 'missing' : undefined;
   return {
     batches: current,
     lost,
+    mayBeLost: isVisited && servesNothing(counted),
     isBesideOutage: counted.recent.some((batch) => batch.isBesideOutage),
     isBypassed:
       successesIn(older.filter(({ atMs }) => atMs > answeredAtMs)) >= countMin ||
-      (current.length === 0 && nowMs - (counted.visitedAtMs ?? -Infinity) < trialsMs.usual),
+      (current.length === 0 && isVisited),
     fault: isBroken || (neverServed && wasClean && total(current, 'errors') > 1) ? 'errors' : otherFault,
     olderHang: ageMs >= trialsMs.usual && total(older, 'stuck') >= countMin && !hasSuccess(older),
     olderServe: total(older, 'requests') < countMin ? undefined : serves(older),

@@ -27,11 +27,19 @@ export function hadPage(view: ClusterView, service: Readonly<Service>): boolean 
 /** The rest may be a monitor's health checks. */
 const mostShare = 1 - shares.problem;
 const spreadMsMin = 20_000;
+/** Among so many, the new tasks would have been asked for the page itself. */
+const pageLoadsMin = 8;
+
+/** True while a version has answered only with 4xx statuses, and the old tasks beside it rarely do. */
+export const servesNothing = ({ current, older, isUnserved }: ServiceRequests): boolean =>
+  isUnserved === true &&
+  total(current, 'missing') > 0 &&
+  total(older, 'missing') <= shares.problem * total(older, 'requests');
 
 /**
  * How many requests that used to succeed a site has answered with a 4xx status, since it or a back end has changed.
- * While old tasks serve a page, its files may be asked of the new ones. So such a site is judged only at the `end`, and by
- * its last requests.
+ * While old tasks serve a page, its files may be asked of the new ones. So such a site is judged by its last
+ * requests, and before the `end` only if its new tasks have served nothing to many visitors.
  */
 export function lostRequests(
   view: ClusterView,
@@ -45,7 +53,8 @@ export function lostRequests(
   const older = controlOf(view, service, counted, moment);
   const isPage = hadPage(view, service);
   const isUndo = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.kind === 'undo';
-  if ((isPage || isUndo) && moment === 'during') return 0;
+  const isPlain = servesNothing(counted) && current.length >= pageLoadsMin;
+  if ((isUndo || (isPage && !isPlain)) && moment === 'during') return 0;
   const isMost = total(current, 'missing') >= mostShare * total(current, 'requests');
   const lost = isMost && !isPage ? current : lastRunOf(current);
   const isLost = lost.length > 0 && replacesSuccesses(lost, older, usual, isPage) && isJudged(view, service);

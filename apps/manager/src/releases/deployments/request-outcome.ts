@@ -272,9 +272,10 @@ export function uncountedRequests(
       !hasSuccess(recent.filter(({ atMs }) => atMs > Math.max(sinceMs - roundMs, nowMs - lateMs)))
     );
   };
-  const isAffected = ({ hasWritten, visits }: Step): boolean =>
-    hasWritten === true || (visits !== undefined && steps.some((step) => step.hasWritten));
-  const suspects = servicesOf(view, steps.filter(isAffected))
+  const suspects = servicesOf(
+    view,
+    steps.filter(({ hasWritten, visits }) => hasWritten || visits),
+  )
     .map((service) => requests.of(view, service, nowMs))
     .filter((counted) => hasOnlyFailed(counted) || hasBegunToFail(counted));
   const mayBeLost = (service: Readonly<Service>): boolean =>
@@ -291,8 +292,8 @@ export function uncountedRequests(
         (current.length === 0 || (wasHelped && countAfter(service, sinceMs + roundMs) < countMin));
       // The next visitor of a quiet site may be the first to meet what the deployment has changed behind it.
       const isUnconfirmed =
-        !step.hasWritten &&
-        isAffected(step) &&
+        step.visits !== undefined &&
+        steps.some((other) => other !== step && other.hasWritten) &&
         visits.length >= visitsMin &&
         !hasSuccess(recent.slice(0, 1).filter(({ atMs }) => sinceMs - atMs < roundMs));
       return (

@@ -57,6 +57,25 @@ describe('a deployment of a web server whose visitors are not counted', () => {
       expect(stage.run('spec web')).to.equal('spec: demo:1');
     });
 
+  for (const ticks of [1, 9])
+    for (const [every, state, spec] of [
+      [Infinity, 'failed', 1],
+      [4, 'succeeded', 2],
+    ] as const)
+      it(`has ${state} with a page at / if ${spec === 1 ? 'no' : 'some'} other paths work, with a visit every ${ticks / 2} s`, async () => {
+        let [count, asked] = [0, 0];
+        answers = { 1: 200, 2: 200 };
+        stage.visitors = new Visitors(1, (tag) =>
+          ++count % ticks > 0 ? 'avoided' : tag === '1' || ++asked % every === 0 ? 'ok' : 'not-found',
+        );
+        await stateAfter(60, 'deploy web:1,site,replicas=2,in-turn');
+        expect(await stateAfter(180, 'deploy web:2,site,replicas=2,in-turn')).to.equal(state);
+        expect([latest().steps[0]!.hadPage, stage.run('spec web')]).to.deep.equal([
+          true,
+          `spec: demo:${spec}`,
+        ]);
+      });
+
   it('warns of a first release that hangs, until it answers', async () => {
     expect(await stateAfter(15, deploy('hung'))).to.equal('succeeded');
     expect(latest().steps[0]!.warnings).to.include('GET / gets no answer');
@@ -153,7 +172,9 @@ describe('a deployment of a web server whose visitors are not counted', () => {
         stage.visitors = new Visitors(2, (web) => (web === '1' ? 'ok' : answer));
         await stateAfter(40, 'deploy web:1,site,replicas=2,in-turn');
         expect(await stateAfter(100, 'deploy web:2,site,replicas=2,in-turn')).to.equal('failed');
-        expect(stage.run('warnings')).to.include('GET / gets a 4xx status');
+        expect(latest().reason).to.include(
+          answer === 'ok' ? 'GET / gets a 4xx status' : 'new tasks get a 4xx status',
+        );
       });
 
     for (const [status, state] of [
