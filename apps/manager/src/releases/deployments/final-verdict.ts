@@ -79,9 +79,10 @@ export function failedIfStopped(view: ClusterView, { content }: Readonly<Deploym
 export function isStoppedByHand(
   view: ClusterView,
   { content }: Readonly<Deployment>,
-  { stage, state, name, isJob }: Step,
+  { stage, state, name, isJob, text }: Step,
 ): boolean {
-  const live = stage === 'services' && state === 'done' && !isJob ? view.serviceByName(name) : undefined;
+  const wasStarted = state === 'done' || text.startsWith('scaling to 0');
+  const live = stage === 'services' && wasStarted && !isJob ? view.serviceByName(name) : undefined;
   return (
     live !== undefined &&
     replicasMaxOf(live.spec) === 0 &&
