@@ -157,23 +157,23 @@ export const mayFail = (service: Readonly<Service>): boolean =>
 const isJudged = (view: ClusterView, service: Readonly<Service>): boolean =>
   mayFail(service) && service.traffic?.percent !== 0 && suspectsOf(view, service).length > 0;
 
-/** Those of the site and its back ends that the release has changed. */
+/** The migrations since the last success, and those of the site and its back ends that have changed since. */
 function suspectsOf(view: ClusterView, service: Readonly<Service>): Readonly<Service>[] {
   const stack = service.spec.Labels?.[stackLabel] ?? '';
   const history = historyOf(view, stack);
   const latest = history.at(-1);
-  // No deployment has judged a stack that was recorded as it was found.
-  const { kind } = history.find(({ number }) => number === latest?.restores) ?? {};
-  return (latest?.kind === 'deploy' || kind === 'existing' ? latest!.content.services : [])
+  const written = history
+    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
+    .flatMap(({ steps }) => steps.filter(({ hasWritten }) => hasWritten));
+  const isSuspect = (each: Readonly<Service>): boolean => {
+    const step = written.find(({ objectId }) => objectId === each.id);
+    if (step?.isJob) return true;
+    if (!mayFail(each) || (each.id !== service.id && !calls(view, service.spec, each.spec))) return false;
+    return latest!.kind === 'undo' ? step !== undefined : isUnreleased(view, stack, each);
+  };
+  return (latest?.content.services ?? [])
     .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])
-    .filter(({ id, spec }) => id === service.id || calls(view, service.spec, spec))
-    .filter(
-      (each) =>
-        mayFail(each) &&
-        (isUnreleased(view, stack, each) ||
-          (kind === 'existing' &&
-            latest!.steps.some((step) => step.objectId === each.id && step.hasWritten))),
-    );
+    .filter(isSuspect);
 }
 
 export const onPurposeAdvice =

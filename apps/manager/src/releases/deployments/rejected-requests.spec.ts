@@ -60,6 +60,30 @@ describe('a release of a site without a page at /', () => {
       expect([stateAfter('quietly 60'), stage.run('spec web')]).to.deep.equal(['failed', 'spec: demo:1']);
     });
 
+  it('fails an undo whose visitors all get one, and stays at that version', () => {
+    answer = () => 'ok';
+    for (const tag of [1, 2]) stateAfter(`deploy web:${tag},site,replicas=2`);
+    answer = (tag) => (tag === '1' ? 'not-found' : 'ok');
+    for (const _try of [1, 2])
+      expect([stateAfter('undo'), stage.run('spec web')]).to.deep.equal(['failed', 'spec: demo:1']);
+    expect(stateAfter('undo 2')).to.equal('succeeded');
+  });
+
+  for (const repair of ['undo', 'deploy api:3 web:1,site,after=api,arg=http://api'])
+    it(`does not hold a back end's answers against "${repair}" if no visitor has come since`, () => {
+      stage.visitors = new Visitors(2, (_web, api) => answer(api));
+      for (const tag of [1, 2]) stateAfter(`deploy api:${tag} web:1,site,after=api,arg=http://api`);
+      answer = () => 'avoided';
+      stateAfter('quietly 1');
+      expect(stateAfter(repair)).to.equal('succeeded');
+    });
+
+  it('fails if a migration alone is the cause', () => {
+    stateAfter('deploy migrate:done,job web:1,site');
+    answer = () => 'not-found';
+    expect(stateAfter('deploy migrate:done2,job web:1,site')).to.equal('failed');
+  });
+
   it('fails if the answers come from a new back end', () => {
     stage.visitors = new Visitors(2, (_web, api) => answer(api));
     const stack = (tag: number): string => `deploy api:${tag} web:1,site,arg=http://api`;

@@ -100,12 +100,8 @@ function failureOf(
   const isAside = !step.hasWritten && servicesOf(view, steps).some((each) => servesSomeRequests(input, each));
   const isUncured = !isAside && isStillFailing(view, service);
   const what = worse ?? (isAside ? undefined : whyDead(service, counted));
-  const lost = lostRequests(view, service, counted, 'end');
-  if (lost >= countMin)
-    return {
-      reason: `${lost} recent requests to service ${name} got a 4xx status, and worked before. ${isUndo ? `See "enxame stack history ${history.at(-1)!.stack}" for an earlier version` : onPurposeAdvice}`,
-      waitMs: waitsMs.usual,
-    };
+  const lost = lostPages(input, service, counted, written.length > 0, sinceMs);
+  if (lost !== undefined) return lost;
   if (what === undefined) {
     const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
@@ -142,6 +138,30 @@ function failureOf(
     };
   const isStale = mayBeCured || nowMs - failed.atMs > waitMs;
   return failure(what + (isStale ? unrefuted : ''), waitMs, mayBeCured);
+}
+
+/** Requests from before a change say nothing about it, and those of an undo may come from open pages of the newer version. */
+function lostPages(
+  { view, nowMs, isUndo }: RequestInput,
+  service: Readonly<Service>,
+  counted: ServiceRequests,
+  hasChanged: boolean,
+  sinceMs: number,
+): RouteFailure | undefined {
+  const lost = lostRequests(view, service, counted, 'end');
+  if (lost < countMin) return undefined;
+  const { Name: name, Labels } = service.spec;
+  const { begunAtMs = 0 } = historyOf(view, Labels?.[stackLabel] ?? '').at(-1) ?? {};
+  const isStale = hasChanged && counted.current[0]!.atMs < (isUndo ? sinceMs : begunAtMs);
+  if (isStale && nowMs - sinceMs >= waitsMs.usual) return undefined;
+  const what = `${lost} recent requests to service ${name} got a 4xx status, and worked before`;
+  if (!isUndo) return { reason: `${what}. ${onPurposeAdvice}`, waitMs: waitsMs.usual };
+  return {
+    reason: `${what}. See "enxame logs ${name}"`,
+    waitMs: waitsMs.usual,
+    isDoubt: true,
+    whyNoUndo: 'those requests may come from clients of the newer version',
+  };
 }
 
 /** A database may need long to recover, and a new service to start. */
