@@ -25,6 +25,7 @@ describe('the verdict on a new version', () => {
     ['errors above it that may be chance', traffic(0, 2700), traffic(6, 300), little, little],
     ['errors above it that are not', traffic(0, 2700), traffic(10, 300), little, 'fail'],
     ['every page is missing', traffic(0, 90), { ...traffic(0, 10), missing: 10 }, 'fail', 'fail'],
+    ['the same on a quiet site', traffic(0, 2), { ...traffic(0, 10), missing: 10 }, 'fail', 'fail'],
     ['a few pages are missing', traffic(0, 90), { ...traffic(0, 9), missing: 9 }, little, little],
     ['most pages are missing', traffic(0, 90), { ...traffic(0, 40), missing: 39 }, little, little],
     [

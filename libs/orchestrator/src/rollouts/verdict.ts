@@ -110,7 +110,7 @@ export function lacksPages(
   least = doubtfulMissingMin,
 ): boolean {
   const hasWorked =
-    old.requests >= badMin.errors &&
+    old.requests >= doubtfulMissingMin &&
     !mayMissByChance((old.errors + (old.missing ?? 0)) / old.requests, missing);
   return hasWorked && missing >= least && missing + errors === requests;
 }
