@@ -317,10 +317,7 @@ export function reopened(
       : { ...step, state: 'running', text: 'checking', rolloutId, isOverridden: true };
   }
   const hasLooped =
-    rollout.state === 'succeeded' &&
-    rollout.cause !== crashCause &&
-    step.hasWritten &&
-    loopLifeMsOf(view, service) > 0;
+    rollout.state === 'succeeded' && rollout.cause !== crashCause && loopLifeMsOf(view, service) > 0;
   const doubt = hasLooped ? 'crashed' : doubtAbout(view, service, step.doneAtIndex ?? Infinity);
   if (doubt === undefined) return undefined;
   return attempt(
