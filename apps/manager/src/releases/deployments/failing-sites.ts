@@ -12,10 +12,17 @@ import {
 } from '#libs/model';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
-import { hasTurnedVisitorsAway, isCutOffByHand, mayFail } from './missing-pages.js';
+import {
+  hasTurnedVisitorsAway,
+  isCutOffByHand,
+  isSpread,
+  lacksPagesOnPurpose,
+  mayFail,
+} from './missing-pages.js';
 import type { RecentRequests } from './recent-requests.js';
 import { countMin, hasSuccess, roundMs, total, type Batch } from './request-shares.js';
 import { isRouted } from './route-outcome.js';
+import { calls } from './service-calls.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
 interface FailingSite extends ObjectMeta {
@@ -47,6 +54,10 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
   const [after, { Name, Labels }] = [failingAfter(view, service), service.spec];
   if (after === undefined) return false;
   const later = historyOf(view, Labels?.[stackLabel] ?? '').filter(({ number }) => number > after);
+  const isCalled = (name: string): boolean => {
+    const backEnd = view.serviceByName(name);
+    return backEnd !== undefined && calls(view, service.spec, backEnd.spec);
+  };
   const mayHaveCured = ({ kind, restores = 0, content, steps, changes }: Readonly<Deployment>): boolean => {
     const needed = reachedFrom(Name, new Map(content.services.map((each) => [each.spec.Name, each.after])));
     // The program is the same, so only the way to it can have been repaired.
@@ -59,7 +70,8 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
       (restores < after || changes.some((each) => each.name === name && each.overwrites?.length));
     return steps.some(
       ({ name, hasWritten, isJob }) =>
-        hasWritten && (name === Name ? isRerouted : mayBeCause(name) || isJob || needed.has(name)),
+        hasWritten &&
+        (name === Name ? isRerouted : mayBeCause(name) || isJob || needed.has(name) || isCalled(name)),
     );
   };
   return !later.some((row) => row.data?.action === 'restore' || mayHaveCured(row));
@@ -118,6 +130,7 @@ export function planFailingSites(
         changed().includes(service) ||
         (latest.kind === 'deploy' &&
           mayFail(service) &&
+          isSpread(current) &&
           latest.steps.some((step) => step.objectId === id && step.hasWritten));
       const isLost =
         (hasTurnedVisitorsAway(counted) && isNew()) || isCutOffByHand(view, service, counted, changed);
@@ -137,7 +150,12 @@ export function planFailingSites(
     }
     // A change by hand keeps the row, which shows that the release was failing before it.
     const isReplaced = row?.revisionId !== revisionId && row?.deployment !== latest?.number;
-    const isOver = row && (isReplaced || hasSuccess(recent.slice(0, 1)) || nowMs - row.updatedAtMs > lifeMs);
+    const isAccepted =
+      latest?.state === 'succeeded' &&
+      row?.deployment !== latest.number &&
+      lacksPagesOnPurpose(service, counted);
+    const isOver =
+      row && (isReplaced || isAccepted || hasSuccess(recent.slice(0, 1)) || nowMs - row.updatedAtMs > lifeMs);
     return isOver ? failingSites.delete(id) : [];
   });
 }

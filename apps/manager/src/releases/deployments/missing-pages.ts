@@ -119,13 +119,15 @@ function controlOf(
   return moment === 'end' && suspectsOf(view, service).some(({ id }) => id !== service.id) ? [] : older;
 }
 
+/** A page's files are asked for at once, as are a scanner's paths, so requests that are far apart count for more. */
+export const isSpread = (batches: readonly Batch[]): boolean =>
+  batches.length >= countMin && batches[0]!.atMs - batches.at(-1)!.atMs >= spreadMsMin;
+
 /** The first requests may have reached an old back end. */
 function lastRunOf(current: readonly Batch[], least = 2 * countMin): readonly Batch[] {
   const end = current.findIndex(({ requests, missing = 0 }) => requests > missing);
   const run = current.slice(0, end < 0 ? undefined : end);
-  // A page's files are asked for at once, so fewer requests are enough if they are far apart.
-  const isSpread = run.length >= countMin && run[0]!.atMs - run.at(-1)!.atMs >= spreadMsMin;
-  return total(run, 'missing') >= least || isSpread ? run : [];
+  return total(run, 'missing') >= least || isSpread(run) ? run : [];
 }
 
 /** A scanner gets the same answers from the old tasks, and the visitors' successes go on beside it. */
@@ -152,6 +154,12 @@ function replacesSuccesses(
 
 export const mayFail = (service: Readonly<Service>): boolean =>
   rolloutRules(service).failureAction !== 'continue';
+
+/** True if the user has said that the site's 4xx statuses are intended, and it has no errors. */
+export const lacksPagesOnPurpose = (
+  service: Readonly<Service>,
+  { recent, current }: ServiceRequests,
+): boolean => !mayFail(service) && total(recent, 'errors') === 0 && total(current, 'missing') > 0;
 
 // A version without a share of the traffic gets only its testers' requests.
 const isJudged = (view: ClusterView, service: Readonly<Service>): boolean =>

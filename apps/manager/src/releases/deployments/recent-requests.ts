@@ -15,13 +15,13 @@ import {
   type ServiceTraffic,
   type TrafficReport,
 } from '#libs/model';
-import { isScheduled, isWorker, latestRollout, TemplateComparison } from '#libs/orchestrator';
+import { isScheduled, isWorker, TemplateComparison } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen, isUndoneByHand } from './deployment-table.js';
+import { isAccepted, outageAfter, type ManualOutage } from './manual-outage.js';
 import {
   countMin,
   hasRecovered,
   hasSuccess,
-  pauseMsMax,
   roundMs,
   successesIn,
   total,
@@ -29,7 +29,6 @@ import {
   type ServiceRequests,
 } from './request-shares.js';
 import { servicesOf } from './route-outcome.js';
-import { isSameSpec } from './stack-content.js';
 
 /** Failures from before the stack began to change say nothing about the present once they are this old. */
 const recentMs = 60_000;
@@ -55,6 +54,7 @@ export class RecentRequests {
       revisionId: RevisionId;
       sites: string | undefined;
       successAtMs: number | undefined;
+      outage: ManualOutage | undefined;
     }
   >();
   readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
@@ -110,17 +110,14 @@ export class RecentRequests {
         changingSinceMs(view, service) === Infinity &&
         !isUndoneByHand(view, service) &&
         !(hasErrors && lacksBackEnd(view, service));
-      const successAtMs = hasSuccess([batch]) ? nowMs : this.#services.get(id)?.successAtMs;
-      const isBrokenByHand =
-        !hasSuccess([batch]) &&
-        (lists.isBrokenByHand ||
-          (batch.requests > 0 &&
-            nowMs - (successAtMs ?? -Infinity) < pauseMsMax &&
-            isChangingByHand(view, service, nowMs)));
+      const known = this.#services.get(id);
+      const successAtMs = hasSuccess([batch]) ? nowMs : known?.successAtMs;
+      const lasting = lists.isBrokenByHand ? known!.outage : undefined;
+      const outage = outageAfter(view, service, { outage: lasting, successAtMs }, batch);
       const cleanRun = cleanRunOf(withBatch(recent, batch), before);
       this.#services.set(service.id, {
         successAtMs,
-        isBrokenByHand,
+        outage,
         revisionId: service.revisionId,
         sites: sitesOf(service),
         visitedAtMs: batch.requests > 0 ? nowMs : visitedAtMs,
@@ -131,7 +128,7 @@ export class RecentRequests {
         before: cleanRun ?? (isSettled ? withBatch(before, batch) : before),
         served:
           cleanRun ??
-          ((isSettled || servesAgain(view, service, served, successAtMs)) && !isBrokenByHand
+          ((isSettled || servesAgain(view, service, served, successAtMs)) && outage === undefined
             ? withBatch(served, batch)
             : skipping(served, batch, nowMs - (visitedAtMs ?? nowMs))),
       });
@@ -168,13 +165,15 @@ export class RecentRequests {
       known?.revisionId === service.revisionId && !isBackOnOtherSites(view, service, known.sites)
         ? known[list].filter(({ atMs, deployment = restore }) => atMs > fromMs && deployment >= restore)
         : [];
+    const hasEnded = isAccepted(view, service, known?.outage);
     return {
       recent: listed('recent'),
       current: listed('current'),
       older: listed('older'),
       before: known?.before ?? [],
-      served: known?.served ?? [],
-      isBrokenByHand: known?.isBrokenByHand,
+      // What was served before an outage that a deployment has accepted is no longer what to expect.
+      served: known === undefined || hasEnded ? [] : known.served!,
+      isBrokenByHand: known?.outage !== undefined && !hasEnded,
       visitedAtMs: known?.visitedAtMs,
       isUnserved: known && (known.revisionId !== service.revisionId || known.isUnserved),
     };
@@ -218,18 +217,6 @@ function servesAgain(
   if (total(served, 'requests') >= requestsKept) return false;
   const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
   return latest !== undefined && !isOpen(latest) && successAtMs > latest.updatedAtMs + roundMs;
-}
-
-/** True during a rollout in the service's stack that no deployment has started, and shortly after it. */
-function isChangingByHand(view: ClusterView, { spec }: Readonly<Service>, nowMs: number): boolean {
-  const latest = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
-  if (latest === undefined || isOpen(latest)) return false;
-  return latest.content.services.some(({ spec: released }) => {
-    const live = view.serviceByName(released.Name);
-    if (live === undefined || isJob(released)) return false;
-    const { endedAtMs = nowMs } = latestRollout(view, live);
-    return nowMs - endedAtMs < pauseMsMax && !isSameSpec(view, live.spec, released);
-  });
 }
 
 /** True for a job that runs, such as a migration, and for a service with no running task. */

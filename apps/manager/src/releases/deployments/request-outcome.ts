@@ -5,7 +5,7 @@ import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
-import { lostRequests, mayHaveLostRequests, onPurposeAdvice } from './missing-pages.js';
+import { lacksPagesOnPurpose, lostRequests, mayHaveLostRequests, onPurposeAdvice } from './missing-pages.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
   countMin,
@@ -109,7 +109,7 @@ function failureOf(
       return failure(hang, isOutage() ? waitsMs.usual : waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
-    return isStored && !hasSuccess(counted.recent)
+    return isStored && !hasSuccess(counted.recent) && !lacksPagesOnPurpose(service, counted)
       ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitsMs.usual, !isCertain)
       : undefined;
   }
@@ -153,6 +153,12 @@ function lostPages(
   const { Name: name, Labels } = service.spec;
   const { begunAtMs = 0 } = historyOf(view, Labels?.[stackLabel] ?? '').at(-1) ?? {};
   const isStale = hasChanged && counted.current[0]!.atMs < (isUndo ? sinceMs : begunAtMs);
+  if (isStale && counted.isUnserved)
+    return {
+      reason: `earlier requests to service ${name} got a 4xx status${unrefuted}. Send it a request and deploy again`,
+      waitMs: waitsMs.usual,
+      isDoubt: true,
+    };
   if (isStale && nowMs - sinceMs >= waitsMs.usual) return undefined;
   const what = `${lost} recent requests to service ${name} got a 4xx status, and worked before`;
   if (!isUndo) return { reason: `${what}. ${onPurposeAdvice}`, waitMs: waitsMs.usual };

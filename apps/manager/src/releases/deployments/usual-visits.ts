@@ -3,6 +3,8 @@ import { stackLabel, trafficPeriodsMs, type ClusterView, type Service } from '#l
 import { historyOf, type Step, type Visits } from './deployment-table.js';
 import {
   countMin,
+  hasSuccess,
+  roundMs,
   successesIn,
   total,
   visitsMin,
@@ -20,13 +22,25 @@ export const visitsIn = (batches: readonly Batch[]): Visits => ({
   spanMs: (batches[0]?.atMs ?? 0) - (batches.at(-1)?.atMs ?? 0) + trafficPeriodsMs.busy,
 });
 
+/** True if several successes would have been expected since the last one. What is left may be a poller. */
+function hasPaused(batches: readonly Batch[]): boolean {
+  const last = batches.findIndex((batch) => hasSuccess([batch]));
+  const { successes, spanMs } = visitsIn(batches.slice(last));
+  const gapMs = batches[0]!.atMs - batches[last]!.atMs;
+  return (
+    total(batches.slice(0, last), 'rejected') > 1 &&
+    gapMs > 2 * roundMs &&
+    (gapMs * successes) / spanMs >= countMin
+  );
+}
+
 /** Undefined if too few requests have succeeded. A leader that came during a release has only what the steps have stored. */
 export function usualVisits(
   view: ClusterView,
   { spec }: Readonly<Service>,
   { before, served = before, older }: ServiceRequests,
 ): Visits | undefined {
-  if (successesIn(served) >= countMin) return visitsIn(served);
+  if (successesIn(served) >= countMin) return hasPaused(served) ? undefined : visitsIn(served);
   // On a quiet site, what the old tasks have served during the rollout counts too.
   const [early, late] = [visitsIn(served), visitsIn(older)];
   const missing = total(older, 'missing');
@@ -40,7 +54,10 @@ export function usualVisits(
   const lastSuccess = history.findLastIndex(
     ({ state, kind }) => state === 'succeeded' && kind !== 'existing',
   );
+  const released = history[lastSuccess]?.content.services.find((each) => each.spec.Name === spec.Name)?.spec;
+  // With that failure action, the release may have ended the successes on purpose.
   const isFresh =
+    released?.UpdateConfig?.FailureAction !== 'continue' &&
     total(served, 'requests') < countMin &&
     (history.at(-1)?.createdAtMs ?? 0) - (history[lastSuccess]?.updatedAtMs ?? 0) < freshMs;
   const stored = history
