@@ -27,6 +27,7 @@ export function serviceOf(text: string): ServiceRequestDto {
       ...(has('sleeps') && { 'enxame.scale': '0..3' }),
       ...(has('range') && { 'enxame.scale': values('range')[0]! }),
       ...(has('login') && { 'enxame.http.auth': `${stack}_${values('login')[0]}` }),
+      ...(has('certificate') && { 'enxame.http.certificate': `${stack}_${values('certificate')[0]}` }),
       ...(has('cron') && { 'enxame.cron': '* * * * *' }),
       ...(has('snapshot') && { 'enxame.snapshot': 'true' }),
       ...(has('site') && {
