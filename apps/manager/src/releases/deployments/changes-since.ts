@@ -9,6 +9,7 @@ import {
   type Task,
 } from '#libs/model';
 import { isScheduled, latestRollout, TemplateComparison, updateRules } from '#libs/orchestrator';
+import { keepsFailingRuns } from './cron-outcome.js';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
@@ -46,7 +47,11 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
     const live = view.serviceByName(spec.Name);
     if (live === undefined) return `service ${spec.Name} has been removed`;
     const isStopped = wantedReplicas(live) === 0;
-    if (isScheduled(view, live) || (isStopped && !failsInItsSleep(view, live))) continue;
+    if (isScheduled(view, live)) {
+      if (!keepsFailingRuns(view, live, row.version)) continue;
+      return `service ${spec.Name} fails its scheduled runs. See "enxame cron history ${spec.Name}"`;
+    }
+    if (isStopped && !failsInItsSleep(view, live)) continue;
     const ofTasks = isStopped ? undefined : taskTrouble(input, row, live);
     const what = ofTasks ?? requestTrouble(input, row, live);
     if (what === undefined) continue;

@@ -1,6 +1,7 @@
 /** A scheduled service is normally untried when its deployment ends. If its version has run by then, that is told. Pure. */
-import type { ClusterView } from '#libs/model';
-import { cronRuns, isScheduled, runId } from '#libs/orchestrator';
+import type { ClusterView, Service } from '#libs/model';
+import { cronPauses, cronRuns, isScheduled, runId, runsOf } from '#libs/orchestrator';
+import { failuresInRow } from '../../scheduling/cron/schedule-health.js';
 import type { Step } from './deployment-table.js';
 
 /**
@@ -17,4 +18,11 @@ export function withFailedRuns(view: ClusterView, step: Step): Step {
   if (!states.includes('failed') || states.includes('succeeded')) return step;
   const warning = `its recent runs have all failed. See "enxame logs ${step.name}"`;
   return { ...step, warnings: [...(step.warnings ?? []), warning] };
+}
+
+/** True if two runs in a row have failed since that log index and the service's last change. A pause ends the report. */
+export function keepsFailingRuns(view: ClusterView, service: Readonly<Service>, sinceIndex: number): boolean {
+  if (cronPauses.rows(view).get(service.id) !== undefined) return false;
+  const from = Math.max(sinceIndex, view.revisions.get(service.revisionId)?.version ?? 0);
+  return failuresInRow(runsOf(view, service.id)).filter(({ version }) => version > from).length > 1;
 }
