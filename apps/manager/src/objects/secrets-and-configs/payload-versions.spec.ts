@@ -58,6 +58,27 @@ describe("versions of a stack's secrets and configs", () => {
     }
   });
 
+  it('refuse a password file that would close a route, as new content or under a new name', async () => {
+    const users = await send('secrets', 'shop_users', 'anna:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=');
+    await send('secrets', 'shop_plain', 'anna:password');
+    const specWith = (secret: string) => ({
+      Name: 'shop_site',
+      Labels: { 'enxame.http': 'shop.localhost', 'enxame.http.auth': secret },
+      TaskTemplate: { ContainerSpec: { Image: 'web' } },
+    });
+    await api.call('POST', '/services/create', specWith('shop_users'));
+    for (const [path, sent] of [
+      ['/secrets/shop_users', { Name: 'shop_users', Labels, Data: base64('anna:password') }],
+      ['/services/shop_site', specWith('shop_plain')],
+    ] as const) {
+      const { Version } = await get(path);
+      const { status, body } = await api.call('POST', `${path}/update?version=${Version.Index}`, sent);
+      expect(status, path).to.equal(400);
+      expect(JSON.stringify(body)).to.include('would close the route of service shop_site');
+    }
+    expect((await get('/secrets/shop_users')).ID).to.equal(users);
+  });
+
   it('tell whether a secret would change', async () => {
     await send('secrets', 'shop_key', 'one');
     const compare = async (text: string) =>

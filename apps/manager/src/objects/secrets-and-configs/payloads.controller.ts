@@ -24,6 +24,7 @@ import { bodyOf } from '../../api/edge/body.js';
 import { proposeInSequence, requireSpecOf } from '../../api/edge/in-sequence.js';
 import { presentMeta } from '../../api/edge/present.js';
 import { idSourceToken, storeToken } from '../../api/edge/providers.js';
+import { requireUsableByAll } from './password-file.js';
 import { requireNotHeld } from '../services/payload-references.js';
 import { checkPayload, checkPayloadUpdate, type PayloadNoun } from './payload-rules.js';
 import { PayloadSpecDto } from './payload-spec.dto.js';
@@ -134,6 +135,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
         if (isNewVersion(payload, sent)) {
           requireSpecOf(payload, version);
           checkPayload(noun, sent);
+          if (noun === 'secret') requireUsableByAll(this.store.view(), sent);
           const { Driver: _driver, ...spec } = sent;
           return newVersionChanges(this.store.view(), tables[noun], payload, { id: this.newId(), spec });
         }

@@ -40,6 +40,11 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('quietly 180')).to.equal(undefined);
   });
 
+  it('is reported while no visitor can reach its route', () => {
+    expect(troubleAfter('gateway down')).to.contain('shop_web cannot be reached at');
+    expect(troubleAfter('gateway up')).to.equal(undefined);
+  });
+
   it('is reported if its first requests all fail, within a second of the end', () => {
     let answer: Answer = 'avoided';
     stage.visitors = new Visitors(8, () => answer);

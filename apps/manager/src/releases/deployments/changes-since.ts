@@ -25,6 +25,7 @@ import {
   total,
   whyBroken,
 } from './request-shares.js';
+import { routeFailure } from './route-outcome.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
 const hangMs = 5_000;
@@ -43,7 +44,8 @@ function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpe
 /** Why a release that has succeeded is not up now. It has no figures, which would change with every request. */
 export function troubleSince(input: RequestInput, row: Readonly<Deployment>): string | undefined {
   const { view } = input;
-  for (const spec of releasedSpecs(view, row)) {
+  const specs = releasedSpecs(view, row);
+  for (const spec of specs) {
     const live = view.serviceByName(spec.Name);
     if (live === undefined) return `service ${spec.Name} has been removed`;
     const isStopped = wantedReplicas(live) === 0;
@@ -58,7 +60,10 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
     const change = isSameSpec(view, live.spec, spec) ? '' : ', after a change by other means';
     return `service ${spec.Name} ${what}${change}. See "enxame ${ofTasks ? 'why' : 'logs'} ${spec.Name}"`;
   }
-  return undefined;
+  // The gateway answers for a closed route itself, so no service's requests show it.
+  return specs.length === 0
+    ? undefined
+    : routeFailure(view, row.steps, ({ noGateway }) => noGateway !== 'starting')?.reason;
 }
 
 function taskTrouble(

@@ -1,7 +1,7 @@
 /** The secrets that gateways read. A new content applies at once, and no service changes for it. Pure. */
-import { attempt, parseHtpasswd } from '#libs/gateway';
 import { invalidArgument, routeSecretsOf, settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import { certificateSecretsOf, ownCertificateOf } from '../../traffic/certificates/own-certificate.js';
+import { requireUsablePasswords } from '../../objects/secrets-and-configs/password-file.js';
 import type { Deployment } from './deployment-table.js';
 
 const noteEnd = 'gets new content.';
@@ -11,13 +11,8 @@ const isRenewed = (before: ClusterView, view: ClusterView, name: string): boolea
 
 /** Throws if a gateway cannot use what the deployment has brought. `view` has its secrets. */
 export function requireUsableSecrets(before: ClusterView, view: ClusterView, spec: ServiceSpec): void {
-  const { auth } = settingsOf(spec).http;
-  if (auth !== undefined && isRenewed(before, view, auth)) {
-    const text = Buffer.from(view.secretByName(auth)?.spec.Data ?? '', 'base64').toString();
-    const { error } = attempt(() => parseHtpasswd(text));
-    if (error !== undefined)
-      throw invalidArgument(`secret ${auth} would close the route of service ${spec.Name}: ${error}`);
-  }
+  const passwords = view.secretByName(settingsOf(spec).http.auth ?? '')?.spec;
+  if (passwords && isRenewed(before, view, passwords.Name)) requireUsablePasswords(spec, passwords);
   if (!certificateSecretsOf(spec).some((name) => isRenewed(before, view, name))) return;
   const own = ownCertificateOf(view, spec)!;
   if ('error' in own) throw invalidArgument(`service ${spec.Name}: ${own.error}`);

@@ -15,6 +15,7 @@ import {
   secondReplicaRule,
 } from '../exclusive-volumes.js';
 import { constraintRule } from '../service-rules.js';
+import { passwordRule } from '../../secrets-and-configs/password-file.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import {
   addedVolumeRule,
@@ -43,6 +44,7 @@ export const specRules: readonly ServiceRule[] = [
   movedTargetRule,
   siteRule,
   certificateRule,
+  passwordRule,
   rolloutRule,
   scaleRule,
   scaleRouteRule,

@@ -1,0 +1,36 @@
+/** A gateway closes a route whose password file it cannot read, so no change may bring such a file to a service. Pure. */
+import { attempt, parseHtpasswd } from '#libs/gateway';
+import {
+  invalidArgument,
+  settingsOf,
+  type ClusterView,
+  type Objections,
+  type PayloadSpec,
+  type RuleInput,
+  type ServiceSpec,
+} from '#libs/model';
+
+/** Throws if the secret is the service's password file, and is malformed. */
+export function requireUsablePasswords(spec: ServiceSpec, secret: PayloadSpec): void {
+  for (const refusal of refusalsOf(spec, secret)) throw refusal;
+}
+
+/** For a secret's new content, which every route that names the secret uses at once. */
+export function requireUsableByAll(view: ClusterView, secret: PayloadSpec): void {
+  for (const { spec } of view.services.all()) requireUsablePasswords(spec, secret);
+}
+
+/** A new service has no visitors to lose, so it only gets the route's warning. */
+export function* passwordRule({ view, spec, before }: RuleInput): Objections {
+  const secret = view.secretByName(settingsOf(spec).http.auth ?? '')?.spec;
+  // In a dry run, a secret that is still to be created has no content.
+  if (before !== undefined && secret?.Data) yield* refusalsOf(spec, secret);
+}
+
+function refusalsOf(spec: ServiceSpec, { Name, Data = '' }: PayloadSpec) {
+  if (settingsOf(spec).http.auth !== Name) return [];
+  const { error } = attempt(() => parseHtpasswd(Buffer.from(Data, 'base64').toString()));
+  return error === undefined
+    ? []
+    : [invalidArgument(`secret ${Name} would close the route of service ${spec.Name}: ${error}`)];
+}
