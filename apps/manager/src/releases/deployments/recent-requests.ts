@@ -114,7 +114,7 @@ export class RecentRequests {
       const successAtMs = hasSuccess([batch]) ? nowMs : known?.successAtMs;
       const lasting = lists.isBrokenByHand ? known!.outage : undefined;
       const outage = outageAfter(view, service, { outage: lasting, successAtMs }, batch);
-      const cleanRun = cleanRunOf(withBatch(recent, batch), before);
+      const cleanRun = cleanRunOf(withBatch(recent, batch), before, lastUndoOf(view, service));
       this.#services.set(service.id, {
         successAtMs,
         outage,
@@ -189,13 +189,26 @@ function failingSinceMs(recent: readonly Batch[], nowMs: number, errorsMin: numb
   return total(own, 'errors') >= errorsMin ? fromMs : Infinity;
 }
 
-/** Errors from before a deployment excuse new ones only if they have lasted. Returns the requests that show otherwise. */
-function cleanRunOf(recent: readonly Batch[], before: readonly Batch[]): Batch[] | undefined {
+const lastUndoOf = (view: ClusterView, { spec }: Readonly<Service>): number =>
+  historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(
+    ({ kind, state }) => kind === 'undo' && state === 'succeeded',
+  )?.number ?? 0;
+
+/**
+ * Errors from before a deployment excuse new ones only if they have lasted. Returns the requests that show otherwise.
+ * That takes fewer of them if the errors were those of a version that has been undone.
+ */
+function cleanRunOf(
+  recent: readonly Batch[],
+  before: readonly Batch[],
+  lastUndo: number,
+): Batch[] | undefined {
   const end = recent.findIndex(({ errors }) => errors > 0);
   const run = recent.slice(0, end < 0 ? undefined : end);
+  const isUndone = before.every(({ deployment = -1 }) => deployment < lastUndo);
   const isOver =
     total(before, 'errors') >= countMin &&
-    successesIn(run) >= 2 * countMin &&
+    successesIn(run) >= (isUndone ? 1 : 2 * countMin) &&
     hasRecovered([...new Set([...run, ...before])]);
   return isOver ? run : undefined;
 }

@@ -92,6 +92,48 @@ describe('a release of a site without a page at /', () => {
     );
   });
 
+  for (const [gap, earlier] of [
+    [8, 18],
+    [20, 90],
+  ] as const)
+    it(`fails for its back end's errors with a visitor every ${gap} s, after ${earlier} s of them`, () => {
+      let ticks = 0;
+      // The next visitor comes as soon as the bad version serves.
+      let hasMet = false;
+      stage.visitors = new Visitors(1, (_web, api) => {
+        if (api === '2' && !hasMet) [hasMet, ticks] = [true, -1];
+        return ++ticks % (2 * gap) !== 0 ? 'avoided' : api === '2' ? 'error' : 'ok';
+      });
+      for (const line of ['deploy api:1,volume web:1,site,arg=http://api', `quietly ${earlier}`])
+        stage.run(line);
+      for (const line of ['deploy api:2,volume web:1,site,arg=http://api', 'quietly 150']) stage.run(line);
+      expect(latest().reason).to.include('5 of the last 5 requests');
+    });
+
+  it('is not excused by the errors of a version that was undone', () => {
+    let [ticks, isLate] = [0, false];
+    stage.visitors = new Visitors(1, (_web, api) =>
+      ++ticks % 16 !== 0 ? 'avoided' : api === '3' || (api === '2' && isLate) ? 'error' : 'ok',
+    );
+    const stack = (tag: number): string => `deploy api:${tag},volume web:1,site,arg=http://api`;
+    for (const tag of [1, 2]) stateAfter(stack(tag));
+    isLate = true;
+    for (const line of ['quietly 60', 'undo', 'quietly 30', `${stack(3)} on-failure=rollback`, 'quietly 150'])
+      stage.run(line);
+    expect(stage.run('spec api')).to.equal('spec: demo:1');
+  });
+
+  it('warns if its last visitors got errors, but too few for a verdict', () => {
+    let errorsLeft = 2;
+    stage.visitors = new Visitors(1, (_web, api) =>
+      api === '1' ? 'ok' : errorsLeft-- > 0 ? 'error' : 'avoided',
+    );
+    const stack = (tag: number): string => `deploy api:${tag},volume web:1,site,arg=http://api`;
+    stateAfter(stack(1));
+    expect(stateAfter(stack(2))).to.equal('succeeded');
+    expect(stage.run('warnings')).to.include('web: its latest 2 requests got a 5xx status');
+  });
+
   it('only warns with the failure action continue, and the next release succeeds too', () => {
     stateAfter('deploy web:1,site,replicas=2,in-turn');
     expect(stateAfter('deploy web:2,site,replicas=2,in-turn,continue')).to.equal('succeeded');

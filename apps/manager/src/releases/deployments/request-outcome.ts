@@ -6,6 +6,7 @@ import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
 import { lacksPagesOnPurpose, lostRequests, mayHaveLostRequests, onPurposeAdvice } from './missing-pages.js';
+import { awaitsNextVisitor } from './next-visitor.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
   countMin,
@@ -316,15 +317,8 @@ export function uncountedRequests(
         step.hasWritten &&
         visits.length >= visitsMin &&
         (current.length === 0 || (wasHelped && countAfter(service, sinceMs + roundMs) < countMin));
-      // The next visitor of a quiet site may be the first to meet what the deployment has changed behind it.
-      const isUnconfirmed =
-        step.visits !== undefined &&
-        steps.some((other) => other !== step && other.hasWritten) &&
-        visits.length >= visitsMin &&
-        !hasSuccess(recent.slice(0, 1).filter(({ atMs }) => sinceMs - atMs < roundMs));
       return (
         isUnasked ||
-        isUnconfirmed ||
         looksBad(
           recent.filter(({ atMs }) => sinceMs - atMs < waitsMs.usual),
           before,
@@ -340,7 +334,13 @@ export function uncountedRequests(
       : recent.length > 0;
     return isEarly(visitedAtMs) && !isHeard && isSite(service);
   };
+  const times = { nowMs, sinceMs, countedSinceMs: requests.countedSinceMs };
+  const isUnconfirmed = (step: Step): boolean =>
+    servicesOf(view, [step]).some((each) =>
+      awaitsNextVisitor(step, steps, requests.of(view, each, nowMs), times),
+    );
   const waits =
+    (!isUndo && steps.some(isUnconfirmed)) ||
     (isEarly(sinceMs) && servicesOf(view, steps).some(isUnheard)) ||
     (isEarly(sinceMs) && !isUndo && steps.some(isUndecided)) ||
     (Math.abs(nowMs - sinceMs) < waitsMs.long &&
@@ -447,7 +447,10 @@ export function withErrorWarning({ view, nowMs, requests }: RequestInput, given:
     );
   // The recent requests include the successes of the old tasks that were replaced last.
   const lastSuccess = recent.findIndex((batch) => hasSuccess([batch]));
-  const rejected = total(recent.slice(0, lastSuccess < 0 ? undefined : lastSuccess), 'rejected');
+  const since = recent.slice(0, lastSuccess < 0 ? undefined : lastSuccess);
+  const [errors, rejected] = [total(since, 'errors'), total(since, 'rejected')];
+  if (since.some(({ hasOwnError }) => hasOwnError) && hasSuccess(before) && total(before, 'errors') === 0)
+    return warned(`its latest ${errors > 1 ? `${errors} requests` : 'request'} got a 5xx status`);
   return rejected >= (isUnserved ? visitsMin : 2 * countMin) && hasSuccess(before)
     ? warned(`its last ${rejected} requests got a 4xx status`)
     : step;

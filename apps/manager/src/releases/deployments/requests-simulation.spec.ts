@@ -34,7 +34,7 @@ class Users {
     this.#random = random;
     this.#shape = random.pick(shapes);
     if (random.chance(0.4)) this.#file.set('api', 'good0');
-    const ticksPerVisit = random.pick([1, 2, 6, 9]);
+    const ticksPerVisit = random.pick([1, 2, 6, 9, 16, 24]);
     let ticks = 0;
     this.#visitors = new Visitors(1, (web, api) => {
       if (++ticks % ticksPerVisit !== 0) return 'avoided';

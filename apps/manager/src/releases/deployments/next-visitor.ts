@@ -1,0 +1,47 @@
+/** How long a deployment waits for a quiet site's visitors to show that it still works. Pure. */
+import type { Step } from './deployment-table.js';
+import { countMin, hasSuccess, roundMs, total, type ServiceRequests } from './request-shares.js';
+import { visitsIn } from './usual-visits.js';
+
+/** For a site with fewer visitors, the wait would be too long. A request that has failed is worth a longer one. */
+const gapsMsMax = { usual: 15_000, afterError: 30_000 };
+/** In usual gaps between two requests: after so long the visitors have left, and so long it takes to reach a verdict. */
+const gaps = { silence: 3, verdict: countMin + 3 };
+
+interface Times {
+  nowMs: number;
+  /** When the deployment had nothing left to do but wait. */
+  sinceMs: number;
+  /** When this leader began to count requests. */
+  countedSinceMs: number;
+}
+
+/**
+ * True while a site's visitors keep coming at their usual pace, and none has been served by what the deployment has
+ * changed. A fixed time would end before the next of them, or before enough have failed for a verdict.
+ */
+export function awaitsNextVisitor(
+  step: Step,
+  steps: readonly Step[],
+  { recent, current, before, visitedAtMs }: ServiceRequests,
+  { nowMs, sinceMs, countedSinceMs }: Times,
+): boolean {
+  const written = steps.filter(({ hasWritten }) => hasWritten);
+  const seen = [...new Set([...recent, ...before])].sort((a, b) => b.atMs - a.atMs);
+  const { requests, successes, spanMs } = step.visits ?? visitsIn(seen);
+  if (requests < 2 || successes === 0 || written.length === 0) return false;
+  const gapMs = spanMs / (requests - 1);
+  const mayCome =
+    gapMs <= gapsMsMax[recent[0]?.hasOwnError ? 'afterError' : 'usual'] &&
+    Math.abs(nowMs - (visitedAtMs ?? countedSinceMs)) < gaps.silence * gapMs &&
+    Math.abs(nowMs - sinceMs) < gaps.verdict * gapMs;
+  const lastError = recent.findIndex((batch) => batch.errors > 0 && !hasSuccess([batch]));
+  const last = recent.slice(0, lastError < 0 ? undefined : lastError).find((batch) => hasSuccess([batch]));
+  if (!mayCome || last === undefined) return mayCome;
+  // An earlier success counts only if nothing else has changed, and the new version has sent it.
+  const own = current.filter(({ atMs }) => atMs >= last.atMs);
+  const isOwn =
+    written.every((each) => each === step) &&
+    total(own, 'requests') > total(own, 'errors') + total(own, 'missing');
+  return !isOwn && sinceMs - last.atMs >= roundMs;
+}
