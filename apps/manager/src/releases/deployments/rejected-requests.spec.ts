@@ -118,7 +118,7 @@ describe('a release of a site without a page at /', () => {
     const stack = (tag: number): string => `deploy api:${tag},volume web:1,site,arg=http://api`;
     for (const tag of [1, 2]) stateAfter(stack(tag));
     isLate = true;
-    for (const line of ['quietly 60', 'undo', 'quietly 30', `${stack(3)} on-failure=rollback`, 'quietly 150'])
+    for (const line of ['quietly 60', 'undo', 'quietly 18', `${stack(3)} on-failure=rollback`, 'quietly 150'])
       stage.run(line);
     expect(stage.run('spec api')).to.equal('spec: demo:1');
   });
