@@ -117,7 +117,7 @@ export class PortWait {
     if (kind === 'ready') return { is: 'ready' };
     return {
       is: 'failed',
-      error: `GET ${path} on port ${port} got ${answer === null ? 'no answer' : kind === 'page' ? 'a 4xx status or endless redirects' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp}, give it a health check with a start_period. If it does that on purpose, deploy once with update_config.failure_action: continue`,
+      error: `GET ${path} on port ${port} got ${answer === null ? 'no answer' : kind === 'page' ? 'a 4xx or 5xx status or endless redirects' : 'an error'} for ${formatDuration(limitMs)}, while the old tasks answered it. ${portsGivenUp}, give it a health check with a start_period. If it does that on purpose, deploy once with update_config.failure_action: continue`,
     };
   }
 
