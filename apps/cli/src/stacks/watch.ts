@@ -21,6 +21,8 @@ export interface WatchOptions {
 
 /** An older proof says nothing about the present. */
 const freshMs = 15_000;
+/** A quiet site's next visitor may take long. A wait of this length is explained. */
+const silenceMs = 12_000;
 
 const howToGoOn = ({ stack }: Deployment): string =>
   `Follow it with "enxame stack status ${stack} --watch", or stop it with "enxame stack cancel ${stack}"`;
@@ -112,6 +114,7 @@ class Progress {
   readonly #nameOf: (name: string) => string;
   readonly #options: WatchOptions;
   readonly #printed = new Map<string, string>();
+  #explanation: NodeJS.Timeout | undefined;
 
   constructor(terminal: Terminal, nameOf: (name: string) => string, options: WatchOptions) {
     this.#terminal = terminal;
@@ -121,6 +124,12 @@ class Progress {
 
   show({ stack, steps }: Deployment, isOver: boolean): void {
     for (const step of steps) this.#warn(step);
+    if (isOver) clearTimeout(this.#explanation);
+    else if (steps.every(({ state }) => state === 'done' || state === 'skipped'))
+      this.#explanation ??= setTimeout(
+        () => this.#terminal.print(`Waiting for requests to show whether ${stack} works.`),
+        silenceMs,
+      ).unref();
     const services = steps.filter(({ action }) => action !== 'remove');
     const titleOf = ({ kind, name }: Step): string =>
       kind === 'volume' ? `volume ${name}` : this.#nameOf(name);

@@ -3,8 +3,10 @@ import type { Step } from './deployment-table.js';
 import { countMin, hasSuccess, roundMs, total, type ServiceRequests } from './request-shares.js';
 import { visitsIn } from './usual-visits.js';
 
-/** For a site with fewer visitors, the wait would be too long. A request that has failed is worth a longer one. */
-const gapsMsMax = { usual: 15_000, afterError: 30_000 };
+/** A little more than a monitor's 30 s. For a site with fewer visitors, the wait would be too long. */
+const gapMsMax = 35_000;
+/** Somebody who has tried the site by hand must not delay the next deployment for longer. */
+const silenceMsMax = 45_000;
 /** In usual gaps between two requests: after so long the visitors have left, and so long it takes to reach a verdict. */
 const gaps = { silence: 3, verdict: countMin + 3 };
 
@@ -32,8 +34,8 @@ export function awaitsNextVisitor(
   if (requests < 2 || successes === 0 || written.length === 0) return false;
   const gapMs = spanMs / (requests - 1);
   const mayCome =
-    gapMs <= gapsMsMax[recent[0]?.hasOwnError ? 'afterError' : 'usual'] &&
-    Math.abs(nowMs - (visitedAtMs ?? countedSinceMs)) < gaps.silence * gapMs &&
+    gapMs <= gapMsMax &&
+    Math.abs(nowMs - (visitedAtMs ?? countedSinceMs)) < Math.min(gaps.silence * gapMs, silenceMsMax) &&
     Math.abs(nowMs - sinceMs) < gaps.verdict * gapMs;
   const lastError = recent.findIndex((batch) => batch.errors > 0 && !hasSuccess([batch]));
   const last = recent.slice(0, lastError < 0 ? undefined : lastError).find((batch) => hasSuccess([batch]));

@@ -34,6 +34,8 @@ import { servicesOf } from './route-outcome.js';
 const recentMs = 60_000;
 /** The same for a program's own errors that no success has followed. `enxame status` reports them for as long. */
 const unrefutedMs = 900_000;
+/** A quiet site needs this long for enough requests in a row that get a 4xx status. */
+const rejectedMs = 180_000;
 const requestsKept = 50;
 
 const sitesOf = ({ spec }: Readonly<Service>): string | undefined => serviceLabels.http.sites.textIn(spec);
@@ -154,6 +156,7 @@ export class RecentRequests {
     const fromMs = Math.min(
       nowMs - recentMs,
       changingSinceMs(view, service),
+      known?.outage ? Math.max(nowMs - rejectedMs, known.successAtMs ?? -Infinity) : Infinity,
       failingSinceMs(known?.recent ?? [], nowMs, errorsMin),
     );
     // Errors from before a restore were on other data. Only a batch with errors has its deployment's number.

@@ -110,8 +110,10 @@ function failureOf(
       return failure(hang, isOutage() ? waitsMs.usual : waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
+    const times = { nowMs, sinceMs, countedSinceMs: requests.countedSinceMs };
+    const waitMs = awaitsNextVisitor(step, steps, counted, times) ? Infinity : waitsMs.usual;
     return isStored && !hasSuccess(counted.recent) && !lacksPagesOnPurpose(service, counted)
-      ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitsMs.usual, !isCertain)
+      ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitMs, !isCertain)
       : undefined;
   }
   const isPatient = isRescue || (written.length > 0 && !step.hasWritten && mayBeStarting());

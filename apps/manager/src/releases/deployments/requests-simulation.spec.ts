@@ -27,6 +27,8 @@ class Users {
   readonly #stage = new Stage();
   readonly #visitors: Visitors;
   readonly #shape: string;
+  /** Users pause for longer on a quiet site, so that enough visitors come meanwhile. */
+  readonly #patience: number;
   /** The tags in the Compose file. */
   readonly #file = new Map([['web', 'good0']]);
 
@@ -34,7 +36,8 @@ class Users {
     this.#random = random;
     this.#shape = random.pick(shapes);
     if (random.chance(0.4)) this.#file.set('api', 'good0');
-    const ticksPerVisit = random.pick([1, 2, 6, 9, 16, 24]);
+    const ticksPerVisit = random.pick([1, 2, 6, 9, 16, 24, 40, 56]);
+    this.#patience = Math.ceil(ticksPerVisit / 20);
     let ticks = 0;
     this.#visitors = new Visitors(1, (web, api) => {
       if (++ticks % ticksPerVisit !== 0) return 'avoided';
@@ -46,7 +49,7 @@ class Users {
 
   play(): void {
     const random = this.#random;
-    this.#run(this.#deployLine(), 'quietly 70');
+    this.#run(this.#deployLine(), this.#pause(70));
     for (let turn = 1; turn <= 4; turn++) {
       const action = random.pick(['change', 'change', 'change', 'repeat', 'undo', 'by-hand']);
       const [name, tag] = [
@@ -54,7 +57,7 @@ class Users {
         random.pick(['good', 'lost', 'error']) + turn,
       ];
       if (action === 'by-hand') {
-        if (this.#latest().state === 'succeeded') this.#run(`update ${name}:${tag}`, 'quietly 90');
+        if (this.#latest().state === 'succeeded') this.#run(`update ${name}:${tag}`, this.#pause(90));
       } else {
         if (random.chance(0.4)) for (const each of this.#file.keys()) this.#file.set(each, `good${turn}`);
         if (action === 'change') this.#file.set(name, tag);
@@ -78,7 +81,11 @@ class Users {
     expect(state).to.be.oneOf(this.#isBroken() ? ['failed'] : ['succeeded', 'failed']);
     if (kind === 'deploy' && [...this.#file.values()].every((tag) => answerOf(tag) === 'ok'))
       expect(state, 'a release that works').to.equal('succeeded');
-    this.#run(`quietly ${random.pick([40, 200])}`);
+    this.#run(this.#pause(random.pick([40, 200])));
+  }
+
+  #pause(seconds: number): string {
+    return `quietly ${seconds * this.#patience}`;
   }
 
   #checkStatus(): void {
