@@ -24,6 +24,7 @@ import {
   shares,
   total,
   whyBroken,
+  whyStalled,
 } from './request-shares.js';
 import { routeFailure } from './route-outcome.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
@@ -100,7 +101,7 @@ function requestTrouble(
   service: Readonly<Service>,
 ): string | undefined {
   const fromMs = row.updatedAtMs > nowMs ? 0 : row.updatedAtMs + roundMs;
-  const { recent = [] } = requests?.of(view, service, nowMs) ?? {};
+  const { recent = [], waiting = 0 } = requests?.of(view, service, nowMs) ?? {};
   const later = recent.filter(({ atMs }) => atMs > fromMs);
   const wasWarned = row.steps.some(
     ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
@@ -113,7 +114,8 @@ function requestTrouble(
   const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
   const unanswered = later.filter(({ atMs }) => atMs > answeredAtMs);
   const old = unanswered.filter(({ atMs }) => nowMs - atMs > hangMs);
-  return total(old, 'stuck') > 0 && total(unanswered, 'stuck') >= 2 * countMin
+  const isPilingUp = total(old, 'stuck') > 0 && total(unanswered, 'stuck') >= 2 * countMin;
+  return isPilingUp || whyStalled(service, { recent: later, waiting }) !== undefined
     ? 'leaves its requests unanswered'
     : undefined;
 }

@@ -32,8 +32,8 @@ export function outageAfter(
   { outage, successAtMs = -Infinity }: { outage: ManualOutage | undefined; successAtMs: number | undefined },
   batch: Batch,
 ): ManualOutage | undefined {
-  const { requests, atMs } = batch;
-  if (requests === 0) return outage;
+  const { requests, stuck, atMs } = batch;
+  if (requests === 0 && stuck <= 0) return outage;
   if (hasSuccess([batch])) return undefined;
   if (outage !== undefined) {
     const isChance = outage.requests < countMin && atMs - outage.lastAtMs > pauseMsMax;

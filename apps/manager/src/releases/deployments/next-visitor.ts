@@ -1,6 +1,13 @@
 /** How long a deployment waits for a quiet site's visitors to show that it still works. Pure. */
 import type { Step } from './deployment-table.js';
-import { countMin, hasSuccess, roundMs, total, type ServiceRequests } from './request-shares.js';
+import {
+  countMin,
+  hasSuccess,
+  roundMs,
+  sinceSuccess,
+  total,
+  type ServiceRequests,
+} from './request-shares.js';
 import { visitsIn } from './usual-visits.js';
 
 /** A little more than a monitor's 30 s. For a site with fewer visitors, the wait would be too long. */
@@ -25,7 +32,7 @@ interface Times {
 export function awaitsNextVisitor(
   step: Step,
   steps: readonly Step[],
-  { recent, current, before, visitedAtMs }: ServiceRequests,
+  { recent, current, before, waiting, visitedAtMs }: ServiceRequests,
   { nowMs, sinceMs, countedSinceMs }: Times,
 ): boolean {
   const written = steps.filter(({ hasWritten }) => hasWritten);
@@ -33,10 +40,15 @@ export function awaitsNextVisitor(
   const { requests, successes, spanMs } = step.visits ?? visitsIn(seen);
   if (requests < 2 || successes === 0 || written.length === 0) return false;
   const gapMs = spanMs / (requests - 1);
+  // A request that hangs has yet to be counted, and one that has failed is worth the longest wait.
+  const run = sinceSuccess(recent);
+  const isHanging = waiting > 0 && total(run, 'stuck') > 0;
+  const isSuspect = total(before, 'errors') === 0 && total(run, 'errors') + total(run, 'stuck') > 0;
+  const silenceMs = isHanging ? 0 : Math.abs(nowMs - (visitedAtMs ?? countedSinceMs));
   const mayCome =
     gapMs <= gapMsMax &&
-    Math.abs(nowMs - (visitedAtMs ?? countedSinceMs)) < Math.min(gaps.silence * gapMs, silenceMsMax) &&
-    Math.abs(nowMs - sinceMs) < gaps.verdict * gapMs;
+    silenceMs < Math.min(gaps.silence * gapMs, silenceMsMax) &&
+    Math.abs(nowMs - sinceMs) < gaps.verdict * (isSuspect ? gapMsMax : gapMs);
   const lastError = recent.findIndex((batch) => batch.errors > 0 && !hasSuccess([batch]));
   const last = recent.slice(0, lastError < 0 ? undefined : lastError).find((batch) => hasSuccess([batch]));
   if (!mayCome || last === undefined) return mayCome;

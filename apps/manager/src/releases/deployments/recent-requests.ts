@@ -23,6 +23,7 @@ import {
   hasRecovered,
   hasSuccess,
   roundMs,
+  sinceSuccess,
   successesIn,
   total,
   type Batch,
@@ -34,8 +35,8 @@ import { servicesOf } from './route-outcome.js';
 const recentMs = 60_000;
 /** The same for a program's own errors that no success has followed. `enxame status` reports them for as long. */
 const unrefutedMs = 900_000;
-/** A quiet site needs this long for enough requests in a row that get a 4xx status. */
-const rejectedMs = 180_000;
+/** A quiet site needs this long for enough requests in a row that hang or get a 4xx status. */
+const unservedMs = 180_000;
 const requestsKept = 50;
 
 const sitesOf = ({ spec }: Readonly<Service>): string | undefined => serviceLabels.http.sites.textIn(spec);
@@ -156,7 +157,9 @@ export class RecentRequests {
     const fromMs = Math.min(
       nowMs - recentMs,
       changingSinceMs(view, service),
-      known?.outage ? Math.max(nowMs - rejectedMs, known.successAtMs ?? -Infinity) : Infinity,
+      known?.outage || isHanging(known?.recent ?? [], nowMs)
+        ? Math.max(nowMs - unservedMs, known!.successAtMs ?? -Infinity)
+        : Infinity,
       failingSinceMs(known?.recent ?? [], nowMs, errorsMin),
     );
     // Errors from before a restore were on other data. Only a batch with errors has its deployment's number.
@@ -182,6 +185,9 @@ export class RecentRequests {
     };
   }
 }
+
+const isHanging = (recent: readonly Batch[], nowMs: number): boolean =>
+  sinceSuccess(recent).some(({ atMs, stuck }) => stuck !== 0 && nowMs - atMs < unservedMs);
 
 function failingSinceMs(recent: readonly Batch[], nowMs: number, errorsMin: number): number {
   const fromMs = Math.max(

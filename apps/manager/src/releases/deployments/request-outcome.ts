@@ -22,6 +22,8 @@ import {
   whyDead,
   whyHanging,
   whySilent,
+  whyStalled,
+  sinceSuccess,
   type Batch,
   type ServiceRequests,
 } from './request-shares.js';
@@ -104,7 +106,9 @@ function failureOf(
   const lost = lostPages(input, service, counted, written.length > 0, sinceMs);
   if (lost !== undefined) return lost;
   if (what === undefined) {
-    const hang = whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent);
+    const hang =
+      whyHanging(service, counted, step.hasWritten ? counted.current : counted.recent) ??
+      (isAside ? undefined : whyStalled(service, counted));
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
     if (hang !== undefined && !(isUndo && answers))
       return failure(hang, isOutage() ? waitsMs.usual : waitsMs.long, false);
@@ -448,8 +452,7 @@ export function withErrorWarning({ view, nowMs, requests }: RequestInput, given:
       `${step.hasWritten ? 'every request to its new version' : 'its latest request'} got a 5xx status`,
     );
   // The recent requests include the successes of the old tasks that were replaced last.
-  const lastSuccess = recent.findIndex((batch) => hasSuccess([batch]));
-  const since = recent.slice(0, lastSuccess < 0 ? undefined : lastSuccess);
+  const since = sinceSuccess(recent);
   const [errors, rejected] = [total(since, 'errors'), total(since, 'rejected')];
   if (since.some(({ hasOwnError }) => hasOwnError) && hasSuccess(before) && total(before, 'errors') === 0)
     return warned(`its latest ${errors > 1 ? `${errors} requests` : 'request'} got a 5xx status`);

@@ -122,6 +122,27 @@ export function whyHanging(
   return `${stuck.count} of the last ${stuck.requests} requests to service ${spec.Name} hang without an answer`;
 }
 
+/** The batches that no success has followed. */
+export function sinceSuccess(batches: readonly Batch[]): readonly Batch[] {
+  const end = batches.findIndex((batch) => hasSuccess([batch]));
+  return end < 0 ? batches : batches.slice(0, end);
+}
+
+/** On a quiet site, the gateway gives up on the first requests that hang before enough of them have piled up. */
+export function whyStalled(
+  { spec }: Readonly<Service>,
+  { recent, waiting }: Pick<ServiceRequests, 'recent' | 'waiting'>,
+): string | undefined {
+  const run = sinceSuccess(recent);
+  const count = total(run, 'errors') + Math.max(waiting, total(run, 'stuck'));
+  const isStalled =
+    waiting > 0 &&
+    count >= countMin &&
+    run.some(({ unanswered }) => unanswered > 0) &&
+    run[0]!.atMs - run.at(-1)!.atMs >= pauseMsMax;
+  return isStalled ? `the last ${count} requests to service ${spec.Name} hang or have timed out` : undefined;
+}
+
 /** Any answer, even an error page, shows that the program serves. */
 export function whySilent({ spec }: Readonly<Service>, { recent }: ServiceRequests): string | undefined {
   const failed = latest(recent, 'unanswered', 1);

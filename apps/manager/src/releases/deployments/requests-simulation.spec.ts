@@ -18,8 +18,8 @@ const shapes = [
   'volume',
   'global',
 ];
-const answerOf = (tag: string): Answer =>
-  tag.startsWith('lost') ? 'not-found' : tag.startsWith('error') ? 'error' : 'ok';
+const answers: Record<string, Answer> = { good: 'ok', lost: 'not-found', error: 'error', stuck: 'timeout' };
+const answerOf = (tag: string): Answer => answers[tag.replace(/\d+$/, '')] ?? 'ok';
 
 class Users {
   readonly log: string[] = [];
@@ -52,10 +52,7 @@ class Users {
     this.#run(this.#deployLine(), this.#pause(70));
     for (let turn = 1; turn <= 4; turn++) {
       const action = random.pick(['change', 'change', 'change', 'repeat', 'undo', 'by-hand']);
-      const [name, tag] = [
-        random.pick([...this.#file.keys()]),
-        random.pick(['good', 'lost', 'error']) + turn,
-      ];
+      const [name, tag] = [random.pick([...this.#file.keys()]), random.pick(Object.keys(answers)) + turn];
       if (action === 'by-hand') {
         if (this.#latest().state === 'succeeded') this.#run(`update ${name}:${tag}`, this.#pause(90));
       } else {

@@ -15,14 +15,15 @@ import { planFailingSites } from '../failing-sites.js';
 import { planFailingUndo } from '../failing-undo.js';
 import { RecentRequests } from '../recent-requests.js';
 
-export type Answer = 'ok' | 'error' | 'none' | 'avoided' | 'abandoned' | 'not-found';
+/** With `none` a request waits for ever, and with `timeout` until the gateway gives up. */
+export type Answer = 'ok' | 'error' | 'none' | 'timeout' | 'avoided' | 'abandoned' | 'not-found';
 
 export class Visitors {
   requests = new RecentRequests(-Infinity);
   backEnds?: BackEndChecks;
   failed = 0;
   #sent = 0;
-  readonly #waiting: RevisionId[] = [];
+  #waiting: { id: RevisionId; untilMs: number }[] = [];
 
   /** `answer` gets the tags of the images of the tasks that a request reaches. */
   constructor(
@@ -48,7 +49,8 @@ export class Visitors {
       const answer = this.answer(tagOf(web), tagOf(pick('shop_api')));
       if (answer === 'avoided') continue;
       if (answer !== 'ok') this.failed++;
-      if (answer === 'none') this.#waiting.push(web.revisionId);
+      if (answer === 'none' || answer === 'timeout')
+        this.#waiting.push({ id: web.revisionId, untilMs: answer === 'none' ? Infinity : nowMs + 60_000 });
       else
         for (const traffic of [route, (revisions[web.revisionId] ??= emptyTraffic())]) {
           traffic.requests++;
@@ -61,11 +63,18 @@ export class Visitors {
           traffic.faults = traffic.errors;
         }
     }
-    for (const id of this.#waiting) {
+    for (const { id, untilMs } of this.#waiting) {
       if (!running.some(({ revisionId }) => revisionId === id)) continue;
       const traffic = (revisions[id] ??= emptyTraffic());
-      traffic.waiting = (traffic.waiting ?? 0) + 1;
+      if (nowMs < untilMs) traffic.waiting = (traffic.waiting ?? 0) + 1;
+      else {
+        for (const each of [route, traffic])
+          [each.requests, each.errors] = [each.requests + 1, each.errors + 1];
+        route.unanswered = (route.unanswered ?? 0) + 1;
+        route.faults = route.errors;
+      }
     }
+    this.#waiting = this.#waiting.filter(({ untilMs }) => nowMs < untilMs);
     const services = { [site.id]: { open: 0, held: 0, revisions, routes: { web: route } } };
     this.requests.add(view, 'n1' as NodeId, { periodMs: 500, services }, nowMs);
     const input = { view, nowMs, requests: this.requests };
