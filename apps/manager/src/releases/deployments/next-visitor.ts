@@ -17,12 +17,14 @@ const silenceMsMax = 45_000;
 /** In usual gaps between two requests: after so long the visitors have left, and so long it takes to reach a verdict. */
 const gaps = { silence: 3, verdict: countMin + 3 };
 
-interface Times {
+interface Counting {
   nowMs: number;
   /** When the deployment had nothing left to do but wait. */
   sinceMs: number;
   /** When this leader began to count requests. */
   countedSinceMs: number;
+  /** The service is a site that was released before that, so its visitors may only be unknown. */
+  isInherited: boolean;
 }
 
 /**
@@ -33,13 +35,15 @@ export function awaitsNextVisitor(
   step: Step,
   steps: readonly Step[],
   { recent, current, before, waiting, visitedAtMs }: ServiceRequests,
-  { nowMs, sinceMs, countedSinceMs }: Times,
+  { nowMs, sinceMs, countedSinceMs, isInherited }: Counting,
 ): boolean {
   const written = steps.filter(({ hasWritten }) => hasWritten);
   const seen = [...new Set([...recent, ...before])].sort((a, b) => b.atMs - a.atMs);
-  const { requests, successes, spanMs } = step.visits ?? visitsIn(seen);
-  if (requests < 2 || successes === 0 || written.length === 0) return false;
-  const gapMs = spanMs / (requests - 1);
+  const { requests, successes, rejected, spanMs } = step.visits ?? visitsIn(seen);
+  const hasPace = requests > 1 && successes > 0;
+  const mayHavePace = isInherited && rejected < 2 && sinceMs - countedSinceMs < 2 * gapMsMax;
+  if (!(hasPace || mayHavePace) || written.length === 0) return false;
+  const gapMs = hasPace ? spanMs / (requests - 1) : gapMsMax;
   // A request that hangs has yet to be counted, and one that has failed is worth the longest wait.
   const run = sinceSuccess(recent);
   const isHanging = waiting > 0 && total(run, 'stuck') > 0;

@@ -62,9 +62,25 @@ export class RecentRequests {
   >();
   readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
 
+  /** The log's index at the first report. */
+  #firstIndex: number | undefined;
+
   constructor(readonly countedSinceMs: number) {}
 
+  /** True if the stack's last success is older than these counts, and the service was part of it. */
+  isInherited(view: ClusterView, { spec }: Readonly<Service>): boolean {
+    const release = historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(
+      ({ state }) => state === 'succeeded',
+    );
+    return (
+      release !== undefined &&
+      release.version <= (this.#firstIndex ?? Infinity) &&
+      release.content.services.some((each) => each.spec.Name === spec.Name)
+    );
+  }
+
   add(view: ClusterView, nodeId: NodeId, { services }: TrafficReport, nowMs: number): void {
+    this.#firstIndex ??= view.index;
     for (const id of this.#services.keys())
       if (view.services.get(id) === undefined) this.#services.delete(id);
     // A gateway's first report says nothing about how the waiting requests have changed.

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { historyOf } from './deployment-table.js';
 import { isStillFailing } from './failing-sites.js';
+import { RecentRequests } from './recent-requests.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 
@@ -109,6 +110,17 @@ describe('a release of a site without a page at /', () => {
       for (const line of ['deploy api:2,volume web:1,site,arg=http://api', 'quietly 150']) stage.run(line);
       expect(latest().reason).to.include('5 of the last 5 requests');
     });
+
+  it('fails for its errors under a new leader that has yet to see a visitor', () => {
+    let ticks = 0;
+    stage.visitors = new Visitors(1, (tag) =>
+      ++ticks % 56 !== 0 ? 'avoided' : tag === '2' ? 'error' : 'ok',
+    );
+    for (const line of ['deploy web:1,site', 'quietly 85', 'new-leader']) stage.run(line);
+    stage.visitors.requests = new RecentRequests(stage.world.leaderMs);
+    for (const line of ['quietly 2', 'deploy web:2,site', 'quietly 200']) stage.run(line);
+    expect(latest().reason).to.include('5 of the last 5 requests');
+  });
 
   it('is not excused by the errors of a version that was undone', () => {
     let [ticks, isLate] = [0, false];

@@ -29,7 +29,7 @@ import {
 } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
 
-export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs'>;
+export type Requests = Pick<RecentRequests, 'of' | 'countedSinceMs' | 'isInherited'>;
 
 export interface RequestInput {
   view: ClusterView;
@@ -114,8 +114,7 @@ function failureOf(
       return failure(hang, isOutage() ? waitsMs.usual : waitsMs.long, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
-    const times = { nowMs, sinceMs, countedSinceMs: requests.countedSinceMs };
-    const waitMs = awaitsNextVisitor(step, steps, counted, times) ? Infinity : waitsMs.usual;
+    const waitMs = isUnconfirmed(input, steps, step, sinceMs) ? Infinity : waitsMs.usual;
     return isStored && !hasSuccess(counted.recent) && !lacksPagesOnPurpose(service, counted)
       ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitMs, !isCertain)
       : undefined;
@@ -272,10 +271,11 @@ const hasStartedSince = (
  * either can break a site. A few clients that all wait for an answer send no more requests. `sinceMs` is when the deployment began to wait.
  */
 export function uncountedRequests(
-  { view, nowMs, requests, isUndo, isRescue }: RequestInput,
+  input: RequestInput,
   steps: readonly Step[],
-  sinceMs = nowMs,
+  sinceMs = input.nowMs,
 ): RouteFailure | undefined {
+  const { view, nowMs, requests, isUndo, isRescue } = input;
   if (requests === undefined) return undefined;
   const isEarly = (fromMs: number): boolean => Math.abs(nowMs - fromMs) < waitsMs.usual;
   const countAfter = (service: Readonly<Service>, afterMs: number): number =>
@@ -340,13 +340,8 @@ export function uncountedRequests(
       : recent.length > 0;
     return isEarly(visitedAtMs) && !isHeard && isSite(service);
   };
-  const times = { nowMs, sinceMs, countedSinceMs: requests.countedSinceMs };
-  const isUnconfirmed = (step: Step): boolean =>
-    servicesOf(view, [step]).some((each) =>
-      awaitsNextVisitor(step, steps, requests.of(view, each, nowMs), times),
-    );
   const waits =
-    (!isUndo && steps.some(isUnconfirmed)) ||
+    (!isUndo && steps.some((step) => isUnconfirmed(input, steps, step, sinceMs))) ||
     (isEarly(sinceMs) && servicesOf(view, steps).some(isUnheard)) ||
     (isEarly(sinceMs) && !isUndo && steps.some(isUndecided)) ||
     (Math.abs(nowMs - sinceMs) < waitsMs.long &&
@@ -361,6 +356,20 @@ export function uncountedRequests(
         ).some((service) => countAfter(service, sinceMs) < 2 * countMin) ||
         (mayHaveBroken && servicesOf(view, steps).filter(hasMoreVisitors).some(isSite))));
   return waits ? { reason: 'no requests have been counted', waitMs: Infinity } : undefined;
+}
+
+function isUnconfirmed(
+  { view, nowMs, requests }: RequestInput,
+  steps: readonly Step[],
+  step: Step,
+  sinceMs: number,
+): boolean {
+  const [service] = servicesOf(view, [step]);
+  if (service === undefined || requests === undefined) return false;
+  const isInherited =
+    requests.isInherited(view, service) && isRouted(view, service) && wantedReplicas(service) !== 0;
+  const counting = { nowMs, sinceMs, countedSinceMs: requests.countedSinceMs, isInherited };
+  return awaitsNextVisitor(step, steps, requests.of(view, service, nowMs), counting);
 }
 
 /** True for a version on a quiet site that has failed all its requests, but too few for a verdict. */

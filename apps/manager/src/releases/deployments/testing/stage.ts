@@ -91,6 +91,7 @@ export class Stage {
   readonly #erring = new Map<string, string | undefined>();
   readonly #described: Requests = {
     countedSinceMs: -Infinity,
+    isInherited: () => false,
     of: (_view, { spec }, atMs) => {
       const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
       const errors = ['fail', 'bug', 'beside', 'part', 'err'].includes(how ?? '') ? 9 : 0;
