@@ -122,6 +122,20 @@ describe('a release of a site without a page at /', () => {
     expect(latest().reason).to.include('5 of the last 5 requests');
   });
 
+  it('is not up if its visitors have left after two errors, until one is served', () => {
+    let [ticks, errorsLeft] = [0, 2];
+    const visit = (tag: string): Answer => (tag === '1' ? 'ok' : errorsLeft-- > 0 ? 'error' : 'avoided');
+    let answerOf = visit;
+    stage.visitors = new Visitors(1, (tag) => (++ticks % 40 === 0 ? answerOf(tag) : 'avoided'));
+    for (const line of ['deploy web:1,site', 'quietly 90', 'deploy web:2,site', 'quietly 120'])
+      stage.run(line);
+    expect(latest().reason).to.include('the last 2 requests to service shop_web got a 5xx status');
+    expect(stateAfter('deploy web:2,site')).to.equal('failed');
+    answerOf = () => 'ok';
+    stage.run('quietly 30');
+    expect(stateAfter('deploy web:2,site')).to.equal('succeeded');
+  });
+
   it('is not excused by the errors of a version that was undone', () => {
     let [ticks, isLate] = [0, false];
     stage.visitors = new Visitors(1, (_web, api) =>

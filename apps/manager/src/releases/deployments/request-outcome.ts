@@ -5,7 +5,13 @@ import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
-import { lacksPagesOnPurpose, lostRequests, mayHaveLostRequests, onPurposeAdvice } from './missing-pages.js';
+import {
+  lacksPagesOnPurpose,
+  lostRequests,
+  mayFail,
+  mayHaveLostRequests,
+  onPurposeAdvice,
+} from './missing-pages.js';
 import { awaitsNextVisitor } from './next-visitor.js';
 import { changingSinceMs, isPeriodic, type RecentRequests } from './recent-requests.js';
 import {
@@ -115,6 +121,13 @@ function failureOf(
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     const waitMs = isUnconfirmed(input, steps, step, sinceMs) ? Infinity : waitsMs.usual;
+    const errors = isUndo || written.length === 0 ? 0 : lastErrors(counted, sinceMs);
+    if (errors > 1 && errors < countMin && !isStored && mayFail(service))
+      return failure(
+        `the last ${errors} requests to service ${name} got a 5xx status${unrefuted}`,
+        Math.max(waitMs, waitsMs.long),
+        true,
+      );
     return isStored && !hasSuccess(counted.recent) && !lacksPagesOnPurpose(service, counted)
       ? failure(`earlier requests to service ${name} failed${unrefuted}`, waitMs, !isCertain)
       : undefined;
@@ -144,6 +157,12 @@ function failureOf(
     };
   const isStale = mayBeCured || nowMs - failed.atMs > waitMs;
   return failure(what + (isStale ? unrefuted : ''), waitMs, mayBeCured);
+}
+
+/** The program's new errors that no success has followed, if they went on once the deployment had changed everything. */
+function lastErrors({ recent, before }: ServiceRequests, sinceMs: number): number {
+  const run = sinceSuccess(recent).filter(({ hasOwnError }) => hasOwnError);
+  return total(before, 'errors') === 0 && run.some(({ atMs }) => atMs > sinceMs) ? total(run, 'errors') : 0;
 }
 
 /** Requests from before a change say nothing about it, and those of an undo may come from open pages of the newer version. */
