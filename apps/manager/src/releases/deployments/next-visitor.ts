@@ -1,13 +1,6 @@
 /** How long a deployment waits for a quiet site's visitors to show that it still works. Pure. */
 import type { Step } from './deployment-table.js';
-import {
-  countMin,
-  hasSuccess,
-  roundMs,
-  sinceSuccess,
-  total,
-  type ServiceRequests,
-} from './request-shares.js';
+import { countMin, roundMs, sinceSuccess, total, type ServiceRequests } from './request-shares.js';
 import { visitsIn } from './usual-visits.js';
 
 /** A little more than a monitor's 30 s. For a site with fewer visitors, the wait would be too long. */
@@ -53,8 +46,7 @@ export function awaitsNextVisitor(
     gapMs <= gapMsMax &&
     silenceMs < Math.min(gaps.silence * gapMs, silenceMsMax) &&
     Math.abs(nowMs - sinceMs) < gaps.verdict * (isSuspect ? gapMsMax : gapMs);
-  const lastError = recent.findIndex((batch) => batch.errors > 0 && !hasSuccess([batch]));
-  const last = recent.slice(0, lastError < 0 ? undefined : lastError).find((batch) => hasSuccess([batch]));
+  const last = total(run, 'errors') > 0 ? undefined : recent[run.length];
   if (!mayCome || last === undefined) return mayCome;
   // An earlier success counts only if nothing else has changed, and the new version has sent it.
   const own = current.filter(({ atMs }) => atMs >= last.atMs);

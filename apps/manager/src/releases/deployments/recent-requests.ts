@@ -133,7 +133,7 @@ export class RecentRequests {
       const successAtMs = hasSuccess([batch]) ? nowMs : known?.successAtMs;
       const lasting = lists.isBrokenByHand ? known!.outage : undefined;
       const outage = outageAfter(view, service, { outage: lasting, successAtMs }, batch);
-      const cleanRun = cleanRunOf(withBatch(recent, batch), before, lastUndoOf(view, service));
+      const cleanRun = cleanRunOf(withBatch(recent, batch), before, () => lastUndoOf(view, service));
       this.#services.set(service.id, {
         successAtMs,
         outage,
@@ -226,15 +226,14 @@ const lastUndoOf = (view: ClusterView, { spec }: Readonly<Service>): number =>
 function cleanRunOf(
   recent: readonly Batch[],
   before: readonly Batch[],
-  lastUndo: number,
+  lastUndo: () => number,
 ): Batch[] | undefined {
+  if (total(before, 'errors') < countMin) return undefined;
   const end = recent.findIndex(({ errors }) => errors > 0);
   const run = recent.slice(0, end < 0 ? undefined : end);
-  const isUndone = before.every(({ deployment = -1 }) => deployment < lastUndo);
+  const isUndone = Math.max(...before.map(({ deployment = -1 }) => deployment)) < lastUndo();
   const isOver =
-    total(before, 'errors') >= countMin &&
-    successesIn(run) >= (isUndone ? 1 : 2 * countMin) &&
-    hasRecovered([...new Set([...run, ...before])]);
+    successesIn(run) >= (isUndone ? 1 : 2 * countMin) && hasRecovered([...new Set([...run, ...before])]);
   return isOver ? run : undefined;
 }
 

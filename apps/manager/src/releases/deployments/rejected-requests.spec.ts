@@ -1,3 +1,4 @@
+import { emptyTraffic, type NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { historyOf } from './deployment-table.js';
 import { isStillFailing } from './failing-sites.js';
@@ -134,6 +135,20 @@ describe('a release of a site without a page at /', () => {
     answerOf = () => 'ok';
     stage.run('quietly 30');
     expect(stateAfter('deploy web:2,site')).to.equal('succeeded');
+  });
+
+  it('awaits no visitor if it stops the site, although the gateway turns them away', () => {
+    stateAfter('deploy web:1,site');
+    stage.run('deploy web:1,site,replicas=0');
+    const { id } = stage.world.view.serviceByName('shop_web')!;
+    const web = { ...emptyTraffic(), requests: 1, errors: 1, unanswered: 1 };
+    const services = { [id]: { open: 0, held: 0, revisions: {}, routes: { web } } };
+    for (let ticks = 0; ticks < 60; ticks++) {
+      const { view, leaderMs } = stage.world;
+      stage.visitors!.requests.add(view, 'n2' as NodeId, { periodMs: 500, services }, leaderMs);
+      stage.run('quietly 0.5');
+    }
+    expect(latest().state).to.equal('succeeded');
   });
 
   it('is not excused by the errors of a version that was undone', () => {

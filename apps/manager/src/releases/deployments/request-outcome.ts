@@ -384,9 +384,8 @@ function isUnconfirmed(
   sinceMs: number,
 ): boolean {
   const [service] = servicesOf(view, [step]);
-  if (service === undefined || requests === undefined) return false;
-  const isInherited =
-    requests.isInherited(view, service) && isRouted(view, service) && wantedReplicas(service) !== 0;
+  if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return false;
+  const isInherited = requests.isInherited(view, service) && isRouted(view, service);
   const counting = { nowMs, sinceMs, countedSinceMs: requests.countedSinceMs, isInherited };
   return awaitsNextVisitor(step, steps, requests.of(view, service, nowMs), counting);
 }
@@ -399,13 +398,7 @@ const hasOnlyFailed = ({ recent, current }: Pick<ServiceRequests, 'recent' | 'cu
 
 /** The same for a site that had worked until its last requests. */
 function hasBegunToFail({ recent, before }: ServiceRequests): boolean {
-  const run = recent.slice(
-    0,
-    Math.max(
-      0,
-      recent.findIndex((batch) => hasSuccess([batch])),
-    ),
-  );
+  const run = hasSuccess(recent) ? sinceSuccess(recent) : [];
   const errors = total(run, 'errors');
   return (
     errors > 1 &&

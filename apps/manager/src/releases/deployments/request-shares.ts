@@ -167,9 +167,9 @@ export function whyBroken(
 
 /** Earlier errors excuse new ones, but not that nothing works at all. */
 export function whyDead(service: Readonly<Service>, { recent }: ServiceRequests): string | undefined {
-  const served = recent.findIndex((batch) => hasSuccess([batch]));
+  const since = sinceSuccess(recent);
   // A quiet site that works may get a few requests in a row for one broken page.
-  const [since, faultsMin] = served < 0 ? [recent, countMin] : [recent.slice(0, served), 4 * countMin];
+  const faultsMin = hasSuccess(recent) ? 4 * countMin : countMin;
   return total(since, 'faults') < faultsMin
     ? undefined
     : whyBroken(service, { recent: since, before: [] }, 1);
