@@ -9,6 +9,7 @@ import {
   type RuleInput,
   type ServiceSpec,
 } from '#libs/model';
+import { inScope, type Access } from '../../api/routing/access.js';
 
 /** Throws if the secret is the service's password file, and is malformed. */
 export function requireUsablePasswords(spec: ServiceSpec, secret: PayloadSpec): void {
@@ -16,8 +17,9 @@ export function requireUsablePasswords(spec: ServiceSpec, secret: PayloadSpec): 
 }
 
 /** For a secret's new content, which every route that names the secret uses at once. */
-export function requireUsableByAll(view: ClusterView, secret: PayloadSpec): void {
-  for (const { spec } of view.services.all()) requireUsablePasswords(spec, secret);
+export function requireUsableByAll(view: ClusterView, access: Access, secret: PayloadSpec): void {
+  for (const { spec } of view.services.all())
+    for (const refusal of refusalsOf(spec, secret, inScope(access, spec))) throw refusal;
 }
 
 /** A new service has no visitors to lose, so it only gets the route's warning. */
@@ -27,10 +29,11 @@ export function* passwordRule({ view, spec, before }: RuleInput): Objections {
   if (before !== undefined && secret?.Data) yield* refusalsOf(spec, secret);
 }
 
-function refusalsOf(spec: ServiceSpec, { Name, Data = '' }: PayloadSpec) {
+function refusalsOf(spec: ServiceSpec, { Name, Data = '' }: PayloadSpec, mayBeNamed = true) {
   if (settingsOf(spec).http.auth !== Name) return [];
   const { error } = attempt(() => parseHtpasswd(Buffer.from(Data, 'base64').toString()));
+  const owner = mayBeNamed ? `service ${spec.Name}` : "another stack's service";
   return error === undefined
     ? []
-    : [invalidArgument(`secret ${Name} would close the route of service ${spec.Name}: ${error}`)];
+    : [invalidArgument(`secret ${Name} would close the route of ${owner}: ${error}`)];
 }

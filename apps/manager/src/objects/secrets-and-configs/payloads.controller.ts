@@ -135,7 +135,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
         if (isNewVersion(payload, sent)) {
           requireSpecOf(payload, version);
           checkPayload(noun, sent);
-          if (noun === 'secret') requireUsableByAll(this.store.view(), sent);
+          if (noun === 'secret') requireUsableByAll(this.store.view(), access, sent);
           const { Driver: _driver, ...spec } = sent;
           return newVersionChanges(this.store.view(), tables[noun], payload, { id: this.newId(), spec });
         }
