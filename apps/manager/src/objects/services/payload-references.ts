@@ -4,6 +4,7 @@
  */
 import {
   EnxameError,
+  routeSecretsOf,
   stackLabel,
   type Change,
   type ClusterView,
@@ -54,26 +55,31 @@ export function payloadGuards(container: Partial<ContainerSpec> | undefined): Ch
 }
 
 /**
- * Throws if a rollback of an unfinished update would need the object. The store itself only refuses to delete what a
- * current spec refers to. It cannot check more, because older managers must reach the same result.
+ * Throws if either end of an unfinished update needs the object, in a task or for a route. The store itself only refuses to
+ * delete what a current spec mounts. It cannot check more, because older managers must reach the same result.
  */
 export function requireNotHeld(
   view: ClusterView,
   noun: string,
   { id, spec }: { id: string; spec: Pick<ServiceSpec, 'Name' | 'Labels'> },
 ): void {
-  const uses = (each?: ServiceSpec): boolean =>
-    payloadIdsOf(each?.TaskTemplate.ContainerSpec ?? {}).includes(id);
+  const mounts = (each: ServiceSpec): boolean =>
+    payloadIdsOf(each.TaskTemplate.ContainerSpec ?? {}).includes(id);
+  const uses = (each: ServiceSpec): boolean =>
+    mounts(each) || (noun === 'secret' && routeSecretsOf(each).includes(spec.Name));
   // `docker stack rm` removes the stack's services first, and must then be able to remove its secrets.
   const owner = spec.Labels?.[stackLabel];
   const isRemoved = ![...view.services.all()].some((each) => each.spec.Labels?.[stackLabel] === owner);
   const stack = reserverOf(view, uses, isRemoved ? owner : undefined);
   if (stack !== undefined)
     throw invalid(`${noun} '${spec.Name}' is in use by stack ${stack} until its deployment has ended`);
-  const holder = [...view.services.all()].find((service) => uses(heldSpecOf(service)) && !uses(service.spec));
+  const holder = [...view.services.all()].find((service) => {
+    const held = heldSpecOf(service);
+    return held !== undefined && [held, service.spec].some(uses) && !mounts(service.spec);
+  });
   if (holder === undefined) return;
   throw invalid(
-    `${noun} '${spec.Name}' is in use by the following service: ${holder.spec.Name}. Its update has not ended, and a rollback would need the ${noun}`,
+    `${noun} '${spec.Name}' is in use by the following service: ${holder.spec.Name}. Its update has not ended${uses(heldSpecOf(holder)!) ? `, and a rollback would need the ${noun}` : ''}`,
   );
 }
 

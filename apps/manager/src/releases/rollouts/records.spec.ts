@@ -146,6 +146,24 @@ describe('rollout records', () => {
       world.runFor(30_000);
       requireNotHeld(world.view, 'secret', secret);
     });
+
+    it('hold the password files that only their routes name', () => {
+      const Data = btoa(`anna:{SHA}${'A'.repeat(27)}=`);
+      const secrets = ['old', 'new'].map((Name) => ({ id: Name as SecretId, spec: { Name, Data } }));
+      world.commit(secrets.map((object) => ({ op: 'put', table: 'secrets', object })));
+      const guardedBy = (name: string) => ({
+        Labels: { ...site('shop.example.com').Labels, 'enxame.http.auth': name },
+      });
+      send(specOf('demo:1', guardedBy('old')), 30);
+      send(specOf('demo:2', guardedBy('new')), 1);
+      for (const secret of secrets) {
+        expect(() => requireNotHeld(world.view, 'secret', secret)).to.throw('Its update has not ended');
+        requireNotHeld(world.view, 'config', secret);
+      }
+      world.runFor(30_000);
+      // Without an update, a password file can be replaced by removing and creating it.
+      for (const secret of secrets) requireNotHeld(world.view, 'secret', secret);
+    });
   });
 
   for (const [seconds, when] of [
