@@ -20,6 +20,8 @@ const server = createServer(async (request, response) => {
     return [500, { error: 'internal error' }];
   });
   if (process.env.LOG_LEVEL === 'debug') console.log(request.method, request.url, status);
+  // close() leaves a busy keep-alive connection open, and its client would go on using it until SIGKILL.
+  if (!server.listening) response.setHeader('connection', 'close');
   response.writeHead(status, { 'content-type': 'application/json' }).end(`${JSON.stringify(body)}\n`);
 }).listen(8000);
 
