@@ -94,7 +94,11 @@ function couldNotStart(
   if (kind === 'volume') {
     return cause('volume', message, {
       suggestions: [
-        suggest('Create the path or volume on every node that may run the task, or correct the mount'),
+        suggest(
+          /already exists with (different options|the driver)/.test(error)
+            ? 'A volume keeps the driver and options that it was created with. To use others, give it another name, and copy the data if you need it'
+            : 'Create the path or volume on every node that may run the task, or correct the mount',
+        ),
       ],
     });
   }
