@@ -7,12 +7,14 @@ describe("a stack's history", () => {
     const steps = [
       ['front', 'create', 'failed'],
       ['site', 'remove', 'skipped'],
-    ].map(([name, action, state]) => ({ kind: 'service', name, action, state, changes: [] }));
+      ['e_data', 'restore', 'cancelled', 'volume'],
+    ].map(([name, action, state, kind = 'service']) => ({ kind, name, action, state, changes: [] }));
     const row = { stack: 'e', number: 3, state: 'failed', author: 'root', startedAt: '2026-01-01T00:00:00Z' };
     const lines = historyLines([{ ...row, steps, notes: [] } as unknown as Deployment]);
-    expect(lines.slice(1, 3).map((line) => line.split(/ {2,}/).at(-1))).to.deep.equal([
+    expect(lines.slice(1, 4).map((line) => line.split(/ {2,}/).at(-1))).to.deep.equal([
       'front: create',
       'site: remove, skipped',
+      'volume e_data: restore, cancelled',
     ]);
   });
 

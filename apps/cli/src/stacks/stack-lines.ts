@@ -153,11 +153,17 @@ const unapplied: Partial<Record<Step['state'], string>> = {
   'rolled-back': ', rolled back',
 };
 
+/** A service that has failed may still have been changed, but a volume has not. */
+const unappliedText = ({ kind, state }: Step): string =>
+  kind === 'volume' && (state === 'failed' || state === 'cancelled')
+    ? `, ${state}`
+    : (unapplied[state] ?? '');
+
 function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment): string[] {
   if (kind === 'existing') return ['the stack as it was found before the next deployment'];
   const changes = steps
     .filter((step) => step.action !== 'keep' || step.changes.length > 0)
-    .map((step) => `${titleOf(stack, step)}: ${actionText(step, notes)}${unapplied[step.state] ?? ''}`);
+    .map((step) => `${titleOf(stack, step)}: ${actionText(step, notes)}${unappliedText(step)}`);
   // No step shows a change of a secret that only a route names.
   const renewed = notes.flatMap(
     (note) => /^The (secret \S+) gets (new|its earlier) content/.exec(note)?.[1] ?? [],
