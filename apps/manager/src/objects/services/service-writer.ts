@@ -2,6 +2,7 @@
 import { findService } from '#libs/docker-api';
 import {
   EnxameError,
+  isJob,
   type ClusterStore,
   type ClusterView,
   type IdSource,
@@ -26,6 +27,7 @@ import { restoredDataWarnings } from '../../releases/deployments/restored-data.j
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
 import type { UpdatePlanDto } from './admission/update-plan.dto.js';
 import { describeUpdate } from './admission/update-plan.js';
+import { addedWriterError } from './added-writer.js';
 import { jobWriterObjections } from './exclusive-volumes.js';
 import {
   planCreate,
@@ -161,10 +163,12 @@ function planRestoreByHand(context: WriteContext, service: Readonly<Service>, to
   return { ...write, warnings: [...write.warnings, ...restoredDataWarnings(context.view, service)] };
 }
 
-/** Not an admission rule, because a deployment writes the same job and stops the owner. */
+/** Not admission rules, because a deployment is judged as a whole: it may stop the owner, or create both services. */
 function besideOwners(view: ClusterView, write: ServiceWrite): ServiceWrite {
   if (write.refusals.length > 0) return write;
-  const objections = [...jobWriterObjections(view, write.spec)];
+  const objections = isJob(write.spec)
+    ? [...jobWriterObjections(view, write.spec)]
+    : [addedWriterError(view, write.spec) ?? []].flat();
   const refusals = objections.filter((each) => typeof each !== 'string');
   const warnings = [...write.warnings, ...objections.filter((each) => typeof each === 'string')];
   return { ...write, refusals, warnings, ...(refusals.length > 0 && { changes: [] }) };

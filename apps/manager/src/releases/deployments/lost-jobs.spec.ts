@@ -49,3 +49,18 @@ describe('a failover after the migration of a deployment', () => {
       expect(stage.run('run 20')).to.contain('Deployment 1 of shop succeeded');
     });
 });
+
+describe('a deployment that keeps a job', () => {
+  for (const [change, isNamed] of [
+    ['db:1,bind migrate:done1,job,after=db', true],
+    ['db:2,volume migrate:done1,job,after=db', false],
+    ['db:1,bind migrate:done2,job,after=db', false],
+    ['db:1,bind migrate:done1,job', false],
+  ] as const)
+    it(`${isNamed ? 'says' : 'does not say'} that its work may be missing in ${change}`, () => {
+      const stage = new Stage();
+      for (const line of ['deploy db:1,volume migrate:done1,job,after=db', 'quietly 30']) stage.run(line);
+      const note = 'Job migrate does not run again, although db gets another volume, /srv/uploads';
+      expect(stage.run(`deploy ${change}`).includes(note)).to.equal(isNamed);
+    });
+});

@@ -1,7 +1,10 @@
-/** What a deployment does about a job whose work a failover may have taken back. Pure. */
+/** What a deployment does about a job whose work may be missing, after a failover or on a new volume. Pure. */
 import type { ClusterView } from '#libs/model';
 import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
-import type { Step } from './deployment-table.js';
+import { writtenOnlyBy } from '../../objects/services/exclusive-volumes.js';
+import type { DeployedService, Step } from './deployment-table.js';
+import { reachedFrom } from './handover-order.js';
+import { needsAnotherTry } from './judge-service.js';
 
 /** Fails the step of a job that is done, so that its deployment does not succeed and starts none of its dependents. */
 export function withLostWork(view: ClusterView, step: Step): Step {
@@ -20,3 +23,23 @@ export const rerunNotes = (view: ClusterView, steps: readonly Step[]): string[] 
     const cause = action === 'keep' && whyWorkIsLost(view, view.serviceByName(name)!);
     return cause ? `Job ${name} runs again, because ${cause}.` : [];
   });
+
+/** The job may not be safe to repeat, so it is only named. */
+export function newVolumeNotes(
+  view: ClusterView,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+): string[] {
+  const after = new Map(wanted.map(({ spec, after: names }) => [spec.Name, names]));
+  return steps.flatMap(({ action, isJob, name }) => {
+    if (!isJob || action !== 'keep' || needsAnotherTry(view, view.serviceByName(name)!)) return [];
+    const needed = reachedFrom(name, after);
+    return wanted.flatMap(({ spec }) => {
+      const live = needed.has(spec.Name) ? view.serviceByName(spec.Name)?.spec : undefined;
+      const [volume] = live && writtenOnlyBy(live, spec).length > 0 ? writtenOnlyBy(spec, live) : [];
+      return volume === undefined
+        ? []
+        : `Job ${name} does not run again, although ${spec.Name} gets another volume, ${volume}. If that lacks the job's work, run: docker service update --force ${name}`;
+    });
+  });
+}

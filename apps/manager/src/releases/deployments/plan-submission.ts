@@ -43,7 +43,7 @@ import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handov
 import { failsAfterChange } from './failing-sites.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
-import { rerunNotes } from './lost-jobs.js';
+import { newVolumeNotes, rerunNotes } from './lost-jobs.js';
 import { changedByOthers, plainLabelsOf } from './manual-changes.js';
 import { withLateCompletions } from './one-off-services.js';
 import { requireUsableSecrets, routeSecretNotes } from './route-secrets.js';
@@ -60,6 +60,7 @@ import {
   runsOnce,
   servicesOf,
 } from './stack-content.js';
+import { requireNoAddedWriter } from './added-writers.js';
 import { withMovedBackEnds } from './moved-dependencies.js';
 import { withInheritedPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
@@ -120,6 +121,7 @@ export function planSubmission(
   const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
   const steps = stepsFor(services);
   requireWritersInTurn(view, steps, services);
+  requireNoAddedWriter(view, stack, steps, services);
   requireFreeRoutes(view, steps, services);
   for (const step of steps) requireNoUnseenRun(view, step);
   const stays = (kind: Step['kind'], name: string): boolean =>
@@ -145,6 +147,7 @@ export function planSubmission(
         ...unrecorded,
         ...snapshot.notes,
         ...rerunNotes(view, steps),
+        ...newVolumeNotes(view, steps, services),
         ...routeSecretNotes(before, view, specs),
       ],
       steps,

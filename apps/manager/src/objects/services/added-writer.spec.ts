@@ -1,0 +1,72 @@
+import type { ServiceSpec } from '#libs/model';
+import { expect } from 'chai';
+import { serviceOf } from '../../releases/deployments/testing/service-text.js';
+import { Stage } from '../../releases/deployments/testing/stage.js';
+import { addedWriterError } from './added-writer.js';
+
+const db = 'db:1,volume,exclusive';
+
+function staged(...lines: string[]): Stage {
+  const stage = new Stage();
+  for (const line of lines) for (const each of [line, 'quietly 30']) stage.run(each);
+  return stage;
+}
+
+describe('a deployment with another writer of an exclusive volume', () => {
+  for (const [what, earlier, next, isRefused] of [
+    ['a new service', [db], `${db} worker:1,volume`, true],
+    ['a new service beside an omitted owner', [db], 'worker:1,volume', true],
+    ['a new mount', [`${db} worker:1`], `${db} worker:1,volume`, true],
+    ['a new host path', ['db:1,bind,exclusive'], 'db:1,bind,exclusive worker:1,bind', true],
+    ['a new one-off service', [db], `${db} once:done1,volume,no-restart`, true],
+    ['a new cron job', [db], `${db} dump:done1,volume,cron`, true],
+    ['a new job that follows the owner', [db], `${db} seed:done1,job,volume,after=db`, true],
+    ['a new owner beside a writer', ['worker:1,volume'], `${db} worker:1,volume`, true],
+    [
+      'a service that has never had a replica',
+      [`${db} worker:1,volume,replicas=0`],
+      `${db} worker:1,volume`,
+      true,
+    ],
+    ['a job that the owner waits for', [db], `migrate:done1,job,volume ${db},after=migrate`, false],
+    ['an owner that drops the label', [db], 'db:1,volume worker:1,volume', false],
+    ['an owner that gives the volume up', [db], 'db:2 worker:1,volume', false],
+    ['a renamed owner', [db], 'data:1,volume,exclusive prune=service:db:first', false],
+    ['services that are created together', [], `${db} worker:1,volume,after=db`, false],
+    ['services that share it already', [`${db} worker:1,volume`], `${db} worker:2,volume`, false],
+    [
+      'a retry',
+      [`${db} api:crash worker:1,volume,after=api`],
+      `${db} api:1 worker:1,volume,after=api`,
+      false,
+    ],
+    [
+      'a writer that was stopped',
+      [`${db} worker:1,volume`, `${db} worker:1,volume,replicas=0`],
+      `${db} worker:1,volume`,
+      false,
+    ],
+  ] as const)
+    it(`is ${isRefused ? 'refused' : 'accepted'} for ${what}`, () => {
+      const answer = staged(...earlier.map((each) => `deploy ${each}`)).run(`deploy ${next}`);
+      expect(answer).to.match(isRefused ? /^refused: .* would write to the exclusive volume/ : /was started/);
+    });
+});
+
+describe('a service that is created by hand with an exclusive volume', () => {
+  const worker = serviceOf('worker:1,volume').spec as ServiceSpec;
+
+  it('is refused once the owner is proven, so that "docker stack deploy" can still create both', () => {
+    const stage = new Stage();
+    stage.run(`deploy ${db}`);
+    expect(addedWriterError(stage.world.view, worker)).to.equal(undefined);
+    stage.run('quietly 30');
+    expect(addedWriterError(stage.world.view, worker)?.message).to.equal(
+      'service shop_worker would write to the exclusive volume shop_data while shop_db does. Mount it read-only, or set enxame.volumes.exclusive=false on shop_db if sharing is safe',
+    );
+  });
+
+  it('is accepted beside an owner that is stopped', () => {
+    expect(addedWriterError(staged(`deploy ${db}`, 'scale db 0').world.view, worker)).to.equal(undefined);
+  });
+});

@@ -1,0 +1,34 @@
+/** Refuses a deployment that adds a writer to an exclusive volume. Pure. */
+import { sharableDataOf, writes } from '#libs/compose/changes';
+import type { ClusterView, Service, ServiceSpec } from '#libs/model';
+import { addedWriterError } from '../../objects/services/added-writer.js';
+import { historyOf, type DeployedService, type Step } from './deployment-table.js';
+import { reachedFrom } from './handover-order.js';
+
+export function requireNoAddedWriter(
+  view: ClusterView,
+  stack: string,
+  steps: readonly Step[],
+  wanted: readonly DeployedService[],
+): void {
+  const own = steps.filter(({ stage }) => stage === 'services');
+  const after = new Map(own.map(({ name, after: names = [] }) => [name, names]));
+  const earlier = historyOf(view, stack).at(-1)?.content.services ?? [];
+  for (const { name, isJob } of own) {
+    const spec = specIn(wanted, name)!;
+    const written = sharableDataOf(spec).filter((data) => writes(spec, data.name));
+    // A retry is judged like the first try, which may have failed before it came to this service.
+    if (written.every((data) => writes(specIn(earlier, name), data.name))) continue;
+    const nextOf = ({ id, spec: live }: Readonly<Service>): ServiceSpec | undefined => {
+      const makesWay = steps.some(({ stage, objectId }) => stage === 'make-way' && objectId === id);
+      // A service is stopped while a job runs that it waits for.
+      const isHeld = isJob && reachedFrom(live.Name, after).has(name);
+      return makesWay || isHeld ? undefined : (specIn(wanted, live.Name) ?? live);
+    };
+    const error = addedWriterError(view, spec, nextOf);
+    if (error !== undefined) throw error;
+  }
+}
+
+const specIn = (services: readonly DeployedService[], name: string): ServiceSpec | undefined =>
+  services.find(({ spec }) => spec.Name === name)?.spec;
