@@ -26,7 +26,7 @@ export async function printSuccess(
     ...notes.filter(
       (note) =>
         kind !== 'undo' ||
-        note.startsWith('The replaced data') ||
+        /^(The replaced data|Requests failed)/.test(note) ||
         isAboutDigests(note) ||
         isAboutMigrations(note) ||
         unconfirmed.includes(note),

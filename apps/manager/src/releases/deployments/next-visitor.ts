@@ -1,6 +1,16 @@
 /** How long a deployment waits for a quiet site's visitors to show that it still works. Pure. */
 import type { Step } from './deployment-table.js';
-import { countMin, roundMs, sinceSuccess, total, type ServiceRequests } from './request-shares.js';
+import {
+  countMin,
+  roundMs,
+  sinceNewErrors,
+  sinceSuccess,
+  successesIn,
+  total,
+  visitsMin,
+  type Batch,
+  type ServiceRequests,
+} from './request-shares.js';
 import { visitsIn } from './usual-visits.js';
 
 /** A little more than a monitor's 30 s. For a site with fewer visitors, the wait would be too long. */
@@ -18,6 +28,17 @@ interface Counting {
   countedSinceMs: number;
   /** The service is a site that was released before that, so its visitors may only be unknown. */
   isInherited: boolean;
+  /** The deployment's number. */
+  deployment: number | undefined;
+}
+
+/** A version that fails most requests still serves one now and then, so errors are answered only by several successes in a row. */
+function isUnsettled(sinceErrors: readonly Batch[]): boolean {
+  const run = sinceErrors.slice(
+    0,
+    sinceErrors.findIndex(({ errors }) => errors > 0),
+  );
+  return sinceErrors.length > 0 && successesIn(run) < Math.min(visitsMin, total(sinceErrors, 'errors') + 1);
 }
 
 /**
@@ -28,7 +49,7 @@ export function awaitsNextVisitor(
   step: Step,
   steps: readonly Step[],
   { recent, current, before, waiting, visitedAtMs }: ServiceRequests,
-  { nowMs, sinceMs, countedSinceMs, isInherited }: Counting,
+  { nowMs, sinceMs, countedSinceMs, isInherited, deployment }: Counting,
 ): boolean {
   const written = steps.filter(({ hasWritten }) => hasWritten);
   const seen = [...new Set([...recent, ...before])].sort((a, b) => b.atMs - a.atMs);
@@ -40,13 +61,15 @@ export function awaitsNextVisitor(
   // A request that hangs has yet to be counted, and one that has failed is worth the longest wait.
   const run = sinceSuccess(recent);
   const isHanging = waiting > 0 && total(run, 'stuck') > 0;
-  const isSuspect = total(before, 'errors') === 0 && total(run, 'errors') + total(run, 'stuck') > 0;
+  const isMixed = isUnsettled(sinceNewErrors({ recent, before }, deployment));
+  const isSuspect =
+    isMixed || (total(before, 'errors') === 0 && total(run, 'errors') + total(run, 'stuck') > 0);
   const silenceMs = isHanging ? 0 : Math.abs(nowMs - (visitedAtMs ?? countedSinceMs));
   const mayCome =
     gapMs <= gapMsMax &&
     silenceMs < Math.min(gaps.silence * gapMs, silenceMsMax) &&
     Math.abs(nowMs - sinceMs) < gaps.verdict * (isSuspect ? gapMsMax : gapMs);
-  const last = total(run, 'errors') > 0 ? undefined : recent[run.length];
+  const last = isMixed || total(run, 'errors') > 0 ? undefined : recent[run.length];
   if (!mayCome || last === undefined) return mayCome;
   // An earlier success counts only if nothing else has changed, and the new version has sent it.
   const own = current.filter(({ atMs }) => atMs >= last.atMs);

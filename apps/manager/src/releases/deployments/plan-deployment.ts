@@ -2,8 +2,8 @@
  * Plans the leader's next action in a deployment. Each write shares a transaction with the record of its step, so a new
  * leader neither repeats nor skips a write. Pure.
  */
-import { isEnxameError, isJob, isWanted, type Change, type ClusterView, type IdSource } from '#libs/model';
-import { findRollout, hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
+import { isEnxameError, type Change, type ClusterView, type IdSource } from '#libs/model';
+import { findRollout } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { rootAccess } from '../../api/routing/index.js';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
@@ -27,6 +27,7 @@ import { withUsualVisits } from './usual-visits.js';
 import { closed } from './history.js';
 import { planHolds } from './holds.js';
 import { hasCompletedTask, isRunningJob, judgeService, mayRunAgain } from './judge-service.js';
+import { killedBackEndNotes } from './killed-back-ends.js';
 import { withDataNodes, withLeftDataWarning } from './left-data.js';
 import { leaveOldNetworks, nextToLeave } from './kept-networks.js';
 import { takesUndoBack } from './late-undo-failure.js';
@@ -60,6 +61,7 @@ import {
   type Requests,
 } from './request-outcome.js';
 import { failureBeforePruning, routeFailure, type RouteFailure } from './route-outcome.js';
+import { withInterruptionWarning, withRerunWarning } from './run-warnings.js';
 import { plainly } from './service-steps.js';
 import { prunedOwners } from './site-handover.js';
 import { awaitedBy, hasFailed, isUnderWay, isUsable, jobWait } from './step-waits.js';
@@ -86,6 +88,7 @@ import { hasLostPorts, returnPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { tryUndoAgain } from './undo-retries.js';
 import { withRunningImages } from './unpinned-images.js';
+import { unvisitedNotes } from './unvisited-sites.js';
 import { withoutNeedlessWaits, withUrgency } from './urgent-rollouts.js';
 
 /** When each wait of a deployment began. Kept only in the current leader's memory. */
@@ -191,7 +194,10 @@ export function planDeployment(
       isUndo ? current : [...current, ...skippedServices(input, deployment)],
       earlier.get(routesKey),
     ) ??
-    answerFailure(input, isUndo ? [...current, ...skippedServices(input, deployment)] : current);
+    answerFailure(
+      { ...input, sinceMs: earlier.get(routesKey) ?? input.nowMs },
+      isUndo ? [...current, ...skippedServices(input, deployment)] : current,
+    );
   const unanswered =
     isAboutToPrune(deployment, judged) || isAboutToDropLast(deployment, judged)
       ? requestDoubt(judged)
@@ -244,8 +250,9 @@ export function planDeployment(
         ? failureBeforeWaiting()
         : unanswered;
   if (unreached !== undefined) {
-    watches.set(routesKey, (unreached.isBeforeWait ? undefined : earlier.get(routesKey)) ?? input.nowMs);
-    const isOverdue = input.nowMs - watches.get(routesKey)! >= unreached.waitMs;
+    const sinceMs = earlier.get(routesKey) ?? input.nowMs;
+    if (!unreached.isBeforeWait) watches.set(routesKey, sinceMs);
+    const isOverdue = input.nowMs - sinceMs >= unreached.waitMs;
     outcome = isOverdue ? { state: 'failed', reason: unreached.reason, steps: steps.map(closed) } : {};
   }
   if (outcome.state === 'succeeded')
@@ -262,7 +269,13 @@ export function planDeployment(
   const reason = goesOnWaiting ? troubleWhileWaiting(input, steps, deployment.reason) : undefined;
   const fields: Fields = { steps, state: 'running', reason, ...outcome };
   if (fields.state === 'succeeded' && !isUndo)
-    fields.notes = [...deployment.notes, ...leftOutNotes(input, deployment)];
+    fields.notes = [
+      ...deployment.notes,
+      ...leftOutNotes(input, deployment),
+      ...unvisitedNotes(input, deployment, steps),
+    ];
+  if (fields.state === 'succeeded')
+    fields.notes = [...(fields.notes ?? deployment.notes), ...killedBackEndNotes(input, steps)];
   // Once another step has failed, failing requests may be only its consequence.
   if (isUnsuccessful(fields))
     refuteVersions(transaction, deployment, steps, steps.some(hasFailed) ? () => undefined : trafficFault);
@@ -552,37 +565,4 @@ function withUndo(
     if (!isEnxameError(error)) throw error;
     return without(`Cannot return to deployment ${to}: ${plainly(error)}`);
   }
-}
-
-/**
- * Warns about a service that exits with code 0 and is restarted. Compose would leave it stopped, and the Compose file
- * does not show that the program exits.
- */
-function withRerunWarning(view: ClusterView, step: Step): Step {
-  const service = view.services.get(step.objectId ?? '');
-  const warning =
-    'it exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm';
-  if (service === undefined || service.spec.TaskTemplate.RestartPolicy !== undefined) return step;
-  // A program with a health check is a server, which has only been restarted.
-  if (service.spec.TaskTemplate.ContainerSpec?.Healthcheck !== undefined) return step;
-  if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
-  return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
-}
-
-/** A job that goes down with its machine is retried if its restart policy says so. One on a node that is down may run on. */
-function withInterruptionWarning(view: ClusterView, step: Step): Step {
-  const job = step.isJob && step.hasWritten ? view.services.get(step.objectId ?? '') : undefined;
-  const cut = (job ? view.tasksOfService(job.id) : []).find(
-    (task) =>
-      task.revisionId === job?.revisionId &&
-      (wasInterrupted(task) || hasLostLease(task) || (!isWanted(task) && mayRunUnseen(view, task))),
-  );
-  if (cut === undefined) return step;
-  const node = view.nodes.get(cut.nodeId ?? '');
-  const place = node?.description.hostname ?? 'its node';
-  const warning = mayRunUnseen(view, cut)
-    ? `it may still be running on ${place}, which is down. It is stopped when that node returns, and no deployment runs it again until then`
-    : `it was stopped in the middle of its run on ${place}. What it had changed by then stays`;
-  const isKnown = step.warnings?.some((each) => each.slice(0, 20) === warning.slice(0, 20));
-  return isKnown ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
 }

@@ -144,7 +144,8 @@ export class RecentRequests {
         recent: withBatch(recent, batch),
         current: withBatch(current, ofCurrent),
         older: withBatch(older, ofOlder),
-        before: cleanRun ?? (isSettled ? withBatch(before, batch) : before),
+        // An outage that an update by hand has caused must not excuse the next release's errors.
+        before: cleanRun ?? (isSettled && outage === undefined ? withBatch(before, batch) : before),
         served:
           cleanRun ??
           ((isSettled || servesAgain(view, service, served, successAtMs)) && outage === undefined

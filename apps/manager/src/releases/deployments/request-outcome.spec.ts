@@ -182,6 +182,24 @@ describe('an outage before a deployment', () => {
       );
     });
 
+  it('does not excuse a release with the same errors if an update by hand has caused it', () => {
+    const stage = new Stage();
+    const play = (...lines: string[]): string => lines.map((line) => stage.run(line)).join();
+    const site = 'site,arg=http://api';
+    let [ticks, isLucky] = [0, false];
+    stage.visitors = new Visitors(1, (_web, api) => {
+      if (++ticks % 8 !== 0) return 'avoided';
+      const works = api === '1' || isLucky;
+      isLucky = false;
+      return works ? 'ok' : 'error';
+    });
+    play(`deploy api:1 web:1,${site}`, 'quietly 60', 'update api:2', 'quietly 120');
+    play(`deploy api:3 web:2,${site}`, 'quietly 10');
+    isLucky = true;
+    play('quietly 120');
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
+  });
+
   it('keeps the errors from before a stop as the measure', () => {
     const stage = new Stage();
     const play = (...lines: string[]): string => lines.map((line) => stage.run(line)).join();

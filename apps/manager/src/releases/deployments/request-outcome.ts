@@ -29,6 +29,7 @@ import {
   whyHanging,
   whySilent,
   whyStalled,
+  sinceNewErrors,
   sinceSuccess,
   type Batch,
   type ServiceRequests,
@@ -58,6 +59,9 @@ const unrefuted = ', and no later request shows that it works';
 /** A step's warning about its requests: for errors that are the service's own, and for those that may have another cause. */
 const warningsOf = { own: 'its requests are failing', other: 'its latest requests have failed' };
 const isRequestWarning = (text: string): boolean => Object.values(warningsOf).includes(text);
+
+const latestNumberOf = (view: ClusterView, { spec }: Readonly<Service>): number | undefined =>
+  historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
 
 export const failingShare = ({ isUndo }: Pick<RequestInput, 'isUndo'>): number =>
   isUndo ? shares.undo : shares.failure;
@@ -212,9 +216,11 @@ export function withFailingWarning({ view, nowMs, requests, isUndo }: RequestInp
   if (whyBroken(service, counted, failingShare({ isUndo })) === undefined)
     return hasSuccess(counted.recent) ? withoutRequestWarning(step) : step;
   const failed = counted.recent.find(({ errors }) => errors > 0)!;
-  const latestNumber = historyOf(view, service.spec.Labels?.[stackLabel] ?? '').at(-1)?.number;
   const isOwn = failed.hasOwnError && !failed.isBesideOutage;
-  const isNew = !isUndo && failed.deployment === latestNumber && (failed.hasOwnError || !step.hasWritten);
+  const isNew =
+    !isUndo &&
+    failed.deployment === latestNumberOf(view, service) &&
+    (failed.hasOwnError || !step.hasWritten);
   const warning = isOwn ? warningsOf.own : isNew ? warningsOf.other : undefined;
   return warning === undefined || step.warnings?.includes(warning)
     ? step
@@ -315,7 +321,8 @@ export function uncountedRequests(
       hasDrainedSince(view, steps, sinceMs - lateMs));
   const isVisited = (service: Readonly<Service>): boolean =>
     isSite(service) && countAfter(service, nowMs - waitsMs.usual) > 0;
-  if (hasDrainingBackEnd(view, steps, nowMs) && servicesOf(view, steps).some(isVisited))
+  const witnesses = steps.filter((step) => step.hasPage || servicesOf(view, [step]).some(isVisited));
+  if (hasDrainingBackEnd(view, steps, witnesses, nowMs))
     return { reason: 'old tasks still answer', waitMs: Infinity, isBeforeWait: true };
   const awaitsAnswer = (service: Readonly<Service>): boolean => {
     const { waiting, recent } = requests.of(view, service, nowMs);
@@ -386,7 +393,13 @@ function isUnconfirmed(
   const [service] = servicesOf(view, [step]);
   if (service === undefined || requests === undefined || wantedReplicas(service) === 0) return false;
   const isInherited = requests.isInherited(view, service) && isRouted(view, service);
-  const counting = { nowMs, sinceMs, countedSinceMs: requests.countedSinceMs, isInherited };
+  const counting = {
+    nowMs,
+    sinceMs,
+    countedSinceMs: requests.countedSinceMs,
+    isInherited,
+    deployment: latestNumberOf(view, service),
+  };
   return awaitsNextVisitor(step, steps, requests.of(view, service, nowMs), counting);
 }
 
@@ -451,7 +464,7 @@ export const servesSomeRequests = (input: RequestInput, service: Readonly<Servic
   !failsEveryRequest(input, service);
 
 /** For a deployment that succeeds. Errors that are fewer or older than it, and a 4xx status, only earn a warning. */
-export function withErrorWarning({ view, nowMs, requests }: RequestInput, given: Step): Step {
+export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput, given: Step): Step {
   const step = withoutRequestWarning(given);
   const [service] = servicesOf(view, [step]);
   const {
@@ -477,6 +490,10 @@ export function withErrorWarning({ view, nowMs, requests }: RequestInput, given:
   const [errors, rejected] = [total(since, 'errors'), total(since, 'rejected')];
   if (since.some(({ hasOwnError }) => hasOwnError) && hasSuccess(before) && total(before, 'errors') === 0)
     return warned(`its latest ${errors > 1 ? `${errors} requests` : 'request'} got a 5xx status`);
+  const mixed = service && !isUndo ? sinceNewErrors({ recent, before }, latestNumberOf(view, service)) : [];
+  const [few, among] = [total(mixed, 'errors'), total(mixed, 'requests')];
+  if (few > 1 && few < countMin && few >= shares.problem * among)
+    return warned(`${few} of its last ${among} requests got a 5xx status`);
   return rejected >= (isUnserved ? visitsMin : 2 * countMin) && hasSuccess(before)
     ? warned(`its last ${rejected} requests got a 4xx status`)
     : step;

@@ -78,6 +78,21 @@ export const total = (
 export const successesIn = (batches: readonly Batch[]): number =>
   total(batches, 'requests') - total(batches, 'errors') - total(batches, 'rejected');
 
+/**
+ * The requests since a program began to send errors in the given deployment, although its stack's tasks had all started.
+ * Empty if it has sent none, or had a problem before.
+ */
+export function sinceNewErrors(
+  { recent, before }: Pick<ServiceRequests, 'recent' | 'before'>,
+  deployment: number | undefined,
+): readonly Batch[] {
+  if (total(before, 'errors') > shares.problem * successesIn(before)) return [];
+  const first = recent.findLastIndex(
+    (batch) => batch.hasOwnError && batch.deployment === deployment && !batch.starting?.length,
+  );
+  return recent.slice(0, first + 1);
+}
+
 /** One success ends an outage, but it takes a run of them to end errors that came and went. */
 export function hasRecovered(batches: readonly Batch[]): boolean {
   const last = batches.findIndex(({ errors }) => errors > 0);

@@ -1,6 +1,7 @@
 import { redirectLoopStatus } from '#libs/model';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
+import { World } from '../../cluster/leader/testing/world.js';
 import { historyOf } from './deployment-table.js';
 import { answerTrouble, RootAnswers } from './root-answers.js';
 import { Stage } from './testing/stage.js';
@@ -105,6 +106,35 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(await stateAfter(30, 'undo')).to.equal('running');
     answers[1] = true;
     expect(await stateAfter(5)).to.equal('succeeded');
+  });
+
+  for (const [what, change] of [
+    ['prunes', 'prune=service:api'],
+    ['breaks', 'api:2,start-first'],
+  ])
+    it(`fails if it ${what} a back end whose old task answers the site for a while`, async () => {
+      const { answers: asker } = stage;
+      stage = new Stage(
+        new World({ prepareMs: () => 0, startMs: () => 0, stopMs: () => 10_000, lifeMs: () => 0 }),
+      );
+      [stage.visitors, stage.answers] = [new Visitors(0, () => 'ok'), asker];
+      const web = 'web:3,port=8080,arg=http://api';
+      answers[3] = true;
+      expect(await stateAfter(15, `deploy api:1,start-first ${web}`)).to.equal('succeeded');
+      const [old] = stage.world.view.tasksOfService(stage.world.view.serviceByName('shop_api')!.id);
+      Object.defineProperty(answers, 3, {
+        get: () => stage.world.view.tasks.get(old!.id)?.status.state === 'running',
+      });
+      expect(await stateAfter(100, `deploy ${web} ${change}`)).to.equal('failed');
+      expect(latest().reason).to.include('GET / gets a 5xx status from service shop_web');
+    });
+
+  it('is undone for its errors although its node has stopped answering since', async () => {
+    await stateAfter(15, deploy('1'));
+    await stateAfter(20, deploy('500', ' on-failure=rollback'));
+    answers[500] = 'unreachable';
+    await stateAfter(80);
+    expect([latest().kind, latest().state]).to.deep.equal(['undo', 'succeeded']);
   });
 
   it('is undone with --on-failure rollback', async () => {
@@ -320,6 +350,17 @@ describe('a deployment of a web server whose visitors are not counted', () => {
         await stateAfter(15, deploy('1'));
         answers[1] = answer;
         expect(await trouble()).to.equal(text);
+      });
+
+    for (const sequence of [
+      [null, null, 'unreachable'],
+      ['unreachable', 500],
+    ])
+      it(`has trouble if the answers are ${sequence.map(String).join(', ')}, and the node then stays silent`, async () => {
+        await stateAfter(15, deploy('1'));
+        const next = [...sequence, sequence.at(-1)];
+        Object.defineProperty(answers, 1, { get: () => (next.length > 0 ? next.shift() : 'unreachable') });
+        expect(await trouble()).to.include('from service shop_web');
       });
 
     it('has trouble with a closed port only if every task has it, also after a crash', async () => {

@@ -73,6 +73,8 @@ interface Question {
   answer?: Answer;
   /** When the planner first saw the answer. */
   seenAtMs?: number;
+  /** When the request that brought the answer was sent. */
+  askedAtMs?: number;
 }
 
 export class RootAnswers {
@@ -86,8 +88,8 @@ export class RootAnswers {
     this.#onAnswer = onAnswer;
   }
 
-  /** Undefined until there is a recent answer. Asks again when that is due. */
-  of(view: ClusterView, service: Readonly<Service>, nowMs: number): Answer | undefined {
+  /** Undefined until there is a recent answer, to a request that was sent at `sinceMs` or later. Asks again when that is due. */
+  of(view: ClusterView, service: Readonly<Service>, nowMs: number, sinceMs = -Infinity): Answer | undefined {
     const revision = view.revisions.get(service.revisionId);
     const ask = this.#askerOf(view, service);
     if (revision === undefined || ask === undefined) return 'unknown';
@@ -98,11 +100,12 @@ export class RootAnswers {
       known && known.deployment === deployment ? known : { deployment, isOpen: false };
     this.#questions.set(revision, question);
     if (question.answer !== undefined) question.seenAtMs ??= nowMs;
-    const ageMs = Math.abs(nowMs - (question.seenAtMs ?? Infinity));
+    const isOutdated = (question.askedAtMs ?? sinceMs) < Math.min(sinceMs, nowMs);
+    const ageMs = isOutdated ? Infinity : Math.abs(nowMs - (question.seenAtMs ?? Infinity));
     if (!question.isOpen && ageMs >= everyMs) {
       question.isOpen = true;
       void ask().then((answer) => {
-        Object.assign(question, { isOpen: false, answer, seenAtMs: undefined });
+        Object.assign(question, { isOpen: false, answer, seenAtMs: undefined, askedAtMs: nowMs });
         this.#onAnswer?.();
       });
     }
@@ -115,9 +118,13 @@ export class RootAnswers {
    */
   async confirmed(view: ClusterView, service: Readonly<Service>): Promise<Answer> {
     const ask = this.#askerOf(view, service, 'closed');
+    let answer: Answer = 'unasked';
     for (let asks = 1; ; asks++) {
-      const answer = (await ask?.()) ?? 'unknown';
-      if (!isTrouble(answer) || asks >= (answer === 'silent' ? silentAsks : 2)) return answer;
+      const next = (await ask?.()) ?? 'unknown';
+      // Only an answer refutes a bad one. A busy node may be too slow to give any.
+      if (!isTrouble(answer) || !['unasked', 'unknown'].includes(next)) answer = next;
+      const isOpen = isTrouble(answer) || answer === 'unasked';
+      if (!isOpen || asks >= (answer === 'silent' ? silentAsks : 2)) return answer;
     }
   }
 
@@ -172,11 +179,15 @@ export class RootAnswers {
 const releasesOf = (view: ClusterView, { spec }: Readonly<Service>): readonly Readonly<Deployment>[] =>
   historyOf(view, spec.Labels?.[stackLabel] ?? '');
 
-type AnswerInput = RequestInput & { answers?: Pick<RootAnswers, 'of'> | undefined };
+type AnswerInput = RequestInput & {
+  answers?: Pick<RootAnswers, 'of'> | undefined;
+  /** When the deployment had made its last change. An earlier answer may have come from what it has since removed. */
+  sinceMs?: number;
+};
 
 /** A site's visitors are better evidence, unless `GET /` fails: they may all be a monitor's health checks. */
 function finalAnswerOf(
-  { view, nowMs, requests, answers, isUndo }: AnswerInput,
+  { view, nowMs, requests, answers, isUndo, sinceMs }: AnswerInput,
   step: Step,
   service: Readonly<Service>,
 ): Answer | 'visited' | undefined {
@@ -184,7 +195,7 @@ function finalAnswerOf(
   if (isBackEnd(view, service) && !step.hasWritten) return 'unknown';
   const { recent = [], current = [] } = requests?.of(view, service, nowMs) ?? {};
   const isVisited = hasSuccess(current) || total(recent, 'requests') >= countMin;
-  const found = answers ? answers.of(view, service, nowMs) : 'unknown';
+  const found = answers ? answers.of(view, service, nowMs, sinceMs) : 'unknown';
   const isPageLost = lacksPage(found) && !isUndo && !isBackEnd(view, service) && hadPage(view, service);
   const answer = lacksPage(found) && !isPageLost ? 'works' : found;
   const isBad =
@@ -331,8 +342,9 @@ function lastFaultOf({ warnings = [], hadPage: had }: Step): Answer {
 function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
   const found = finalAnswerOf(input, step, service);
   if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
-  // Falling asleep does not cure a version.
-  const answer = found === 'unknown' ? lastFaultOf(step) : found;
+  // Neither falling asleep nor a node that is slow to answer cures a version.
+  const lastFault = found === 'unknown' || found === 'unasked' ? lastFaultOf(step) : 'unknown';
+  const answer = lastFault === 'unknown' ? found : lastFault;
   if (answer === 'works' || answer === 'unknown' || answer === 'visited') return undefined;
   const { Name: name } = service.spec;
   const hasWorked = hasAnswered(input.view, service);

@@ -1,0 +1,38 @@
+/** Warns a deployment's step of a program that runs more than once, or whose run was cut short. Pure. */
+import { isJob, isWanted, type ClusterView } from '#libs/model';
+import { hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
+import type { Step } from './deployment-table.js';
+import { hasCompletedTask } from './judge-service.js';
+
+/**
+ * Warns about a service that exits with code 0 and is restarted. Compose would leave it stopped, and the Compose file
+ * does not show that the program exits.
+ */
+export function withRerunWarning(view: ClusterView, step: Step): Step {
+  const service = view.services.get(step.objectId ?? '');
+  const warning =
+    'it exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm';
+  if (service === undefined || service.spec.TaskTemplate.RestartPolicy !== undefined) return step;
+  // A program with a health check is a server, which has only been restarted.
+  if (service.spec.TaskTemplate.ContainerSpec?.Healthcheck !== undefined) return step;
+  if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
+  return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
+}
+
+/** A job that goes down with its machine is retried if its restart policy says so. One on a node that is down may run on. */
+export function withInterruptionWarning(view: ClusterView, step: Step): Step {
+  const job = step.isJob && step.hasWritten ? view.services.get(step.objectId ?? '') : undefined;
+  const cut = (job ? view.tasksOfService(job.id) : []).find(
+    (task) =>
+      task.revisionId === job?.revisionId &&
+      (wasInterrupted(task) || hasLostLease(task) || (!isWanted(task) && mayRunUnseen(view, task))),
+  );
+  if (cut === undefined) return step;
+  const node = view.nodes.get(cut.nodeId ?? '');
+  const place = node?.description.hostname ?? 'its node';
+  const warning = mayRunUnseen(view, cut)
+    ? `it may still be running on ${place}, which is down. It is stopped when that node returns, and no deployment runs it again until then`
+    : `it was stopped in the middle of its run on ${place}. What it had changed by then stays`;
+  const isKnown = step.warnings?.some((each) => each.slice(0, 20) === warning.slice(0, 20));
+  return isKnown ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
+}

@@ -1,0 +1,30 @@
+import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
+import { Stage } from './testing/stage.js';
+import { Visitors, type Answer } from './testing/visitors.js';
+
+describe('a release that succeeds', () => {
+  const first = 'api:1 web:1,site';
+  for (const [what, earlier, later, release, isNoted] of [
+    ['after the visitors have left', 'ok', 'avoided', 'api:1 web:2,site', true],
+    ['with a new back end, after the visitors have left', 'ok', 'avoided', 'api:2 web:1,site', true],
+    ['beside visitors', 'ok', 'ok', 'api:1 web:2,site', false],
+    ['on a site that never had visitors', 'avoided', 'avoided', 'api:1 web:2,site', false],
+    ['without a change', 'ok', 'avoided', first, false],
+    ['and stops the site', 'ok', 'avoided', 'api:1 web:1,site,replicas=0', false],
+  ] as const)
+    it(`${what} ${isNoted ? 'says' : 'does not say'} that no visitor has tried it`, () => {
+      const stage = new Stage();
+      let answer: Answer = earlier;
+      stage.visitors = new Visitors(1, () => answer);
+      for (const line of [`deploy ${first}`, 'quietly 40']) stage.run(line);
+      answer = later;
+      for (const line of ['quietly 5', `deploy ${release}`, 'quietly 60']) stage.run(line);
+      const { number, state, notes } = historyOf(stage.world.view, 'shop').at(-1)!;
+      expect([
+        number,
+        state,
+        notes.join().includes('No visitor tried this release of shop_web'),
+      ]).to.deep.equal([2, 'succeeded', isNoted]);
+    });
+});
