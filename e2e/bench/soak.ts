@@ -20,6 +20,8 @@ const sideServices = [0, 1, 2, 3];
 const settleMs = 180_000;
 /** A node keeps the route to a task that crashed for 15 minutes. */
 const routeLingerMs = 16 * 60_000;
+/** The random kills may hit one manager often enough for this alert. */
+const killedManager = /^The manager on \S+ keeps crashing/;
 const create = 'docker service create -d --no-resolve-image';
 const update = 'docker service update -d --no-resolve-image';
 
@@ -179,7 +181,9 @@ async function soak(
   // The absence of alerts is meaningful only if alerts from every manager can arrive, so send a test from each.
   for (const number of machines) await cluster.machine(number).sh('enxame alert test soak');
   const notices = receiver.notices().filter(({ type }) => type !== 'test');
-  const alerts = notices.filter(({ message }) => !releasedNames.test(message));
+  const alerts = notices.filter(
+    ({ message }) => !releasedNames.test(message) && !killedManager.test(message),
+  );
   console.log(
     `${counts.actions} actions, ${counts.kills} of them kills, ${counts.refused} refused; ${outcome}`,
   );
@@ -187,7 +191,7 @@ async function soak(
   for (const [result, count] of [...releases.counts].sort()) console.log(`  ${count} × ${result}`);
   console.log([`${releases.faults.length} untrue results`, ...releases.faults].join('\n  '));
   console.log(
-    `${alerts.length} alerts, besides ${notices.length - alerts.length} about releases and ${receiver.notices().length - notices.length} test messages`,
+    `${alerts.length} alerts, besides ${notices.length - alerts.length} about releases or killed managers and ${receiver.notices().length - notices.length} test messages`,
   );
   for (const { type, message, details } of alerts)
     console.log(`  ${type}: ${[message, ...details].join(' ')}`);
