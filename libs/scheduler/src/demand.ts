@@ -9,6 +9,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
+import { keepsWritersApart } from './exclusive-data.js';
 import { placementRules, type PlacementRules } from './labels.js';
 
 export interface Demand extends PlacementRules {
@@ -28,6 +29,8 @@ export interface Demand extends PlacementRules {
   isEncrypted: boolean;
   /** 0 means no limit. */
   maxReplicasPerNode: number;
+  /** A node takes only one replica, because two would write to the same exclusive volume. */
+  isSoleWriter: boolean;
   /** Labels to spread over, outermost first: `node.labels.zone`. */
   spreadOver: readonly string[];
 }
@@ -54,6 +57,7 @@ export function demandOf(
     hostPorts: hostPortsOf(service),
     isEncrypted: isOnEncrypted(view, service, revision),
     maxReplicasPerNode: service.spec.Mode?.Global === undefined ? (placement?.MaxReplicas ?? 0) : 0,
+    isSoleWriter: keepsWritersApart(view, service, revision),
     spreadOver: (placement?.Preferences ?? []).flatMap(({ Spread }) => Spread?.SpreadDescriptor ?? []),
     ...placementRules(view, service.spec),
   };

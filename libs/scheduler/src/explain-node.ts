@@ -24,6 +24,7 @@ const reasons: Readonly<Record<string, (demand: Demand, load: NodeLoad) => strin
     `another task uses host port ${hostPorts.filter((port) => hostPortsInUse.has(port)).join(', ')}`,
   'max replicas': ({ maxReplicasPerNode }) =>
     `it has reached the limit of ${maxReplicasPerNode} ${maxReplicasPerNode === 1 ? 'replica' : 'replicas'} per node`,
+  'exclusive volume': () => 'another replica writes to the exclusive volume there',
   near: ({ near }, load) =>
     near
       .filter((neighbour) => !hasTaskOf(load, neighbour))

@@ -98,6 +98,12 @@ const demandFilters: readonly Required<Filter>[] = [
     explain: () => 'max replicas per node limit exceed',
   },
   {
+    name: 'exclusive volume',
+    concerns: ({ isSoleWriter }) => isSoleWriter,
+    accepts: ({ service }, load) => !load.presentByService.has(service.id),
+    explain: (nodes) => `another replica writes to the exclusive volume on ${nodesText(nodes)}`,
+  },
+  {
     name: 'near',
     concerns: ({ near }) => near.length > 0,
     accepts: ({ near }, load) => near.every((neighbour) => hasTaskOf(load, neighbour)),

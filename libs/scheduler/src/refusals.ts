@@ -29,6 +29,7 @@ export class Refusals {
       own.service.spec === demand.service.spec &&
       own.revision === demand.revision &&
       own.isEncrypted === demand.isEncrypted &&
+      own.isSoleWriter === demand.isSoleWriter &&
       neighbours(own) === neighbours(demand)
     );
   }

@@ -58,6 +58,11 @@ const fixes: Readonly<Record<string, (service: string, facts: Refused) => Sugges
       `docker service update --replicas-max-per-node ${(placement?.MaxReplicas ?? 0) + 1} ${service}`,
     ),
   ],
+  'exclusive volume': () => [
+    suggest(
+      'Give each replica a node of its own, or set enxame.volumes.exclusive=false if they can share the volume',
+    ),
+  ],
   near: (service) => [
     suggest(
       'Start the service named in enxame.near, or remove the label',

@@ -92,7 +92,7 @@ export function serviceOf(text: string): ServiceRequestDto {
   if (has('exclusive')) {
     spec.Labels!['enxame.volumes.exclusive'] = 'true';
     if (!has('volume')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
-    spec.UpdateConfig = { Order: 'start-first' };
+    spec.UpdateConfig = { Order: 'start-first', ...(has('singly') && { Parallelism: 1 }) };
   }
   return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
 }

@@ -1,0 +1,47 @@
+/** Replicas on different nodes each write to a directory of their own. On one node they would share it. */
+import {
+  isExclusive,
+  settingsOf,
+  type ClusterView,
+  type Mount,
+  type Revision,
+  type Service,
+  type Task,
+} from '#libs/model';
+
+/** A template gives each replica another name, and a socket holds no data. */
+const isSharedOnNode = ({ Type, Source, ReadOnly }: Mount): boolean =>
+  (Type === 'volume' || Type === 'bind') && !ReadOnly && Boolean(Source) && !/\{\{|\.sock$/.test(Source!);
+
+/**
+ * True if no second replica may join one on its node. Replicas that share a node already, or are still being created,
+ * have had admission's warning, and are left as they are.
+ */
+export function keepsWritersApart(
+  view: ClusterView,
+  { id, spec, stableRevisionId, rollouts }: Readonly<Service>,
+  { id: revisionId, taskTemplate }: Readonly<Revision>,
+): boolean {
+  if (!isExclusive(spec) || spec.Mode?.Replicated === undefined || stableRevisionId === undefined)
+    return false;
+  if (
+    settingsOf(spec).volumes.policy === 'pinned' ||
+    !taskTemplate.ContainerSpec?.Mounts?.some(isSharedOnNode)
+  )
+    return false;
+  const tasks = view.tasksOfService(id).filter(({ desiredState }) => desiredState !== 'remove');
+  // A rollback may return the replicas to a node that they shared in the earlier version.
+  const { kind, state } = rollouts?.at(-1) ?? {};
+  const earlier =
+    kind === 'rollback' && state === 'running' ? tasks.filter((task) => task.revisionId === revisionId) : [];
+  return tasks.some(({ slot }) => slot !== tasks[0]!.slot) && !shareNode(tasks) && !shareNode(earlier);
+}
+
+/** Goes by each slot's latest task that has had a node. */
+function shareNode(tasks: readonly Readonly<Task>[]): boolean {
+  const placed = tasks
+    .filter(({ nodeId }) => nodeId !== undefined)
+    .sort((a, b) => a.createdAtMs - b.createdAtMs);
+  const nodes = new Map(placed.map(({ slot, nodeId }) => [slot, nodeId]));
+  return new Set(nodes.values()).size < nodes.size;
+}
