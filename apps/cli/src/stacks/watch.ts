@@ -92,7 +92,9 @@ export async function watchToEnd(
     );
   if (ended.state === 'waiting' && ended.reason !== undefined)
     throw new UserError(`${stack} waits for a promotion, but ${ended.reason}`);
-  if (ended.trouble)
+  // A scheduled job's failures may be older than a deployment that has only just ended, which warns of them instead.
+  const isWarned = started.state === 'running' && ended.trouble?.includes('fails its scheduled runs');
+  if (ended.trouble && !isWarned)
     throw new UserError(`deployment ${ended.number} of ${stack} succeeded, but now ${ended.trouble}`);
   await options.beforeSuccess?.();
   const isPast = Date.now() - Date.parse(started.endedAt ?? '') > freshMs;

@@ -27,15 +27,14 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('run 60')).to.equal(undefined);
   });
 
-  it('is reported while its scheduled runs fail, unless it is paused, changed or deployed again', () => {
+  it('is reported while its scheduled runs fail, also after a repeated deployment, unless it is paused or changed', () => {
     const deploy = 'deploy api:1 web:1,site,after=api report:crash,cron,job';
     const failing = 'shop_report fails its scheduled runs';
     expect(troubleAfter(deploy, 'quietly 70')).to.equal(undefined);
     expect(troubleAfter('quietly 60')).to.contain(failing);
     expect(troubleAfter('pause-cron report')).to.equal(undefined);
     expect(troubleAfter('resume-cron report')).to.contain(failing);
-    expect(troubleAfter(deploy, 'quietly 10')).to.equal(undefined);
-    expect(troubleAfter('quietly 120')).to.contain(failing);
+    expect(troubleAfter(deploy, 'quietly 10')).to.contain(failing);
     expect(troubleAfter('update report:done', 'quietly 2')).to.equal(undefined);
     expect(troubleAfter('quietly 180')).to.equal(undefined);
   });

@@ -51,7 +51,7 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
     if (live === undefined) return `service ${spec.Name} has been removed`;
     const isStopped = wantedReplicas(live) === 0;
     if (isScheduled(view, live)) {
-      if (!keepsFailingRuns(view, live, row.version)) continue;
+      if (!keepsFailingRuns(view, live)) continue;
       return `service ${spec.Name} fails its scheduled runs. See "enxame cron history ${spec.Name}"`;
     }
     if (isStopped && !failsInItsSleep(view, live)) continue;

@@ -1,8 +1,8 @@
 /** A scheduled service is normally untried when its deployment ends. If its version has run by then, that is told. Pure. */
-import type { ClusterView, Service } from '#libs/model';
+import { stackLabel, type ClusterView, type Service } from '#libs/model';
 import { cronPauses, cronRuns, isScheduled, runId, runsOf } from '#libs/orchestrator';
 import { failuresInRow } from '../../scheduling/cron/schedule-health.js';
-import type { Step } from './deployment-table.js';
+import { historyOf, type Step } from './deployment-table.js';
 
 /**
  * Warns if the version has failed runs and no successful one. That fails no deployment, because a run may fail for a
@@ -20,9 +20,20 @@ export function withFailedRuns(view: ClusterView, step: Step): Step {
   return { ...step, warnings: [...(step.warnings ?? []), warning] };
 }
 
-/** True if two runs in a row have failed since that log index and the service's last change. A pause ends the report. */
-export function keepsFailingRuns(view: ClusterView, service: Readonly<Service>, sinceIndex: number): boolean {
-  if (cronPauses.rows(view).get(service.id) !== undefined) return false;
-  const from = Math.max(sinceIndex, view.revisions.get(service.revisionId)?.version ?? 0);
-  return failuresInRow(runsOf(view, service.id)).filter(({ version }) => version > from).length > 1;
+/** True if two runs in a row have failed since the service's last change. A pause ends the report. */
+export function keepsFailingRuns(view: ClusterView, service: Readonly<Service>): boolean {
+  const { id, revisionId, spec } = service;
+  if (cronPauses.rows(view).get(id) !== undefined) return false;
+  // Going back takes up an old revision again, and a restore gives the runs other data.
+  const changing = historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(
+    ({ steps, data }) =>
+      data?.action === 'restore' || steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id),
+  );
+  const from = Math.max(changing?.version ?? 0, view.revisions.get(revisionId)?.version ?? 0);
+  const foreign = view.tasksOfService(id).flatMap((task) => (task.revisionId === revisionId ? [] : task.run));
+  return (
+    failuresInRow(runsOf(view, id)).filter(
+      ({ version, number }) => version > from && !foreign.includes(number),
+    ).length > 1
+  );
 }
