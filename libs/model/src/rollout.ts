@@ -95,6 +95,8 @@ export interface Rollout {
   arePortsChecked?: true;
   /** What was not seen to work when the rollout succeeded, such as a published port that no task had opened. */
   unconfirmed?: string[];
+  /** The new tasks have failed every request at the gateways, so the rollout cannot succeed. */
+  failsRequests?: true | undefined;
 }
 
 /** A spec's entry in the history of its service. */

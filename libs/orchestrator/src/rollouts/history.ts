@@ -80,7 +80,7 @@ function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntr
   const refuted = failedChangeOf(service) ?? (isProven(service) ? undefined : refutationOf(view, service));
   const { state, stage, reason } = refuted ?? (hasFailed ? tried : latestOf(service));
   // Scaling a proven version, or checking it again, does not revoke its success.
-  const isInDoubt = refuted !== undefined || hasUntriedPorts(service);
+  const isInDoubt = refuted !== undefined || hasUntriedPorts(service) || (hasFailed && tried.failsRequests);
   const hasSucceeded = isProven(service) && !isInDoubt && (stage === 'watching' || stage === 'replaced');
   const outcome = hasSucceeded ? 'succeeded' : state === 'running' ? 'in-progress' : state;
   return {

@@ -59,3 +59,4 @@ export {
   withImage,
 } from './earlier-image.js';
 export { portSpecOf } from './task-ports.js';
+export { markRequests } from './failing-requests.js';

@@ -12,6 +12,7 @@ import { endedByItself, isLive } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf, withdrawUnproven } from './failure.js';
+import { provenOutcome } from './failing-requests.js';
 import { refutationOf } from './lookup.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { resumeRescue } from './paused-rescue.js';
@@ -134,7 +135,7 @@ function planReplacing(board: ServiceBoard): void {
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
   else if (hasRun && ports?.is === 'open' && hold === undefined)
     end(board, {
-      state: 'succeeded',
+      ...provenOutcome(board.service),
       stage: 'replaced',
       unconfirmed: ports.unconfirmed,
       servedPorts: ports.servedPorts,
@@ -188,7 +189,11 @@ function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
     else end(board, { state: 'failed', ...ports.failure });
   } else if (ports.is === 'open') {
     if (hasRun)
-      end(board, { state: 'succeeded', unconfirmed: ports.unconfirmed, servedPorts: ports.servedPorts });
+      end(board, {
+        ...provenOutcome(board.service),
+        unconfirmed: ports.unconfirmed,
+        servedPorts: ports.servedPorts,
+      });
     else if (board.tasks().some((task) => isWanted(task) && board.isRunning(task)))
       board.patchService(amended(board.service, { arePortsChecked: true }));
   }

@@ -3,6 +3,7 @@
  */
 import {
   endsExclusive,
+  hostNetwork,
   isJob,
   isWanted,
   serviceLabels,
@@ -46,6 +47,8 @@ export interface SpecChange {
   atMs: number;
   /** The check is started because a task has crashed, so the version has more to prove. */
   followsCrash?: boolean;
+  /** A deployment asks for the check, and judges the requests itself. */
+  isOfDeployment?: true;
   /** Set if the change is a rollback. */
   rollback?: Failure & { isAutomatic: boolean };
 }
@@ -89,7 +92,7 @@ export function specUpdate(view: ClusterView, stored: Readonly<Service>, change:
 export function rolloutCheck(
   view: ClusterView,
   stored: Readonly<Service>,
-  by: Pick<SpecChange, 'author' | 'atMs' | 'followsCrash'>,
+  by: Pick<SpecChange, 'author' | 'atMs' | 'followsCrash' | 'isOfDeployment'>,
 ): RolloutWrite {
   const service = withRollouts(view, stored);
   const { spec, revisionId, release } = service;
@@ -183,7 +186,11 @@ function recordFields(
       });
     }
     if (latest.stage === 'paused' && staysPaused(view, service, spec)) return amended(service, {});
-    const check = { ...start, ...(change.followsCrash && { cause: crashCause }) };
+    const check = {
+      ...start,
+      ...(change.followsCrash && { cause: crashCause }),
+      ...(latest.failsRequests && !change.isOfDeployment && { failsRequests: true as const }),
+    };
     if (isProven(service)) return appended(service, { ...check, kind: 'check' });
     const held = specBeforeMove(view, service, revisionId);
     const moves = latest.stage === 'paused' && movesPorts(held ?? service.spec, spec);
@@ -206,7 +213,7 @@ function recordFields(
       cause: reason,
       failedTask,
       undoes: latest.id,
-      ...(inheritsStartFirst(service.spec, spec) && { order: 'start-first' }),
+      ...(inheritsStartFirst(view, service, spec) && { order: 'start-first' }),
       ...(leavesSoleWriter(view, service, spec) && { order: 'stop-first' }),
       ...(!isJob(spec) && replacing),
     },
@@ -239,9 +246,27 @@ export const updatesSoleWriter = (
   leavesSoleWriter(view, service, next);
 
 /** Swarm's rollbacks default to stop-first, which takes down a service that its updates keep up. */
-export const inheritsStartFirst = (present: ServiceSpec, target: ServiceSpec): boolean =>
-  !target.RollbackConfig?.Order &&
-  [present, target].every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first');
+export function inheritsStartFirst(
+  view: ClusterView,
+  live: Readonly<Service> | undefined,
+  target: ServiceSpec,
+): boolean {
+  if (target.RollbackConfig?.Order) return false;
+  const specs = [live?.spec ?? target, target];
+  if (specs.every(({ UpdateConfig }) => UpdateConfig?.Order === 'start-first')) return true;
+  // A canary or blue-green rollout has run both versions side by side, whatever the update's order says.
+  return (
+    live !== undefined &&
+    rolloutSettings(live.spec).strategy !== undefined &&
+    !usesAnonymousVolumes(view, live.id) &&
+    specs.every((spec) => !hasWritableData(spec.TaskTemplate) && !needsOwnNode(spec))
+  );
+}
+
+const needsOwnNode = ({ EndpointSpec, TaskTemplate }: ServiceSpec): boolean =>
+  Boolean(TaskTemplate.Placement?.MaxReplicas) ||
+  (TaskTemplate.Networks ?? []).some(({ Target }) => Target === hostNetwork) ||
+  (EndpointSpec?.Ports ?? []).some(({ PublishMode }) => PublishMode === 'host');
 
 /**
  * Chooses the rollback target, Docker's `PreviousSpec`. It is normally the spec being replaced. If that version is

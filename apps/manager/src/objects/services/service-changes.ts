@@ -186,7 +186,11 @@ export function planCheck(
 ): ServiceWrite {
   const { spec } = service;
   requireInScope(context.access, 'service', spec);
-  const write = rolloutCheck(context.view, service, { ...stampOf(context), followsCrash });
+  const write = rolloutCheck(context.view, service, {
+    ...stampOf(context),
+    followsCrash,
+    isOfDeployment: true,
+  });
   return { spec, settings: settingsOf(spec), refusals: [], warnings: [], ...write };
 }
 

@@ -34,8 +34,7 @@ export function rollbackConfigOf(view: ClusterView, target: ServiceSpec): Update
   const live = view.serviceByName(target.Name);
   if (live && leavesSoleWriter(view, live, target))
     return { Parallelism: 1, ...target.RollbackConfig, Order: 'stop-first' };
-  const startsFirst =
-    inheritsStartFirst(live?.spec ?? target, target) && !hasWritableData(target.TaskTemplate);
+  const startsFirst = inheritsStartFirst(view, live, target) && !hasWritableData(target.TaskTemplate);
   return { Parallelism: 1, ...target.RollbackConfig, ...(startsFirst && { Order: 'start-first' }) };
 }
 

@@ -19,6 +19,7 @@ import { BackEndChecks } from './back-end-checks.js';
 import { deployments, historyOf, isOpen, latestDeployments } from './deployment-table.js';
 import { failingSites, planFailingSites } from './failing-sites.js';
 import { planFailingUndo } from './failing-undo.js';
+import { planFailingUpdate } from './failing-update.js';
 import { detachSnapshots, isAbandoned } from './history.js';
 import { planDeployment, type Watches } from './plan-deployment.js';
 import { RootAnswers } from './root-answers.js';
@@ -93,6 +94,7 @@ export class DeploymentLoop extends LeaderLoop {
         for (const [id, { revisions = {} }] of Object.entries(report.services))
           if (
             failing.get(id) ||
+            this.store.view().services.get(id)?.rollouts?.at(-1)?.failsRequests ||
             Object.values(revisions).some(
               ({ requests, errors, abandoned, missing }) =>
                 errors || abandoned || (missing && missing === requests),
@@ -126,21 +128,22 @@ export class DeploymentLoop extends LeaderLoop {
     // An error in one stack must not block the others.
     const errors: unknown[] = [];
     for (const { id } of open) await this.#advance(id).catch((error: unknown) => errors.push(error));
-    for (const id of this.#suspects) await this.#judgeUndo(id).catch((error: unknown) => errors.push(error));
+    for (const id of this.#suspects)
+      await this.#judgeByHand(id).catch((error: unknown) => errors.push(error));
     await this.#storeFailingSites();
     await this.#sweep();
     if (errors.length > 0) throw errors[0];
     return restMs;
   }
 
-  async #judgeUndo(id: ServiceId): Promise<void> {
+  async #judgeByHand(id: ServiceId): Promise<void> {
     const input = {
       view: this.store.view(),
       nowMs: this.clock.nowMs(),
       newId: this.newId,
       requests: this.#requests,
     };
-    const changes = planFailingUndo(input, id);
+    const changes = [...planFailingUndo(input, id), ...planFailingUpdate(input, id)];
     if (changes.length > 0) await this.store.propose(changes);
   }
 

@@ -1,6 +1,13 @@
 /** Adds a deployment to a stack's history, and chooses the target of an undo. Pure. */
-import { EnxameError, features, managersWithout, type Change, type ClusterView } from '#libs/model';
-import { keptSnapshots, stackSnapshots } from '#libs/orchestrator';
+import {
+  EnxameError,
+  features,
+  managersWithout,
+  type Change,
+  type ClusterView,
+  type Service,
+} from '#libs/model';
+import { keptSnapshots, latestRollout, stackSnapshots } from '#libs/orchestrator';
 import { authorOf } from '../../api/routing/index.js';
 import { dataFields } from './data-history.js';
 import {
@@ -224,7 +231,10 @@ function isBrokenSince(view: ClusterView, row: Readonly<Deployment>): boolean {
   if (row.state !== 'succeeded') return false;
   if (row.content.services.length > 0 && isRemoved(view, row.stack)) return true;
   const changed = changedServices(view, row);
-  return changed.some((live) => !isUp(view, live)) || (changed.length > 0 && failsAfterChange(view, row));
+  // Requests may have failed before the change too, which only `failsAfterChange` knows.
+  const isDown = (live: Readonly<Service>): boolean =>
+    !isUp(view, live) && !latestRollout(view, live).failsRequests;
+  return changed.some(isDown) || (changed.length > 0 && failsAfterChange(view, row));
 }
 
 /** True if the deployment succeeded, and one of its services has since been changed or removed by other means. */

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 export function* lastReplicaRule({ view, spec, before, isRollback }: RuleInput): Generator<string> {
   if (!isRollback || before === undefined) return;
   if (isDeepStrictEqual(shownTaskSpec(spec.TaskTemplate), shownTaskSpec(before.spec.TaskTemplate))) return;
-  const startsFirst = spec.RollbackConfig?.Order === 'start-first' || inheritsStartFirst(before.spec, spec);
+  const startsFirst = spec.RollbackConfig?.Order === 'start-first' || inheritsStartFirst(view, before, spec);
   if (startsFirst && spec.TaskTemplate.Placement?.MaxReplicas !== 1) return;
   const tasks = view
     .tasksOfService(before.id)

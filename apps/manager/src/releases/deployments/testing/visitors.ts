@@ -13,6 +13,7 @@ import {
 import type { BackEndChecks } from '../back-end-checks.js';
 import { planFailingSites } from '../failing-sites.js';
 import { planFailingUndo } from '../failing-undo.js';
+import { planFailingUpdate } from '../failing-update.js';
 import { RecentRequests } from '../recent-requests.js';
 
 /** With `none` a request waits for ever, and with `timeout` until the gateway gives up. */
@@ -80,6 +81,7 @@ export class Visitors {
     const input = { view, nowMs, requests: this.requests };
     return [
       ...planFailingSites(input, [site.id]),
+      ...planFailingUpdate(input, site.id),
       ...(newId ? planFailingUndo({ ...input, newId }, site.id) : []),
     ];
   }

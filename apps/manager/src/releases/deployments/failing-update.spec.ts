@@ -1,0 +1,60 @@
+import { latestRollout, specHistory } from '#libs/orchestrator';
+import { expect } from 'chai';
+import { Stage } from './testing/stage.js';
+import { Visitors } from './testing/visitors.js';
+
+describe('an update by hand whose requests fail', () => {
+  let stage: Stage;
+  let isBroken: (tag: string) => boolean;
+  function outcomesAfter(...lines: string[]): unknown[] {
+    for (const line of lines) stage.run(line);
+    const { view } = stage.world;
+    const web = view.serviceByName('shop_web')!;
+    return [latestRollout(view, web).state, specHistory(view, web).at(-1)!.outcome];
+  }
+
+  beforeEach(() => {
+    stage = new Stage();
+    isBroken = (tag) => tag === '2';
+    stage.visitors = new Visitors(2, (tag) => (isBroken(tag) ? 'error' : 'ok'));
+  });
+
+  for (const shape of ['replicas=1', 'replicas=3,one-by-one'])
+    it(`fails with ${shape} and in a retry, but completes as in Swarm`, () => {
+      outcomesAfter(`deploy web:1,site,${shape}`, 'quietly 20');
+      expect(outcomesAfter('update web:2', 'quietly 30')).to.deep.equal(['failed', 'failed']);
+      expect(stage.world.view.serviceByName('shop_web')!.updateStatus?.state).to.equal('completed');
+      expect(stage.run('show')).to.not.include('demo:1');
+      expect(outcomesAfter('update web:2', 'quietly 30')).to.deep.equal(['failed', 'failed']);
+      isBroken = () => false;
+      expect(outcomesAfter('quietly 2', 'update web:2', 'quietly 30')).to.deep.equal([
+        'succeeded',
+        'succeeded',
+      ]);
+    });
+
+  it('succeeds if they recover before its end', () => {
+    outcomesAfter('deploy web:1,site', 'quietly 20', 'update web:2', 'quietly 5');
+    expect(stage.world.view.serviceByName('shop_web')!.rollouts!.at(-1)!.failsRequests).to.equal(true);
+    isBroken = () => false;
+    expect(outcomesAfter('quietly 30')).to.deep.equal(['succeeded', 'succeeded']);
+  });
+
+  it('succeeds with the failure action continue', () => {
+    outcomesAfter('deploy web:1,site,continue', 'quietly 20');
+    expect(outcomesAfter('update web:2', 'quietly 30')).to.deep.equal(['succeeded', 'succeeded']);
+  });
+
+  it('is followed by an undo to the version that worked', () => {
+    outcomesAfter(
+      'deploy web:1,site',
+      'quietly 20',
+      'update web:2',
+      'quietly 30',
+      'update web:3',
+      'quietly 30',
+    );
+    outcomesAfter('undo-service web', 'quietly 30');
+    expect(stage.run('spec web')).to.equal('spec: demo:1');
+  });
+});
