@@ -28,6 +28,18 @@ describe('a deployment with another writer of an exclusive volume', () => {
       `${db} worker:1,volume`,
       true,
     ],
+    [
+      'a stopped writer that only ever took turns with the owner',
+      [db, `${db},replicas=0 worker:1,volume`],
+      `${db} worker:1,volume`,
+      true,
+    ],
+    [
+      'writers that take turns',
+      [db, `${db},replicas=0 worker:1,volume`],
+      `${db} worker:1,volume,replicas=0`,
+      false,
+    ],
     ['a job that the owner waits for', [db], `migrate:done1,job,volume ${db},after=migrate`, false],
     ['an owner that drops the label', [db], 'db:1,volume worker:1,volume', false],
     ['an owner that gives the volume up', [db], 'db:2 worker:1,volume', false],

@@ -8,11 +8,13 @@ import {
   isExclusive,
   isJob,
   serviceLabels,
+  stackLabel,
   type ClusterView,
   type Service,
   type ServiceSpec,
 } from '#libs/model';
 import { hasWritableData, isHalted, isScheduled, stableVersion } from '#libs/orchestrator';
+import { historyOf, type Deployment } from '../../releases/deployments/deployment-table.js';
 
 /** `nextOf` gives another service's spec once the change is complete, or undefined if it will not run beside `spec`. */
 export function addedWriterError(
@@ -25,12 +27,13 @@ export function addedWriterError(
   const declares =
     isExclusive(spec) && !(live && isExclusive(live.spec) && !hasWritableData(live.spec.TaskTemplate));
   for (const { name: volume } of sharableDataOf(spec)) {
-    if (!writes(spec, volume) || (live && hasWritten(view, live, volume))) continue;
+    if (!writes(spec, volume) || writes(live?.spec, volume)) continue;
     const owner = [...view.services.all()].find((other) => {
       if (other === live || isJob(other.spec) || !writes(other.spec, volume)) return false;
       const next = nextOf(other);
       const isInUse = stableVersion(view, other) && !isHalted(other) && !isScheduled(view, other);
-      return isInUse && next && writes(next, volume) && (declares || isExclusive(next));
+      const isRival = isInUse && next && writes(next, volume) && (declares || isExclusive(next));
+      return isRival && !(live && mayHaveShared(view, live, other.spec, volume));
     });
     if (owner !== undefined)
       return new EnxameError(
@@ -41,8 +44,27 @@ export function addedWriterError(
   return undefined;
 }
 
-/** A service that has run with the mount may be stopped and started again. */
-function hasWritten(view: ClusterView, service: Readonly<Service>, volume: string): boolean {
-  const isPaused = replicasMaxOf(service.spec) === 0 && stableVersion(view, service) !== undefined;
-  return writes(isPaused ? { ...service.spec, Mode: { Replicated: { Replicas: 1 } } } : service.spec, volume);
+/**
+ * A writer that was stopped may be started again, unless its stack's history shows that the two only ever took turns.
+ * Nothing records that of other services.
+ */
+function mayHaveShared(
+  view: ClusterView,
+  service: Readonly<Service>,
+  owner: ServiceSpec,
+  volume: string,
+): boolean {
+  const { spec } = service;
+  const wasWriter =
+    replicasMaxOf(spec) === 0 &&
+    stableVersion(view, service) !== undefined &&
+    writes({ ...spec, Mode: { Replicated: { Replicas: 1 } } }, volume);
+  if (!wasWriter) return false;
+  const stack = spec.Labels?.[stackLabel];
+  const history = stack !== undefined && stack === owner.Labels?.[stackLabel] ? historyOf(view, stack) : [];
+  const hasBoth = ({ content }: Readonly<Deployment>): boolean =>
+    [spec, owner].every(({ Name }) =>
+      content.services.some((each) => each.spec.Name === Name && writes(each.spec, volume)),
+    );
+  return history.length === 0 || history.some(hasBoth);
 }
