@@ -132,6 +132,17 @@ describe('a second replica', () => {
       const stage = staged(`deploy web:1,${first}`, 'run 20');
       expect(stage.run(`deploy web:1,${next}`).includes('which is exclusive')).to.equal(isRefused);
     });
+
+  for (const replicas of [1, 2])
+    it(`is ${replicas === 1 ? 'refused' : 'allowed'} after a stop of ${replicas}`, () => {
+      const stage = staged(
+        `deploy web:1,volume,exclusive,replicas=${replicas}`,
+        'run 20',
+        'scale web 0',
+        'run 20',
+      );
+      expect(stage.run('scale web 2').includes('which is exclusive')).to.equal(replicas === 1);
+    });
 });
 
 describe('a rollback of a start-first service with a volume', () => {

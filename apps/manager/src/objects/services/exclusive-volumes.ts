@@ -145,7 +145,9 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
 
 /** The replicas of a service that pins its volumes all run on one node. Any other may give each its own directory. */
 export function* secondReplicaRule({ spec, before }: RuleInput): Objections {
-  if (before === undefined || replicasMaxOf(before.spec) !== 1 || replicasMaxOf(spec) <= 1) return;
+  if (before === undefined || replicasMaxOf(spec) <= 1) return;
+  // A stop in between does not make a second replica safe.
+  if ((replicasMaxOf(before.spec) || replicasMaxOf(before.previousSpec ?? before.spec)) !== 1) return;
   // A deployment drops the label from a service with a host path when it gets a second replica.
   const isPinned =
     pinsVolumes(spec) || (pinsVolumes(before.spec) && keepsEarlierPins(spec) && !needsSeveralNodes(spec));
