@@ -102,13 +102,19 @@ export function lacksOnlyRoom(view: ClusterView, service: Readonly<Service>): bo
   );
 }
 
-/** Displaced replicas fail no deployment, but its result must name them. */
+/** Replicas that are displaced, or whose failure is tolerated, fail no deployment, but its result must name them. */
 export function withDisplacedWarning(view: ClusterView, step: Step): Step {
   const service =
     step.stage === 'services' && !step.isJob ? view.services.get(step.objectId ?? '') : undefined;
   const replicas = service && replicasOf(view, service);
-  if (!replicas?.displaced) return step;
-  const warning = `it runs ${replicas.running} of ${replicas.wanted} replicas, and no node has room for the rest. See "enxame why ${step.name}"`;
+  if (service === undefined || replicas === undefined) return step;
+  const isTolerated =
+    replicas.failed > 0 &&
+    updateRules(service.spec.UpdateConfig).maxFailureRatio > 0 &&
+    !isScheduled(view, service);
+  if (replicas.displaced === 0 && !isTolerated) return step;
+  const cause = isTolerated ? 'max_failure_ratio allows the rest to fail' : 'no node has room for the rest';
+  const warning = `it runs ${replicas.running} of ${replicas.wanted} replicas, and ${cause}. See "enxame why ${step.name}"`;
   return { ...step, warnings: [...(step.warnings ?? []), warning] };
 }
 

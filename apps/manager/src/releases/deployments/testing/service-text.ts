@@ -85,6 +85,7 @@ export function serviceOf(text: string): ServiceRequestDto {
     }),
   };
   if (has('spread')) spec.TaskTemplate.Placement = { ...spec.TaskTemplate.Placement, MaxReplicas: 1 };
+  if (has('tolerant')) spec.UpdateConfig = { ...spec.UpdateConfig, MaxFailureRatio: 0.5 };
   if (has('checked')) spec.TaskTemplate.ContainerSpec!.Healthcheck = { Test: ['CMD', 'true'] };
   if (has('hostname')) spec.TaskTemplate.ContainerSpec!.Hostname = values('hostname')[0]!;
   if (has('arg')) spec.TaskTemplate.ContainerSpec!.Args = values('arg');
