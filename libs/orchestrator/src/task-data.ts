@@ -42,6 +42,13 @@ export function hasWritableData(template: Readonly<TaskSpec>): boolean {
   return mountsOf(template).some((mount) => describe(mount, String).some(({ isWritable }) => isWritable));
 }
 
+/** True if two tasks of the template can write to the same files. A placeholder gives each task its own. */
+export function hasSharedData(template: Readonly<TaskSpec>): boolean {
+  return mountsOf(template)
+    .flatMap((mount) => describe(mount, String))
+    .some(({ key, isWritable }) => isWritable && !key.includes('{{'));
+}
+
 /** Maps each local volume whose name has no placeholders to whether the task template mounts it writable. */
 export const fixedVolumesOf = memoized((template: Readonly<TaskSpec>): ReadonlyMap<string, boolean> => {
   const volumes = new Map<string, boolean>();

@@ -20,7 +20,7 @@ import {
 import { isDeepStrictEqual } from 'node:util';
 import { isHalted } from '../job.js';
 import { leavesSoleWriter, updatesSoleWriter } from '../rollouts/spec-update.js';
-import { fixedVolumesOf, hasWritableData } from '../task-data.js';
+import { fixedVolumesOf, hasSharedData, hasWritableData } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import {
@@ -47,6 +47,7 @@ export function* volumeRule(input: RuleInput): Objections {
   yield* departureWarning({ view, spec, before });
   yield* hostPathWarning({ view, spec, before });
   yield* replicasWarning({ view, spec, before });
+  yield* overlappingRunsWarning(spec);
   const stored = before?.spec;
   const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
   for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate)) {
@@ -149,12 +150,19 @@ function* hostPathWarning({ view, spec, before }: RuleInput): Objections {
 /** The label orders updates, but its name promises one writer. */
 function* replicasWarning({ spec, before }: RuleInput): Objections {
   const sharedBy = (each: ServiceSpec): string[] =>
-    settingsOf(each).volumes.isExclusive && (each.Mode?.Replicated?.Replicas ?? 1) > 1
+    isExclusive(each) &&
+    (each.Mode?.Replicated?.Replicas ?? 1) > 1 &&
+    !serviceLabels.cron.schedule.isSetOn(each)
       ? [...fixedVolumesOf(each.TaskTemplate)].flatMap(([name, isWritable]) => (isWritable ? name : []))
       : [];
   for (const volume of sharedBy(spec))
     if (before === undefined || !sharedBy(before.spec).includes(volume))
       yield `replicas on one node write to volume ${volume} at the same time, although it is declared exclusive. That corrupts a database, so give it one replica`;
+}
+
+function* overlappingRunsWarning(spec: ServiceSpec): Objections {
+  if (settingsOf(spec).cron.overlap === 'allow' && isExclusive(spec) && hasSharedData(spec.TaskTemplate))
+    yield `with ${serviceLabels.cron.overlap.name}=allow, several runs write to its volume at the same time, although it is declared exclusive. Use skip or replace`;
 }
 
 /** Start-first sounds harmless, but two writers destroy most databases. */

@@ -1,4 +1,5 @@
 import type { ServiceSpec } from '#libs/model';
+import { volumeRule } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { serviceOf } from '../../releases/deployments/testing/service-text.js';
 import { Stage } from '../../releases/deployments/testing/stage.js';
@@ -63,6 +64,56 @@ describe('a deployment with another writer of an exclusive volume', () => {
       const answer = staged(...earlier.map((each) => `deploy ${each}`)).run(`deploy ${next}`);
       expect(answer).to.match(isRefused ? /^refused: .* would write to the exclusive volume/ : /was started/);
     });
+});
+
+describe('a deployment with a second replica on an exclusive volume', () => {
+  for (const [what, earlier, next, isRefused] of [
+    ['a renamed owner', db, 'data:1,volume,exclusive,replicas=2 prune=service:db:first', true],
+    ['replicas that begin to mount it', 'db:1,replicas=2', `${db},replicas=2`, true],
+    [
+      'renamed replicas that share it',
+      `${db},replicas=2`,
+      'data:1,volume,exclusive,replicas=2 prune=service:db:first',
+      false,
+    ],
+    ['replicas that share it already', `${db},replicas=2`, `${db},replicas=3`, false],
+  ] as const)
+    it(`is ${isRefused ? 'refused' : 'accepted'} for ${what}`, () => {
+      const answer = staged(`deploy ${earlier}`).run(`deploy ${next}`);
+      expect(answer).to.match(isRefused ? /^refused: .*a second replica would write/ : /was started/);
+    });
+});
+
+describe('a job with two replicas', () => {
+  for (const [settings, atOnce] of [
+    ['volume', 2],
+    ['volume,exclusive', 1],
+    [`volume ${db},after=seed`, 1],
+  ] as const)
+    it(`runs ${atOnce} at once with ${settings}, and completes both`, () => {
+      const stage = settings.includes(db) ? staged(`deploy ${db}`) : new Stage();
+      const count = (state: string) =>
+        [...stage.world.view.tasks.all()].filter(
+          ({ status, serviceId }) =>
+            status.state === state && serviceId === stage.world.view.serviceByName('shop_seed')?.id,
+        ).length;
+      let most = 0;
+      stage.world.checkers.push(() => void (most = Math.max(most, count('running'))));
+      for (const line of [`deploy seed:done1,job,replicas=2,${settings}`, 'quietly 60']) stage.run(line);
+      expect([most, count('complete')]).to.deep.equal([atOnce, 2]);
+    });
+});
+
+describe('a cron job whose runs may overlap', () => {
+  it('gets a warning only if its volume is exclusive', () => {
+    const warnings = (settings: string): string => {
+      const spec = serviceOf(`dump:1,cron,${settings}`).spec as ServiceSpec;
+      spec.Labels!['enxame.cron.overlap'] = 'allow';
+      return [...volumeRule({ view: new Stage().world.view, spec, before: undefined })].join();
+    };
+    expect(warnings('volume,exclusive')).to.include('several runs write to its volume');
+    expect(warnings('volume')).to.equal('');
+  });
 });
 
 describe('a service that is created by hand with an exclusive volume', () => {

@@ -144,10 +144,11 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
 }
 
 /** The replicas of a service that pins its volumes all run on one node. Any other may give each its own directory. */
-export function* secondReplicaRule({ spec, before }: RuleInput): Objections {
+export function* secondReplicaRule({ view, spec, before }: RuleInput): Objections {
   if (before === undefined || replicasMaxOf(spec) <= 1) return;
   // A stop in between does not make a second replica safe.
-  if ((replicasMaxOf(before.spec) || replicasMaxOf(before.previousSpec ?? before.spec)) !== 1) return;
+  const earlier = replicasMaxOf(before.spec) > 0 ? before.spec : (before.previousSpec ?? before.spec);
+  if (replicasMaxOf(earlier) === 0 || isScheduled(view, { spec })) return;
   // A deployment drops the label from a service with a host path when it gets a second replica.
   const isPinned =
     pinsVolumes(spec) || (pinsVolumes(before.spec) && keepsEarlierPins(spec) && !needsSeveralNodes(spec));
@@ -155,7 +156,10 @@ export function* secondReplicaRule({ spec, before }: RuleInput): Objections {
   const local = [...fixedVolumesOf(spec.TaskTemplate)].flatMap(([name, isWritable]) =>
     isWritable ? name : [],
   );
-  for (const volume of [...local, ...outsideDataOf(spec)])
+  const wasShared = (volume: string): boolean =>
+    replicasMaxOf(earlier) > 1 &&
+    (writesData(earlier, volume) || fixedVolumesOf(earlier.TaskTemplate).get(volume) === true);
+  for (const volume of [...local, ...outsideDataOf(spec)].filter((each) => !wasShared(each)))
     yield new EnxameError(
       'failed-precondition',
       `a second replica would write to volume ${volume}, which is exclusive. Keep one replica, or ${allowSharing}`,

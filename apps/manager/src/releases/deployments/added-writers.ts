@@ -1,7 +1,9 @@
 /** Refuses a deployment that adds a writer to an exclusive volume. Pure. */
 import { sharableDataOf, writes } from '#libs/compose/changes';
-import type { ClusterView, Service, ServiceSpec } from '#libs/model';
+import { isJob, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
+import { stableVersion } from '#libs/orchestrator';
 import { addedWriterError } from '../../objects/services/added-writer.js';
+import { secondReplicaRule } from '../../objects/services/exclusive-volumes.js';
 import { historyOf, type DeployedService, type Step } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
 
@@ -14,7 +16,8 @@ export function requireNoAddedWriter(
   const own = steps.filter(({ stage }) => stage === 'services');
   const after = new Map(own.map(({ name, after: names = [] }) => [name, names]));
   const earlier = historyOf(view, stack).at(-1)?.content.services ?? [];
-  for (const { name, isJob } of own) {
+  for (const step of own) {
+    const { name } = step;
     const spec = specIn(wanted, name)!;
     const written = sharableDataOf(spec).filter((data) => writes(spec, data.name));
     // A retry is judged like the first try, which may have failed before it came to this service.
@@ -22,12 +25,26 @@ export function requireNoAddedWriter(
     const nextOf = ({ id, spec: live }: Readonly<Service>): ServiceSpec | undefined => {
       const makesWay = steps.some(({ stage, objectId }) => stage === 'make-way' && objectId === id);
       // A service is stopped while a job runs that it waits for.
-      const isHeld = isJob && reachedFrom(live.Name, after).has(name);
+      const isHeld = step.isJob && reachedFrom(live.Name, after).has(name);
       return makesWay || isHeld ? undefined : (specIn(wanted, live.Name) ?? live);
     };
     const error = addedWriterError(view, spec, nextOf);
     if (error !== undefined) throw error;
+    if (view.serviceByName(name) === undefined) requireOneReplica(view, spec);
   }
+}
+
+/** Another name does not make a second replica safe, so a new service is judged like an update of the volume's writer. */
+function requireOneReplica(view: ClusterView, spec: ServiceSpec): void {
+  const data = sharableDataOf(spec);
+  const owners = [...view.services.all()].filter(
+    (other) =>
+      !isJob(other.spec) &&
+      sharableDataOf(other.spec).some(({ name }) => data.some((each) => each.name === name)),
+  );
+  const [before, another] = owners;
+  if (before === undefined || another !== undefined || stableVersion(view, before) === undefined) return;
+  for (const refusal of secondReplicaRule({ view, spec, before })) throw refusal;
 }
 
 const specIn = (services: readonly DeployedService[], name: string): ServiceSpec | undefined =>

@@ -65,7 +65,7 @@ export function serviceOf(text: string): ServiceRequestDto {
     },
     EndpointSpec: { Ports: values('port').map((port) => ({ TargetPort: 80, PublishedPort: Number(port) })) },
     Mode: has('job')
-      ? { ReplicatedJob: {} }
+      ? { ReplicatedJob: has('replicas') ? { MaxConcurrent: Number(values('replicas')[0]) } : {} }
       : has('global')
         ? { Global: {} }
         : { Replicated: { Replicas: Number(values('replicas')[0] ?? 1) } },
@@ -93,7 +93,7 @@ export function serviceOf(text: string): ServiceRequestDto {
   if (has('exclusive')) {
     spec.Labels!['enxame.volumes.exclusive'] = 'true';
     if (!has('volume')) spec.TaskTemplate.ContainerSpec!.Env = [imageVolume];
-    spec.UpdateConfig = { Order: 'start-first', ...(has('singly') && { Parallelism: 1 }) };
+    if (!has('job')) spec.UpdateConfig = { Order: 'start-first', ...(has('singly') && { Parallelism: 1 }) };
   }
   return { spec, after: values('after').map((name) => ({ service: `${stack}_${name}` })) };
 }
