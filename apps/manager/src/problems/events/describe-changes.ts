@@ -118,7 +118,10 @@ function* ofService(
     yield info(`Service ${name} was scaled from ${from} to ${to}${because(reason)}`);
   }
   if (status === undefined) return;
+  const rollout = after.rollouts?.at(-1);
   if (isNewState && status.state.endsWith('paused')) yield bad(`Service ${name}${because(status.message)}`);
+  else if (isNewState && status.state === 'completed' && rollout?.state === 'failed')
+    yield bad(`The update of ${name} has replaced its tasks, but failed${because(rollout.reason)}`);
   else if (isNewState && status.state.endsWith('completed'))
     yield info(`The ${status.state === 'completed' ? 'update' : 'rollback'} of ${name} is complete.`);
   else if (after.rollout && status.message !== before.updateStatus?.message)

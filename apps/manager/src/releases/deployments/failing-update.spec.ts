@@ -1,5 +1,7 @@
+import type { StoreEvent } from '#libs/model';
 import { latestRollout, specHistory } from '#libs/orchestrator';
 import { expect } from 'chai';
+import { describeChanges } from '../../problems/events/describe-changes.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
 
@@ -32,6 +34,19 @@ describe('an update by hand whose requests fail', () => {
         'succeeded',
       ]);
     });
+
+  it('is no success in the events either', () => {
+    outcomesAfter('deploy web:1,site', 'quietly 20');
+    const messages: string[] = [];
+    stage.world.checkers.push((earlier, view) => {
+      const [before, after] = [earlier, view].map((each) => each.serviceByName('shop_web')!);
+      const changes = [{ table: 'services', id: after!.id, before, after }];
+      const event = { index: view.index, atMs: 0, changes } as unknown as StoreEvent;
+      messages.push(...describeChanges(event, view).map(({ message }) => message));
+    });
+    outcomesAfter('update web:2', 'quietly 30');
+    expect(messages.join()).to.include('has replaced its tasks, but failed').and.not.include('is complete');
+  });
 
   it('succeeds if they recover before its end', () => {
     outcomesAfter('deploy web:1,site', 'quietly 20', 'update web:2', 'quietly 5');
