@@ -472,7 +472,9 @@ describe('the data of a deployment', () => {
 
     it('refuses a snapshot whose files have changed', async () => {
       [...nodes.volumes].find(([key]) => key.includes('shop_c-snapshot'))![1].content = '';
-      expect((await undo()).reason).to.include('have changed since it was taken');
+      const { reason, notes } = await undo();
+      expect(reason).to.include('have changed since it was taken');
+      expect(notes.join()).to.not.include('To try again');
       expect([contents(/replaced/), nodes.staged.size]).to.deep.equal([[], 0]);
     });
 

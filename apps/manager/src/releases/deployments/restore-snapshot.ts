@@ -25,6 +25,9 @@ import { planHolds } from './holds.js';
 import type { DataVolume, Deployment } from './deployment-table.js';
 import { refusal } from './snapshot-rules.js';
 
+/** Another try cannot cure this failure. */
+export const changedSnapshot = 'have changed since it was taken';
+
 const swapLabel = 'com.enxame.swap';
 const pollMs = 100;
 const cleanUpMsMax = 30_000;
@@ -97,7 +100,7 @@ async function stage({ nodes }: DataRun, { copy, from, to }: Part, signal: Abort
   if (source === undefined) throw refusal(`node ${from.hostname} no longer has its volume ${name}`);
   const changed = (): Error =>
     refusal(
-      `the files of volume ${name} on ${from.hostname} have changed since it was taken. To use it anyway, export it and import it as ${volume}`,
+      `the files of volume ${name} on ${from.hostname} ${changedSnapshot}. To use it anyway, export it and import it as ${volume}`,
     );
   if (source.isEmpty && copy.content?.files) throw changed();
   if (from.id === to.id) {
