@@ -78,7 +78,10 @@ function upResult(steps: readonly Step[], notes: readonly string[]): string {
   if (warnings.includes('stays stopped, because')) return 'is deployed, but not all its services are up';
   if (hasFailedRequests(steps)) return 'is running, but recent requests have failed';
   if (warnings.includes('GET / gets no answer')) return 'is running, but has not answered a request';
-  if (/it runs \d+ of \d+ replicas/.test(warnings)) return 'is running, but not with all its replicas';
+  if (/it runs \d+ of \d+ replicas|replicas keep crashing/.test(warnings))
+    return 'is running, but not with all its replicas';
+  if (/although .* (declared|declares it) exclusive/.test(warnings))
+    return 'is running, but its tasks may share an exclusive volume';
   if (warnings.includes('runs have all failed'))
     return 'is running, but the recent runs of a job have failed';
   return services.length > 0 && services.every(({ text }) => /^(scheduled|untried)/.test(text))

@@ -57,6 +57,12 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
     process.exitCode = 1;
   if (deployment.trouble || (deployment.state === 'waiting' && deployment.reason !== undefined))
     process.exitCode = 1;
+  if (deployment.state !== 'running') return;
+  // A running deployment has no outcome, but one with such a step can no longer succeed.
+  if (deployment.steps.some(({ state }) => ['failed', 'refused', 'rolled-back'].includes(state)))
+    process.exitCode = 1;
+  if (!json)
+    console.log(`\nIt has no outcome yet. To wait for one, run: enxame stack status --watch ${stack}`);
 }
 
 /** An automatic undo may have succeeded, so its own lines do not explain the exit code. */

@@ -31,7 +31,7 @@ import {
 import { routedTargets } from '../../traffic/entry-ports.js';
 import { routesIn } from '../../traffic/gateway/cluster-routes.js';
 import { deployments, historyOf, isOpen, isRolloutUrgent, type Deployment } from './deployment-table.js';
-import { keepsCrashing } from './live-site.js';
+import { keepsCrashing } from './final-verdict.js';
 import { hadPage } from './missing-pages.js';
 import { calls, configuredAddresses } from './service-calls.js';
 import { isRouted } from './route-outcome.js';

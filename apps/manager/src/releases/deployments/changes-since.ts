@@ -12,8 +12,7 @@ import { isScheduled, latestRollout, TemplateComparison, updateRules } from '#li
 import { keepsFailingRuns } from './cron-outcome.js';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
-import { doubtAbout, hasCrashedSince, replicasOf } from './final-verdict.js';
-import { keepsCrashing } from './live-site.js';
+import { doubtAbout, hasCrashedSince, keepsCrashing, replicasOf } from './final-verdict.js';
 import type { RequestInput } from './request-outcome.js';
 import {
   comesAndGoes,
@@ -150,10 +149,12 @@ export function changesSince(view: ClusterView, row: Readonly<Deployment>): stri
     const { Name: name } = spec;
     const live = view.serviceByName(name);
     if (live === undefined) return `Service ${name} has been removed.`;
-    const { running, wanted } = replicasOf(view, live);
+    const { running, wanted, failed } = replicasOf(view, live);
+    // `max_failure_ratio` raises no doubt about a replica that fails later.
+    const hasLostReplica = failed > 0 && !isScheduled(view, live) && hasCrashedSince(view, live, row.version);
     return [
       ...(isSameSpec(view, live.spec, spec) ? [] : [`Service ${name} has been changed by other means.`]),
-      ...(doubtAbout(view, live, Infinity) === undefined
+      ...(doubtAbout(view, live, Infinity) === undefined && !hasLostReplica
         ? []
         : [`Service ${name} now has ${running}/${wanted} running. See "enxame why ${name}".`]),
     ];

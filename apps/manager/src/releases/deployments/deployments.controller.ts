@@ -59,7 +59,7 @@ import { noDeployment, requireTurn } from './history.js';
 import { planSubmission, type Submission } from './plan-submission.js';
 import { planUndo } from './plan-undo.js';
 import { earlierTry, type SentRequest } from './repeated-request.js';
-import { answerTrouble } from './root-answers.js';
+import { probeStack } from './root-answers.js';
 import { snapshotFor } from './snapshot-rules.js';
 import { stateIdOf } from './stack-content.js';
 
@@ -142,9 +142,13 @@ export class DeploymentsController {
     if (state !== 'succeeded') return shown;
     const found = await this.#withTrouble(shown);
     const view = this.store.view();
-    if (probe && historyOf(view, stack).at(-1)?.id === id)
-      found.trouble ??= await answerTrouble(view, this.loop.answers, stack);
-    return found;
+    if (!probe || found.trouble !== undefined || historyOf(view, stack).at(-1)?.id !== id) return found;
+    const { trouble, doubts } = await probeStack(view, this.loop.answers, stack);
+    return Object.assign(
+      found,
+      { trouble },
+      doubts.length > 0 && { since: [...(found.since ?? []), ...doubts] },
+    );
   }
 
   @Get(':stack/deployments/:number/cancel/plan')

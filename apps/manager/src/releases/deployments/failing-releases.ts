@@ -2,7 +2,7 @@
 import type { ClusterView, Service } from '#libs/model';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { isStillFailing } from './failing-sites.js';
-import { keepsCrashing } from './live-site.js';
+import { keepsCrashing } from './final-verdict.js';
 import { isSameContent, isSameSpec, runsOnce } from './stack-content.js';
 
 /** The stack's last success, if all its services are as it left them, and one crashes or fails its requests. */

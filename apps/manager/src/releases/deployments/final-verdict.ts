@@ -32,6 +32,9 @@ import {
 } from '#libs/orchestrator';
 import type { Deployment, Step } from './deployment-table.js';
 
+const crashLoopMsMax = 600_000;
+const earlyCrashMs = 60_000;
+
 export interface Replicas {
   wanted: number;
   running: number;
@@ -103,18 +106,21 @@ export function lacksOnlyRoom(view: ClusterView, service: Readonly<Service>): bo
 }
 
 /** Replicas that are displaced, or whose failure is tolerated, fail no deployment, but its result must name them. */
-export function withDisplacedWarning(view: ClusterView, step: Step): Step {
+export function withDisplacedWarning(view: ClusterView, step: Step, nowMs: number): Step {
   const service =
     step.stage === 'services' && !step.isJob ? view.services.get(step.objectId ?? '') : undefined;
   const replicas = service && replicasOf(view, service);
   if (service === undefined || replicas === undefined) return step;
-  const isTolerated =
-    replicas.failed > 0 &&
-    updateRules(service.spec.UpdateConfig).maxFailureRatio > 0 &&
-    !isScheduled(view, service);
-  if (replicas.displaced === 0 && !isTolerated) return step;
-  const cause = isTolerated ? 'max_failure_ratio allows the rest to fail' : 'no node has room for the rest';
-  const warning = `it runs ${replicas.running} of ${replicas.wanted} replicas, and ${cause}. See "enxame why ${step.name}"`;
+  const tolerates = updateRules(service.spec.UpdateConfig).maxFailureRatio > 0 && !isScheduled(view, service);
+  const count = `it runs ${replicas.running} of ${replicas.wanted} replicas`;
+  const fault =
+    tolerates && replicas.failed > 0
+      ? `${count}, and max_failure_ratio allows the rest to fail`
+      : tolerates && keepsCrashing(view, service, 0, nowMs)
+        ? 'some replicas keep crashing, which max_failure_ratio allows'
+        : replicas.displaced > 0 && `${count}, and no node has room for the rest`;
+  if (!fault) return step;
+  const warning = `${fault}. See "enxame why ${step.name}"`;
   return { ...step, warnings: [...(step.warnings ?? []), warning] };
 }
 
@@ -164,6 +170,32 @@ export function hasCrashedSince(view: ClusterView, service: Readonly<Service>, i
       !hasLostLease(task) &&
       isCurrent(task) &&
       !(task.status.state === 'complete' && mayExit()),
+  );
+}
+
+/** Counts the crashes after the store had the given index. */
+export function keepsCrashing(
+  view: ClusterView,
+  { id }: Readonly<Service>,
+  index: number,
+  nowMs: number,
+): boolean {
+  const crashes = view
+    .tasksOfService(id)
+    .filter((task) => task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task))
+    .filter(({ version }) => version > index);
+  return crashes.length > 1 && crashes.some((task) => mayRecur(task, nowMs));
+}
+
+/**
+ * As in a rollout, the next task must run twice as long as one that has crashed. A replica's first crash counts only if
+ * it came early.
+ */
+function mayRecur({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: number): boolean {
+  const lifeMs = updatedAtMs - createdAtMs;
+  return (
+    (cause === 'restart' || lifeMs <= earlyCrashMs) &&
+    nowMs - updatedAtMs < Math.min(2 * lifeMs, crashLoopMsMax)
   );
 }
 

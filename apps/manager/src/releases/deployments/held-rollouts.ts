@@ -11,7 +11,7 @@ import { latestRollout, rolloutRules } from '#libs/orchestrator';
 import type { BackEndChecks } from './back-end-checks.js';
 import { errorsText, historyOf, holdWarning, trialNote, type Step } from './deployment-table.js';
 import type { Verdict } from './judge-service.js';
-import { keepsCrashing } from './live-site.js';
+import { keepsCrashing } from './final-verdict.js';
 import { lostRequests, onPurposeAdvice, servesNothing } from './missing-pages.js';
 import { calls } from './service-calls.js';
 import { failingShare, mayStartSlowly, type RequestInput, type Requests } from './request-outcome.js';

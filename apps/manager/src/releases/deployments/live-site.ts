@@ -2,18 +2,11 @@
  * A canary or blue-green rollout only compares its two versions. These rules notice that the rest of the deployment,
  * such as a migration or a back end, has broken what the visitors get meanwhile. Pure.
  */
-import {
-  serviceLabels,
-  wantedReplicas,
-  type ClusterView,
-  type Service,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
+import { serviceLabels, wantedReplicas, type ClusterView, type ServiceSpec } from '#libs/model';
 import { endedByItself, hasLostLease, isScheduled, latestRollout, rolloutWaitOf } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
-import { doubtAbout, replicasOf } from './final-verdict.js';
+import { doubtAbout, keepsCrashing, replicasOf } from './final-verdict.js';
 import type { Verdict } from './judge-service.js';
 import { lostRequests } from './missing-pages.js';
 import { completionOf } from './one-off-services.js';
@@ -23,8 +16,6 @@ import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js'
 
 /** As long as an unchanged service gets to recover. */
 const recoveryMs = 45_000;
-const crashLoopMsMax = 600_000;
-const earlyCrashMs = 60_000;
 
 /**
  * For a deployment that is about to wait for a promotion, which its command reports as a success. Later errors do not
@@ -96,32 +87,6 @@ export function troubleWhileWaiting(
     if (isBroken || isUnrefuted || isLost || whyHanging(service, counted, counted.recent)) return failing;
   }
   return undefined;
-}
-
-/** Counts the crashes after the store had the given index. */
-export function keepsCrashing(
-  view: ClusterView,
-  { id }: Readonly<Service>,
-  index: number,
-  nowMs: number,
-): boolean {
-  const crashes = view
-    .tasksOfService(id)
-    .filter((task) => task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task))
-    .filter(({ version }) => version > index);
-  return crashes.length > 1 && crashes.some((task) => mayRecur(task, nowMs));
-}
-
-/**
- * As in a rollout, the next task must run twice as long as one that has crashed. A replica's first crash counts only if
- * it came early.
- */
-function mayRecur({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: number): boolean {
-  const lifeMs = updatedAtMs - createdAtMs;
-  return (
-    (cause === 'restart' || lifeMs <= earlyCrashMs) &&
-    nowMs - updatedAtMs < Math.min(2 * lifeMs, crashLoopMsMax)
-  );
 }
 
 /** Finds an old version that has crashed after all of the `live` changes had proven themselves. */

@@ -261,7 +261,7 @@ export function planDeployment(
         input.view,
         withErrorWarning(
           input,
-          withLeftDataWarning(input.view, deployment, withDisplacedWarning(input.view, step)),
+          withLeftDataWarning(input.view, deployment, withDisplacedWarning(input.view, step, input.nowMs)),
         ),
       ),
     );

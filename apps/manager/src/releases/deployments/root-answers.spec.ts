@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { World } from '../../cluster/leader/testing/world.js';
 import { historyOf } from './deployment-table.js';
-import { answerTrouble, RootAnswers } from './root-answers.js';
+import { probeStack, RootAnswers } from './root-answers.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
 import { isReleaseFailing } from './urgent-rollouts.js';
@@ -335,7 +335,15 @@ describe('a deployment of a web server whose visitors are not counted', () => {
   });
 
   describe('that has succeeded', () => {
-    const trouble = () => answerTrouble(stage.world.view, stage.answers!, 'shop');
+    const probe = () => probeStack(stage.world.view, stage.answers!, 'shop');
+    const trouble = async () => (await probe()).trouble;
+
+    it('is in doubt while no node answers', async () => {
+      await stateAfter(15, deploy('1'));
+      expect((await probe()).doubts).to.deep.equal([]);
+      answers[1] = 'unreachable';
+      expect((await probe()).doubts.join()).to.include('No node of service shop_web says');
+    });
 
     for (const [answer, text] of [
       [500, 'GET / gets a 5xx status from service shop_web. See "enxame logs shop_web"'],

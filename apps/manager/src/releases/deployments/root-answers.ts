@@ -270,20 +270,26 @@ export function brokenRecord(
     : undefined;
 }
 
-/** Why a site or published port of the stack's last release, which had a page then, does not work now. */
-export async function answerTrouble(
+/**
+ * Asks the sites and published ports of the stack's last release that had a page then. `trouble` says why one does not
+ * work now, and `doubts` name those that could not be asked.
+ */
+export async function probeStack(
   view: ClusterView,
   answers: Pick<RootAnswers, 'confirmed'>,
   stack: string,
-): Promise<string | undefined> {
+): Promise<{ trouble: string | undefined; doubts: string[] }> {
+  const doubts: string[] = [];
   const troubles = releasedWithPage(view, stack).map(async (spec) => {
     const live = view.serviceByName(spec.Name);
     if (live === undefined || isBackEnd(view, live)) return undefined;
     const [answer, isChanged] = [await answers.confirmed(view, live), !isSameSpec(view, live.spec, spec)];
+    if (answer === 'unasked')
+      doubts.push(`No node of service ${spec.Name} says whether it still answers. See "enxame status".`);
     if (!isTrouble(answer) && answer !== 'closed') return undefined;
     return `${faultOf(view, live, answer)}${isChanged ? ', after a change by other means' : ''}. See "enxame logs ${spec.Name}"`;
   });
-  return (await Promise.all(troubles)).find(Boolean);
+  return { trouble: (await Promise.all(troubles)).find(Boolean), doubts };
 }
 
 function faultOf(view: ClusterView, service: Readonly<Service>, answer: Answer): string {
