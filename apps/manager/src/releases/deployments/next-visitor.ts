@@ -17,6 +17,8 @@ import { visitsIn } from './usual-visits.js';
 const gapMsMax = 35_000;
 /** Somebody who has tried the site by hand must not delay the next deployment for longer. */
 const silenceMsMax = 45_000;
+/** For a change to reach every node, and for the requests from before that to be reported. */
+const spreadMs = 3_000;
 /** In usual gaps between two requests: after so long the visitors have left, and so long it takes to reach a verdict. */
 const gaps = { silence: 3, verdict: countMin + 3 };
 
@@ -30,6 +32,8 @@ interface Counting {
   isInherited: boolean;
   /** The deployment's number. */
   deployment: number | undefined;
+  /** Some service has changed without new tasks, as with a route's label or a DNS alias, so no monitor time has tried that. */
+  keepsTasks: boolean;
 }
 
 /** A version that fails most requests still serves one now and then, so errors are answered only by several successes in a row. */
@@ -49,7 +53,7 @@ export function awaitsNextVisitor(
   step: Step,
   steps: readonly Step[],
   { recent, current, before, waiting, visitedAtMs }: ServiceRequests,
-  { nowMs, sinceMs, countedSinceMs, isInherited, deployment }: Counting,
+  { nowMs, sinceMs, countedSinceMs, isInherited, deployment, keepsTasks }: Counting,
 ): boolean {
   const written = steps.filter(({ hasWritten }) => hasWritten);
   const seen = [...new Set([...recent, ...before])].sort((a, b) => b.atMs - a.atMs);
@@ -57,7 +61,8 @@ export function awaitsNextVisitor(
   const hasPace = requests > 1 && successes > 0;
   const mayHavePace = isInherited && rejected < 2 && sinceMs - countedSinceMs < 2 * gapMsMax;
   if (!(hasPace || mayHavePace) || written.length === 0) return false;
-  const gapMs = hasPace ? spanMs / (requests - 1) : gapMsMax;
+  // However busy a site is, its requests are reported only once in a round.
+  const gapMs = hasPace ? Math.max(roundMs, spanMs / (requests - 1)) : gapMsMax;
   // A request that hangs has yet to be counted, and one that has failed is worth the longest wait.
   const run = sinceSuccess(recent);
   const isHanging = waiting > 0 && total(run, 'stuck') > 0;
@@ -71,6 +76,7 @@ export function awaitsNextVisitor(
     Math.abs(nowMs - sinceMs) < gaps.verdict * (isSuspect ? gapMsMax : gapMs);
   const last = isMixed || total(run, 'errors') > 0 ? undefined : recent[run.length];
   if (!mayCome || last === undefined) return mayCome;
+  if (keepsTasks) return last.atMs <= sinceMs + spreadMs;
   // An earlier success counts only if nothing else has changed, and the new version has sent it.
   const own = current.filter(({ atMs }) => atMs >= last.atMs);
   const isOwn =

@@ -1,7 +1,7 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
 import { hasSiteThatLacks } from '#libs/compose/changes';
 import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#libs/model';
-import { isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
+import { findRollout, isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
@@ -398,6 +398,9 @@ function isUnconfirmed(
     sinceMs,
     countedSinceMs: requests.countedSinceMs,
     isInherited,
+    keepsTasks: steps.some(
+      ({ hasWritten, rolloutId = '' }) => hasWritten && findRollout(view, rolloutId)?.kind === 'check',
+    ),
     deployment: latestNumberOf(view, service),
   };
   return awaitsNextVisitor(step, steps, requests.of(view, service, nowMs), counting);

@@ -9,6 +9,7 @@ describe('a release that succeeds', () => {
     ['after the visitors have left', 'ok', 'avoided', 'api:1 web:2,site', true],
     ['with a new back end, after the visitors have left', 'ok', 'avoided', 'api:2 web:1,site', true],
     ['beside visitors', 'ok', 'ok', 'api:1 web:2,site', false],
+    ['with only a new label, beside visitors', 'ok', 'ok', 'api:1 web:1,site,private', false],
     ['on a site that never had visitors', 'avoided', 'avoided', 'api:1 web:2,site', false],
     ['without a change', 'ok', 'avoided', first, false],
     ['and stops the site', 'ok', 'avoided', 'api:1 web:1,site,replicas=0', false],
@@ -27,4 +28,31 @@ describe('a release that succeeds', () => {
         notes.join().includes('No visitor tried this release of shop_web'),
       ]).to.deep.equal([2, 'succeeded', isNoted]);
     });
+});
+
+describe('a release that replaces no task of a visited stack', () => {
+  for (const [changed, release] of [
+    ['web', 'api:1 web:1,site,pinned'],
+    ['api', 'api:1,pinned web:1,site'],
+  ])
+    for (const [perVisit, visitsPerRequest] of [
+      [20, 1],
+      [1, 1],
+      [1, 8],
+    ] as const)
+      it(`fails if a label of ${changed} breaks the requests, with ${perVisit} in ${visitsPerRequest} rounds`, () => {
+        const stage = new Stage();
+        const isChanged = (): boolean =>
+          'enxame.volumes' in stage.world.view.serviceByName(`shop_${changed}`)!.spec.Labels!;
+        let [visits, sinceChange] = [0, 0];
+        stage.visitors = new Visitors(perVisit, () => {
+          // The nodes need a moment to learn of the change.
+          const answer = isChanged() && ++sinceChange > 3 * perVisit ? 'error' : 'ok';
+          return visits++ % visitsPerRequest > 0 ? 'avoided' : answer;
+        });
+        for (const line of ['deploy api:1 web:1,site', 'quietly 41']) stage.run(line);
+        expect(stage.run(`deploy ${release}`)).to.include('was started');
+        stage.run('quietly 120');
+        expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
+      });
 });
