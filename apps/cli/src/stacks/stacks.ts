@@ -1,6 +1,7 @@
 /** `enxame stack`. */
 import { ApiError, type ApiClient } from '#libs/api-client';
 import { apiClient } from '../api.js';
+import { unless } from '../deploy/existing-data.js';
 import { Terminal } from '../deploy/terminal.js';
 import { askWhetherToGoOn, offer } from '../machines/prompts.js';
 import { printable } from '../output.js';
@@ -20,6 +21,8 @@ import {
 import { checkImages } from './missing-images.js';
 import { cancelResult, historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
 import { reportDetached, watchToEnd } from './watch.js';
+
+const turnsMax = 3;
 
 interface Output {
   json: boolean;
@@ -138,16 +141,25 @@ async function cancelForUndo(
   }
 }
 
+/** Waits again if another deployment has started between the wait and the plan. */
+async function planInTurn(api: ApiClient, stack: string, options: UndoOptions, terminal: Terminal) {
+  const query = { to: options.to, withData: options.withData || undefined };
+  const plan = () => api.call('planStackUndo', { params: { stack }, query });
+  if (options.dryRun) return plan();
+  const onFailing = (number: number) => cancelForUndo(api, { stack, number }, options, terminal);
+  for (let tries = 1; ; tries++) {
+    await awaitTurn(api, stack, terminal, { onFailing });
+    const planned = tries < turnsMax ? await unless(409, plan()) : await plan();
+    if (planned !== undefined) return planned;
+  }
+}
+
 export async function undo(stack: string, options: UndoOptions): Promise<void> {
   const api = await connect();
   const terminal = new Terminal(process.stdout);
   const params = { stack };
-  if (!options.dryRun)
-    await awaitTurn(api, stack, terminal, {
-      onFailing: (number) => cancelForUndo(api, { stack, number }, options, terminal),
-    });
   const withData = options.withData || undefined;
-  const plan = await api.call('planStackUndo', { params, query: { to: options.to, withData } });
+  const plan = await planInTurn(api, stack, options, terminal);
   if (plan.hasChanges) terminal.print(...undoPlanLines(plan));
   else
     terminal.print(
