@@ -77,6 +77,8 @@ function upResult(steps: readonly Step[], notes: readonly string[]): string {
   const warnings = steps.flatMap((step) => step.warnings ?? []).join('\n');
   if (warnings.includes('stays stopped, because')) return 'is deployed, but not all its services are up';
   if (hasFailedRequests(steps)) return 'is running, but recent requests have failed';
+  if (warnings.includes('stopped reporting its requests'))
+    return 'is running, but not all its requests are known';
   if (warnings.includes('GET / gets no answer')) return 'is running, but has not answered a request';
   if (/it runs \d+ of \d+ replicas|replicas keep crashing/.test(warnings))
     return 'is running, but not with all its replicas';

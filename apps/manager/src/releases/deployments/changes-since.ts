@@ -29,6 +29,8 @@ import { routeFailure } from './route-outcome.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
 const hangMs = 5_000;
+/** As long as `enxame status` reports errors that no success has followed. */
+const routeFaultsMs = 900_000;
 
 /** Empty unless the deployment is the stack's latest, and has succeeded. */
 function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpec[] {
@@ -100,7 +102,7 @@ function requestTrouble(
   service: Readonly<Service>,
 ): string | undefined {
   const fromMs = row.updatedAtMs > nowMs ? 0 : row.updatedAtMs + roundMs;
-  const { recent = [], waiting = 0 } = requests?.of(view, service, nowMs) ?? {};
+  const { recent = [], waiting = 0, failingRoute } = requests?.of(view, service, nowMs) ?? {};
   const later = recent.filter(({ atMs }) => atMs > fromMs);
   const wasWarned = row.steps.some(
     ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
@@ -110,6 +112,9 @@ function requestTrouble(
     comesAndGoes(later) ||
     (whyBroken(service, { recent: later, before: [] }, shares.failure) !== undefined && !hasRecovered(later));
   if ((isSeen && !isExcused) || isStillFailing(view, service)) return 'fails its requests';
+  const { route, faults = 0, untilMs = 0 } = failingRoute ?? {};
+  if (faults >= countMin && untilMs > Math.max(fromMs, nowMs - routeFaultsMs))
+    return `fails the requests on its route ${route}`;
   const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
   const unanswered = later.filter(({ atMs }) => atMs > answeredAtMs);
   const old = unanswered.filter(({ atMs }) => nowMs - atMs > hangMs);

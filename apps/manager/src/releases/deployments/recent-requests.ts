@@ -17,6 +17,8 @@ import {
 } from '#libs/model';
 import { isScheduled, isWorker, TemplateComparison } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen, isUndoneByHand } from './deployment-table.js';
+import { withRouteReport, worstRoute, type RouteRuns } from './failing-routes.js';
+import { nextReport, unreported, type LastReport } from './late-reports.js';
 import { isAccepted, outageAfter, type ManualOutage } from './manual-outage.js';
 import {
   countMin,
@@ -58,9 +60,12 @@ export class RecentRequests {
       sites: string | undefined;
       successAtMs: number | undefined;
       outage: ManualOutage | undefined;
+      routes: RouteRuns;
+      /** When each gateway last reported a request. */
+      gateways: Map<NodeId, number>;
     }
   >();
-  readonly #lastReports = new Map<NodeId, { services: TrafficReport['services']; atMs: number }>();
+  readonly #lastReports = new Map<NodeId, LastReport>();
 
   /** The log's index at the first report. */
   #firstIndex: number | undefined;
@@ -79,13 +84,14 @@ export class RecentRequests {
     );
   }
 
-  add(view: ClusterView, nodeId: NodeId, { services }: TrafficReport, nowMs: number): void {
+  add(view: ClusterView, nodeId: NodeId, report: TrafficReport, nowMs: number): void {
+    const { services } = report;
     this.#firstIndex ??= view.index;
     for (const id of this.#services.keys())
       if (view.services.get(id) === undefined) this.#services.delete(id);
     // A gateway's first report says nothing about how the waiting requests have changed.
     const last = this.#lastReports.get(nodeId)?.services ?? services;
-    this.#lastReports.set(nodeId, { services, atMs: nowMs });
+    this.#lastReports.set(nodeId, nextReport(this.#lastReports.get(nodeId), report, nowMs));
     const templates = new TemplateComparison(view);
     for (const id of Object.keys({ ...last, ...services }) as ServiceId[]) {
       const service = view.services.get(id);
@@ -134,9 +140,13 @@ export class RecentRequests {
       const lasting = lists.isBrokenByHand ? known!.outage : undefined;
       const outage = outageAfter(view, service, { outage: lasting, successAtMs }, batch);
       const cleanRun = cleanRunOf(withBatch(recent, batch), before, () => lastUndoOf(view, service));
+      const gateways = known?.gateways ?? new Map<NodeId, number>();
+      if (batch.requests > 0) gateways.set(nodeId, nowMs);
       this.#services.set(service.id, {
+        gateways,
         successAtMs,
         outage,
+        routes: withRouteReport(view, service, known?.routes, traffic, batch),
         revisionId: service.revisionId,
         sites: sitesOf(service),
         visitedAtMs: batch.requests > 0 ? nowMs : visitedAtMs,
@@ -161,7 +171,13 @@ export class RecentRequests {
       if (view.nodes.get(nodeId) === undefined) this.#lastReports.delete(nodeId);
       else if (Math.abs(nowMs - atMs) < trafficPeriodsMs.idle)
         waiting += services[service.id]?.revisions[service.revisionId]?.waiting ?? 0;
-    return { ...this.#listsOf(view, service, nowMs), waiting };
+    const { routes, gateways = [] } = this.#services.get(service.id) ?? {};
+    const failingRoute = worstRoute(view, service, routes);
+    const reports = [...gateways].flatMap(([nodeId, visitedAtMs]) => {
+      const last = this.#lastReports.get(nodeId);
+      return (last && unreported(last, visitedAtMs, nowMs)) ?? [];
+    });
+    return { ...this.#listsOf(view, service, nowMs), waiting, failingRoute, reports };
   }
 
   #listsOf(

@@ -4,6 +4,7 @@ import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#lib
 import { findRollout, isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
+import { routeFaults } from './failing-routes.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
 import {
   lacksPagesOnPurpose,
@@ -32,6 +33,7 @@ import {
   sinceNewErrors,
   sinceSuccess,
   type Batch,
+  type RouteRun,
   type ServiceRequests,
 } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
@@ -122,6 +124,9 @@ function failureOf(
     const answers = hasSuccess(counted.current.filter(({ atMs }) => nowMs - atMs < waitsMs.usual));
     if (hang !== undefined && !(isUndo && answers))
       return failure(hang, isOutage() ? waitsMs.usual : waitsMs.long, false);
+    const broken = isUndo ? undefined : brokenRoute(view, service, counted);
+    if (broken !== undefined && broken.faults >= countMin)
+      return failure(routeFaults(service, broken), waitsMs.usual, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     const waitMs = isUnconfirmed(input, steps, step, sinceMs) ? Infinity : waitsMs.usual;
@@ -161,6 +166,17 @@ function failureOf(
     };
   const isStale = mayBeCured || nowMs - failed.atMs > waitMs;
   return failure(what + (isStale ? unrefuted : ''), waitMs, mayBeCured);
+}
+
+/** A route that began to fail while its stack was being changed. */
+function brokenRoute(
+  view: ClusterView,
+  service: Readonly<Service>,
+  { failingRoute }: ServiceRequests,
+): RouteRun | undefined {
+  return (failingRoute?.fromMs ?? -Infinity) >= changingSinceMs(view, service) && mayFail(service)
+    ? failingRoute
+    : undefined;
 }
 
 /** The program's new errors that no success has followed, if they went on once the deployment had changed everything. */
@@ -337,8 +353,13 @@ export function uncountedRequests(
   )
     .map((service) => requests.of(view, service, nowMs))
     .filter((counted) => hasOnlyFailed(counted) || hasBegunToFail(counted));
-  const mayBeLost = (service: Readonly<Service>): boolean =>
-    mayHaveLostRequests(view, service, requests.of(view, service, nowMs));
+  const mayBeLost = (service: Readonly<Service>): boolean => {
+    const counted = requests.of(view, service, nowMs);
+    return (
+      mayHaveLostRequests(view, service, counted) ||
+      (!isUndo && brokenRoute(view, service, counted) !== undefined)
+    );
+  };
   const isUndecided = (step: Step): boolean =>
     servicesOf(view, [step]).some((service) => {
       const { recent, current, older, before } = requests.of(view, service, nowMs);
@@ -366,7 +387,13 @@ export function uncountedRequests(
       : recent.length > 0;
     return isEarly(visitedAtMs) && !isHeard && isSite(service);
   };
+  const isIncomplete = (service: Readonly<Service>): boolean =>
+    requests.of(view, service, nowMs).reports?.includes('late') === true;
   const waits =
+    (!isUndo &&
+      Math.abs(nowMs - sinceMs) < answerMsMax &&
+      steps.some(({ hasWritten }) => hasWritten) &&
+      servicesOf(view, steps).some(isIncomplete)) ||
     (!isUndo && steps.some((step) => isUnconfirmed(input, steps, step, sinceMs))) ||
     (isEarly(sinceMs) && servicesOf(view, steps).some(isUnheard)) ||
     (isEarly(sinceMs) && !isUndo && steps.some(isUndecided)) ||
@@ -475,6 +502,8 @@ export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput
     current = [],
     before = [],
     isUnserved,
+    failingRoute,
+    reports = [],
   } = (service && requests?.of(view, service, nowMs)) ?? {};
   const warned = (what: string): Step => ({
     ...step,
@@ -495,8 +524,22 @@ export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput
     return warned(`its latest ${errors > 1 ? `${errors} requests` : 'request'} got a 5xx status`);
   const mixed = service && !isUndo ? sinceNewErrors({ recent, before }, latestNumberOf(view, service)) : [];
   const [few, among] = [total(mixed, 'errors'), total(mixed, 'requests')];
-  if (few > 1 && few < countMin && few >= shares.problem * among)
+  // One broken page is a small share of a busy site's requests.
+  const isNew = hasSuccess(before) && total(before, 'errors') === 0 && !hasRecovered(recent);
+  if (few > 1 && (isNew || (few < countMin && few >= shares.problem * among)))
     return warned(`${few} of its last ${among} requests got a 5xx status`);
+  if (failingRoute !== undefined && failingRoute.faults > 1)
+    return warned(
+      `the last ${failingRoute.faults} requests on its route ${failingRoute.route} got a 5xx status`,
+    );
+  if (!isUndo && reports.includes('missing'))
+    return {
+      ...step,
+      warnings: [
+        ...(step.warnings ?? []),
+        'a node has stopped reporting its requests, so they may be failing. See "enxame status"',
+      ],
+    };
   return rejected >= (isUnserved ? visitsMin : 2 * countMin) && hasSuccess(before)
     ? warned(`its last ${rejected} requests got a 4xx status`)
     : step;

@@ -31,6 +31,18 @@ export interface Batch {
   isBesideOutage?: boolean;
 }
 
+/** One route's faults since its last success. */
+export interface RouteRun {
+  route: string;
+  /** All that this leader has counted. */
+  successes: number;
+  faults: number;
+  /** What was deployed when they were counted. */
+  version?: string;
+  fromMs?: number;
+  untilMs?: number;
+}
+
 /** Each list has the newest first. */
 export interface ServiceRequests {
   /** Since the service got its current version. */
@@ -50,6 +62,10 @@ export interface ServiceRequests {
   isUnserved?: boolean | undefined;
   /** When any of its versions last had a request. */
   visitedAtMs?: number | undefined;
+  /** For a service with several routes: one that has worked, and whose latest requests have failed. */
+  failingRoute?: RouteRun | undefined;
+  /** One entry for each gateway through which its visitors came, and that owes a report. */
+  reports?: readonly ('late' | 'missing')[];
 }
 
 /** Within this time, every gateway that has requests reports. */

@@ -9,6 +9,7 @@ import {
   type RevisionId,
   type RevisionTraffic,
   type Task,
+  type TrafficReport,
 } from '#libs/model';
 import type { BackEndChecks } from '../back-end-checks.js';
 import { planFailingSites } from '../failing-sites.js';
@@ -23,6 +24,11 @@ export class Visitors {
   requests = new RecentRequests(-Infinity);
   backEnds?: BackEndChecks;
   failed = 0;
+  /** The gateway's agent hangs, so its reports arrive only once this is false again. */
+  isSilent = false;
+  #unsent: TrafficReport[] = [];
+  /** Answers one more request in each visit, on a second route. */
+  second?: (web: string) => 'ok' | 'error' | 'avoided';
   #sent = 0;
   #waiting: { id: RevisionId; untilMs: number }[] = [];
 
@@ -76,8 +82,21 @@ export class Visitors {
       }
     }
     this.#waiting = this.#waiting.filter(({ untilMs }) => nowMs < untilMs);
-    const services = { [site.id]: { open: 0, held: 0, revisions, routes: { web: route } } };
-    this.requests.add(view, 'n1' as NodeId, { periodMs: 500, services }, nowMs);
+    const routes: Record<string, RevisionTraffic> = { web: route };
+    const web = pick('shop_web');
+    const answer = web && this.second?.(tagOf(web));
+    if (answer === 'ok' || answer === 'error')
+      for (const traffic of [
+        (routes['admin'] = emptyTraffic()),
+        (revisions[web!.revisionId] ??= emptyTraffic()),
+      ]) {
+        traffic.requests++;
+        traffic.faults = traffic.errors += Number(answer === 'error');
+      }
+    const services = { [site.id]: { open: 0, held: 0, revisions, routes } };
+    this.#unsent.push({ periodMs: 500, services });
+    for (const report of this.isSilent ? [] : this.#unsent.splice(0))
+      this.requests.add(view, 'n1' as NodeId, report, nowMs);
     const input = { view, nowMs, requests: this.requests };
     return [
       ...planFailingSites(input, [site.id]),
