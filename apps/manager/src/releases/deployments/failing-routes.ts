@@ -17,12 +17,13 @@ const releasedAtMs = (view: ClusterView, { spec }: Readonly<Service>): number =>
   historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(({ state }) => state === 'succeeded')
     ?.createdAtMs ?? 0;
 
+/** The batch is the current version's part of the report. An older version's faults say nothing about it. */
 export function withRouteReport(
   view: ClusterView,
   service: Readonly<Service>,
   runs: RouteRuns | undefined,
   { routes = {} }: ServiceTraffic,
-  { atMs, hasOwnError }: Batch,
+  { atMs, errors: ownErrors }: Batch,
 ): RouteRuns {
   const next = new Map(runs);
   for (const [route, traffic] of Object.entries(routes)) {
@@ -30,7 +31,7 @@ export function withRouteReport(
     const served = requests - errors - rejected - redirected;
     const run = runs?.get(route) ?? { route, successes: 0, faults: 0 };
     if (served > 0) next.set(route, { route, successes: run.successes + served, faults: 0 });
-    else if (faults > 0 && hasOwnError) {
+    else if (faults > 0 && ownErrors > 0) {
       const version = versionOf(view, service);
       // A release that has succeeded without any fault may have cured the route.
       const isFresh = (run.untilMs ?? -Infinity) < releasedAtMs(view, service);

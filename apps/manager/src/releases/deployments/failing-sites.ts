@@ -49,6 +49,13 @@ function failingAfter(view: ClusterView, { id, revisionId }: Readonly<Service>):
   return row?.revisionId === revisionId ? row.deployment : undefined;
 }
 
+export const reroutes = ({ changes }: Pick<Deployment, 'changes'>, service: string): boolean =>
+  changes.some(
+    ({ name, differences }) =>
+      name === service &&
+      differences.some(({ field }) => /^(label (enxame\.http|traefik)|port)/i.test(field)),
+  );
+
 /** True if the service has failed its latest requests, and no deployment since has changed anything that it is known to need. */
 export function isStillFailing(view: ClusterView, service: Readonly<Service>): boolean {
   const [after, { Name, Labels }] = [failingAfter(view, service), service.spec];
@@ -61,9 +68,7 @@ export function isStillFailing(view: ClusterView, service: Readonly<Service>): b
   const mayHaveCured = ({ kind, restores = 0, content, steps, changes }: Readonly<Deployment>): boolean => {
     const needed = reachedFrom(Name, new Map(content.services.map((each) => [each.spec.Name, each.after])));
     // The program is the same, so only the way to it can have been repaired.
-    const isRerouted = changes
-      .find(({ name }) => name === Name)
-      ?.differences.some(({ field }) => /^(label (enxame\.http|traefik)|port)/i.test(field));
+    const isRerouted = reroutes({ changes }, Name);
     // An undo may cure through a dependency that nobody has declared, unless it only takes back what came after the failure.
     const mayBeCause = (name: string): boolean =>
       kind === 'undo' &&

@@ -146,7 +146,7 @@ export class RecentRequests {
         gateways,
         successAtMs,
         outage,
-        routes: withRouteReport(view, service, known?.routes, traffic, batch),
+        routes: withRouteReport(view, service, known?.routes, traffic, ofCurrent),
         revisionId: service.revisionId,
         sites: sitesOf(service),
         visitedAtMs: batch.requests > 0 ? nowMs : visitedAtMs,

@@ -5,7 +5,7 @@ import { findRollout, isScheduled, isWriter, refutationOf } from '#libs/orchestr
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { routeFaults } from './failing-routes.js';
-import { failsInItsSleep, isStillFailing } from './failing-sites.js';
+import { failsInItsSleep, isStillFailing, reroutes } from './failing-sites.js';
 import {
   lacksPagesOnPurpose,
   lostRequests,
@@ -156,7 +156,10 @@ function failureOf(
     : neededBy(steps, step).filter((each) => each === step || each.hasWritten);
   const mayBeCured = failed.isBesideOutage || (!isOwn && hasStartedSince(input, cures, failed));
   const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(input, [step], failed);
-  const isExcused = isOfOldTasks || (mayBeCured && isInherited && !hasFailedBefore && !isUncured);
+  const isOfOldRoute =
+    isUndo && failed.deployment !== history.at(-1)!.number && reroutes(history.at(-1)!, name);
+  const isExcused =
+    isOfOldTasks || isOfOldRoute || (mayBeCured && isInherited && !hasFailedBefore && !isUncured);
   if (nowMs - sinceMs >= waitMs && (hasRecovered(counted.recent) || isExcused)) return undefined;
   // The version is not to blame for certain, and the one before it was no better.
   if (worse === undefined)

@@ -334,6 +334,13 @@ describe('a deployment of a web server whose visitors are not counted', () => {
     expect(await stateAfter(90, 'deploy web:2,site,replicas=2,in-turn')).to.equal('succeeded');
   });
 
+  it('fails within seconds if it only changes a route, and that answers 500', async () => {
+    await stateAfter(15, 'deploy web:1,site');
+    const labels = () => stage.world.view.serviceByName('shop_web')!.spec.Labels!;
+    Object.defineProperty(answers, 1, { get: () => ('enxame.http.allow' in labels() ? 500 : 200) });
+    expect(await stateAfter(20, 'deploy web:1,site,private')).to.equal('failed');
+  });
+
   describe('that has succeeded', () => {
     const probe = () => probeStack(stage.world.view, stage.answers!, 'shop');
     const trouble = async () => (await probe()).trouble;

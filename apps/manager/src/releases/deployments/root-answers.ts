@@ -14,7 +14,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { rolloutRules, TemplateComparison } from '#libs/orchestrator';
+import { findRollout, rolloutRules, TemplateComparison } from '#libs/orchestrator';
 import {
   greetings,
   hasAnswered,
@@ -26,6 +26,7 @@ import {
   type Ask,
 } from './back-end-checks.js';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { reroutes } from './failing-sites.js';
 import { hadPage, onPurposeAdvice } from './missing-pages.js';
 import { keepsData, type RequestInput } from './request-outcome.js';
 import { countMin, hasSuccess, total } from './request-shares.js';
@@ -54,7 +55,7 @@ const lacksPage = (answer: string | undefined): boolean => answer === 'missing' 
 const isTrouble = (answer: Answer): boolean => isError(answer) || lacksPage(answer) || answer === 'silent';
 const [tasksMax, everyMs, freshMs] = [3, 1_000, 3_000];
 /** A program with data may answer 503 while it migrates. */
-const waitsMs = { usual: 60_000, data: 300_000 };
+const waitsMs = { usual: 60_000, data: 300_000, route: 10_000 };
 /** A node waits 2.5 s for each, and goes on with the same request. */
 const silentAsks = 5;
 const silenceWarning = 'GET / gets no answer';
@@ -325,8 +326,9 @@ export function withAnswer(input: AnswerInput, step: Step): Step {
 
 /** Undefined if no web server holds the deployment back. */
 export function answerFailure(input: AnswerInput, steps: readonly Step[]): RouteFailure | undefined {
+  const written = steps.filter(({ hasWritten }) => hasWritten);
   const failures = steps.flatMap((step) =>
-    servicesOf(input.view, [step]).flatMap((service) => failureOf(input, step, service) ?? []),
+    servicesOf(input.view, [step]).flatMap((service) => failureOf(input, step, service, written) ?? []),
   );
   return failures.toSorted((a, b) => a.waitMs - b.waitMs)[0];
 }
@@ -345,7 +347,26 @@ function lastFaultOf({ warnings = [], hadPage: had }: Step): Answer {
   return warnings.includes(missingWarning) ? 'missing' : 'unknown';
 }
 
-function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): RouteFailure | undefined {
+/** True if the deployment has started no program that could still be warming up. */
+function onlyReroutes(
+  view: ClusterView,
+  service: Readonly<Service>,
+  [step, another]: readonly Step[],
+): boolean {
+  return (
+    step?.objectId === service.id &&
+    another === undefined &&
+    findRollout(view, step.rolloutId ?? '')?.kind === 'check' &&
+    reroutes(releasesOf(view, service).at(-1)!, step.name)
+  );
+}
+
+function failureOf(
+  input: AnswerInput,
+  step: Step,
+  service: Readonly<Service>,
+  written: readonly Step[],
+): RouteFailure | undefined {
   const found = finalAnswerOf(input, step, service);
   if (found === undefined) return { reason: 'no answer has arrived', waitMs: Infinity, isDoubt: true };
   // Neither falling asleep nor a node that is slow to answer cures a version.
@@ -368,9 +389,13 @@ function failureOf(input: AnswerInput, step: Step, service: Readonly<Service>): 
       isDoubt: true,
     };
   const mayMigrate = step.hasWritten && !input.isUndo && !lacksPage(answer);
+  const isWrongRoute =
+    !input.isUndo && (answer === 'throws' || lacksPage(answer)) && onlyReroutes(input.view, service, written);
   const advice = input.isUndo ? '' : `. ${onPurposeAdvice}`;
   return {
     reason: `${faultOf(input.view, service, answer)}${hasWorked ? ', and worked before' : ''}. See "enxame logs ${name}"${advice}`,
-    waitMs: waitsMs[mayMigrate && keepsData(input.view, service) ? 'data' : 'usual'],
+    waitMs: isWrongRoute
+      ? waitsMs.route
+      : waitsMs[mayMigrate && keepsData(input.view, service) ? 'data' : 'usual'],
   };
 }

@@ -56,3 +56,21 @@ describe('a release that replaces no task of a visited stack', () => {
         expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
       });
 });
+
+describe('an undo of a route that broke every request', () => {
+  it('succeeds although the visitors have left', () => {
+    const stage = new Stage();
+    let answer: Answer = 'ok';
+    stage.visitors = new Visitors(2, () => answer);
+    const stateAfter = (line: string, next: Answer): string => {
+      answer = next;
+      for (const each of [line, 'quietly 60']) stage.run(each);
+      return historyOf(stage.world.view, 'shop').at(-1)!.state;
+    };
+    expect([
+      stateAfter('deploy web:1,site', 'ok'),
+      stateAfter('deploy web:1,site,private', 'error'),
+      stateAfter('undo', 'avoided'),
+    ]).to.deep.equal(['succeeded', 'failed', 'succeeded']);
+  });
+});
