@@ -18,6 +18,7 @@ export {
   cutOffLine,
   cutOffLines,
   contestedVolumeOf,
+  exclusiveVolumeIn,
   exclusiveVolumeOf,
   fixedHostsIn,
   hasOtherAddress,

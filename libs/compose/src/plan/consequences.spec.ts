@@ -1,3 +1,4 @@
+import type { ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { stackOf, withWeb } from '../testing/example-project.js';
 import {
@@ -192,6 +193,23 @@ describe('the consequences of a plan', () => {
       /^writes to the exclusive volume \w+_data while \w+_web does/,
     );
     expect([linesOf(''), linesOf(exclusive, 'data:/a:ro')]).to.deep.equal(['', '']);
+  });
+
+  it('include a job beside a writer of an exclusive volume that is only being created', () => {
+    const keys = `volumes: ['data:/a']\npre_start: [{command: x}]\n${labelled("enxame.volumes.exclusive: 'true'")}`;
+    const [hook, web] = stackOf(withWeb(keys, 'volumes: {data: }')).services.map(({ spec }) => spec);
+    const linesOf = (job: Partial<ServiceSpec>, waits: boolean, ...others: ServiceSpec[]): string =>
+      jobWriterLines(
+        { ...hook!, Labels: {}, ...job },
+        [web!, ...others].map((after) => ({ after })),
+        waits ? [web!.Name] : [],
+      ).join();
+    expect(linesOf({}, true)).to.equal('');
+    expect(linesOf({}, false)).to.include('depend on this job');
+    expect(linesOf({ Mode: { ReplicatedJob: { MaxConcurrent: 2 } } }, true)).to.include('take turns');
+    expect(linesOf({}, true, { ...hook!, Name: 'dump', Labels: { 'enxame.cron': '@daily' } })).to.include(
+      'has a schedule',
+    );
   });
 
   it('include the guard that a route leaves behind when it goes to another service', () => {

@@ -4,11 +4,12 @@ import {
   hostNamesOf,
   isExclusive,
   isJob,
+  serviceLabels,
   urlsOf,
   type NamedUrl,
   type ServiceSpec,
 } from '#libs/model';
-import { sharableDataOf } from '../convert/service-data.js';
+import { replicasMaxOf, sharableDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import type { SpecChange } from './sites.js';
 
@@ -61,9 +62,9 @@ export function fixedHostsIn(base64: string): string[] {
 export const staleAddressLine = (host: string, { Name }: ServiceSpec): string =>
   `the name ${host} gets another address. If ${Name} looks it up only once, as nginx does without a resolver, it fails until "docker service update --force ${Name}"`;
 
-/** A job works beside its database on purpose, but a service with exclusive volumes has asked for one writer. */
+/** A job works beside its database on purpose, unless one of them declares its volumes exclusive. */
 export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string | undefined {
-  if (!isJob(job) || isJob(owner) || !isExclusive(owner)) return undefined;
+  if (!isJob(job) || isJob(owner) || !(isExclusive(owner) || isExclusive(job))) return undefined;
   return sharableDataOf(owner).find(({ name }) => writes(owner, name) && writes(job, name))?.name;
 }
 
@@ -77,7 +78,7 @@ export function contestedVolumeOf({ before, after }: SpecChange, job: ServiceSpe
 export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], waiting: string[]): string[] {
   return all.flatMap(({ before: owner, after: next }) => {
     const volume = contestedVolumeOf({ before: owner, after: next }, job);
-    if (volume === undefined) return [];
+    if (volume === undefined) return next ? laterWriterLines(job, next, all, waiting) : [];
     const { Name: name } = owner!;
     const hasWaitingSuccessor =
       next === undefined &&
@@ -86,4 +87,42 @@ export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], wai
       ? `stops ${name} while it runs, because both write to the exclusive volume ${volume}`
       : `writes to the exclusive volume ${volume} while ${name} does. To prevent that, let ${name} depend on this job`;
   });
+}
+
+/** For a writer that does not use the volume yet, or that is a job with a schedule. */
+function laterWriterLines(
+  job: ServiceSpec,
+  other: ServiceSpec,
+  all: readonly SpecChange[],
+  waiting: string[],
+): string[] {
+  const specs = all.flatMap(({ after }) => after ?? []);
+  const volume = isJob(job) && other.Name !== job.Name ? exclusiveVolumeIn(specs, job, other) : undefined;
+  if (volume === undefined) return [];
+  if (isJob(other))
+    return [job, other].some((each) => serviceLabels.cron.schedule.isSetOn(each))
+      ? [
+          `may write to the exclusive volume ${volume} while ${other.Name} does, because one of them has a schedule`,
+        ]
+      : [];
+  if (!waiting.includes(other.Name))
+    return [
+      `writes to the exclusive volume ${volume} while ${other.Name} does. To prevent that, let ${other.Name} depend on this job`,
+    ];
+  return replicasMaxOf(job) > 1 && isExclusive(other) && !isExclusive(job)
+    ? [
+        `its replicas write to the exclusive volume ${volume} at the same time. To let them take turns, give it ${serviceLabels.volumes.isExclusive.name}=true too`,
+      ]
+    : [];
+}
+
+/** A volume that both write to, and that one of its writers among `specs` declares exclusive. */
+export function exclusiveVolumeIn(
+  specs: readonly ServiceSpec[],
+  one: ServiceSpec,
+  other: ServiceSpec,
+): string | undefined {
+  return sharableDataOf(one).find(
+    ({ name }) => writes(other, name) && specs.some((each) => isExclusive(each) && writes(each, name)),
+  )?.name;
 }

@@ -69,6 +69,8 @@ describe('a deployment with another writer of an exclusive volume', () => {
 describe('a deployment with a second replica on an exclusive volume', () => {
   for (const [what, earlier, next, isRefused] of [
     ['a renamed owner', db, 'data:1,volume,exclusive,replicas=2 prune=service:db:first', true],
+    ['a cron job that becomes a service', `${db},cron,replicas=2`, `${db},replicas=2`, true],
+    ['a job that becomes a service', 'db:done1,job,volume,exclusive,replicas=2', `${db},replicas=2`, true],
     ['replicas that begin to mount it', 'db:1,replicas=2', `${db},replicas=2`, true],
     [
       'renamed replicas that share it',

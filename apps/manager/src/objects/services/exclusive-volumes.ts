@@ -27,6 +27,7 @@ import {
 import {
   fixedVolumesOf,
   isHalted,
+  isPerNode,
   isScheduled,
   jobsBefore,
   keepsEarlierPins,
@@ -156,8 +157,11 @@ export function* secondReplicaRule({ view, spec, before }: RuleInput): Objection
   const local = [...fixedVolumesOf(spec.TaskTemplate)].flatMap(([name, isWritable]) =>
     isWritable ? name : [],
   );
+  // A job's replicas take turns, and those with a directory on each node stay apart.
+  const wereApart = isJob(earlier) || isScheduled(view, { spec: earlier }) || isPerNode(earlier);
+  const hadOneWriter = replicasMaxOf(earlier) === 1 || (wereApart && isExclusive(earlier));
   const wasShared = (volume: string): boolean =>
-    replicasMaxOf(earlier) > 1 &&
+    !hadOneWriter &&
     (writesData(earlier, volume) || fixedVolumesOf(earlier.TaskTemplate).get(volume) === true);
   for (const volume of [...local, ...outsideDataOf(spec)].filter((each) => !wasShared(each)))
     yield new EnxameError(

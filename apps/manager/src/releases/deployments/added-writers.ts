@@ -19,6 +19,7 @@ export function requireNoAddedWriter(
   for (const step of own) {
     const { name } = step;
     const spec = specIn(wanted, name)!;
+    if (step.action === 'create' || step.action === 'recreate') requireOneReplica(view, spec);
     const written = sharableDataOf(spec).filter((data) => writes(spec, data.name));
     // A retry is judged like the first try, which may have failed before it came to this service.
     if (written.every((data) => writes(specIn(earlier, name), data.name))) continue;
@@ -30,16 +31,15 @@ export function requireNoAddedWriter(
     };
     const error = addedWriterError(view, spec, nextOf);
     if (error !== undefined) throw error;
-    if (view.serviceByName(name) === undefined) requireOneReplica(view, spec);
   }
 }
 
-/** Another name does not make a second replica safe, so a new service is judged like an update of the volume's writer. */
+/** Another name or mode does not make a second replica safe, so a new service is judged like an update of the volume's writer. */
 function requireOneReplica(view: ClusterView, spec: ServiceSpec): void {
   const data = sharableDataOf(spec);
   const owners = [...view.services.all()].filter(
     (other) =>
-      !isJob(other.spec) &&
+      (!isJob(other.spec) || other.spec.Name === spec.Name) &&
       sharableDataOf(other.spec).some(({ name }) => data.some((each) => each.name === name)),
   );
   const [before, another] = owners;

@@ -65,6 +65,21 @@ describe('a service whose hook writes to its exclusive volume', () => {
     expect(stage.run('show')).to.include('web: demo:3 running');
   });
 
+  it('stops for two jobs, which take turns', () => {
+    stage.run(`deploy migrate:done2,job,volume seed:done1,job,volume web:2,${owner},after=seed`);
+    expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_seed']);
+    expect(stage.run('show')).to.include('web: demo:2 running');
+  });
+
+  it('stops for a hook that alone has the label', () => {
+    const web = owner.replace('exclusive,', '');
+    stage.run(`deploy migrate:done1,job,volume web:2,${web}`);
+    stage.run('run 40');
+    stage.run(`deploy migrate:done2,job,volume,exclusive web:2,${web}`);
+    expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate']);
+    expect(stage.run('show')).to.include('web: demo:2 running');
+  });
+
   it('stops for the hook of its successor', () => {
     stage.run(`deploy migrate:done2,job,volume app:1,${owner} prune=service:web`);
     expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_app']);

@@ -1,5 +1,5 @@
 /** Stops a service while a job that it waits for, such as its hook, writes to its exclusive volume. Pure. */
-import { contestedVolumeOf } from '#libs/compose/changes';
+import { contestedVolumeOf, exclusiveVolumeIn } from '#libs/compose/changes';
 import { isTerminal, managersWithout, type ClusterView, type Service } from '#libs/model';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import type { Deployment, Step } from './deployment-table.js';
@@ -37,6 +37,26 @@ export function awaitsWriter(view: ClusterView, plan: Plan, job: Step, steps: re
     .flatMap(({ service }) => view.tasksOfService(service.id))
     .filter(({ nodeId = '' }) => (view.nodes.get(nodeId)?.status.state ?? 'down') !== 'down')
     .some((task) => isTold(task) && !isTerminal(task.status.state));
+}
+
+/** Jobs that write to the same exclusive volume take turns. Returns the one whose turn it is. */
+export function rivalJobOf(
+  view: ClusterView,
+  { kind, content }: Plan,
+  job: Step,
+  steps: readonly Step[],
+): Step | undefined {
+  if (kind !== 'deploy' || !job.isJob || job.stage !== 'services') return undefined;
+  const running = steps.filter(
+    ({ stage, isJob, state }) =>
+      stage === 'services' && isJob && ['running', 'ready', 'failing'].includes(state),
+  );
+  if (running.length === 0) return undefined;
+  const specOf = ({ name }: Step) => content.services.find(({ spec }) => spec.Name === name)!.spec;
+  const specs = [...content.services, ...view.services.all()].map(({ spec }) => spec);
+  return running.find(
+    (other) => other.name !== job.name && exclusiveVolumeIn(specs, specOf(job), specOf(other)),
+  );
 }
 
 /**

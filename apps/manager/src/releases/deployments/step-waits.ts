@@ -6,7 +6,7 @@ import { dependenciesOf, findDependency, isWorker, stableVersion } from '#libs/o
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
 import { stages, type Deployment, type Step } from './deployment-table.js';
 import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
-import { awaitsWriter, writerWait } from './job-holds.js';
+import { awaitsWriter, rivalJobOf, writerWait } from './job-holds.js';
 import { isBeforeLast } from './live-site.js';
 import { networksOf, sharesNetwork } from './moved-dependencies.js';
 import { calls } from './service-calls.js';
@@ -105,6 +105,8 @@ export function awaitedBy(
     if (other.state === 'ready' && risksOutage(view, deployment, step, other)) return name;
     return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
   });
+  const rivalJob = dependencies.length === 0 ? rivalJobOf(view, deployment, step, steps) : undefined;
+  if (rivalJob !== undefined) return [rivalJob.name];
   // Last, because this wait stops a service.
   return dependencies.length === 0 && awaitsWriter(view, deployment, step, steps)
     ? [writerWait]
