@@ -59,7 +59,7 @@ export async function printSuccess(
 
 const hasFailedRequests = (steps: readonly Step[]): boolean =>
   steps.some(({ warnings }) =>
-    warnings?.some((each) => /(got|gets) (a [45]xx status|endless redirects)/.test(each)),
+    warnings?.some((each) => /(got|gets) (a [45]xx status|endless redirects)|got no answer/.test(each)),
   );
 
 /** The cluster only warns of some failures, but a stack that has them is not called up. */

@@ -59,15 +59,3 @@ describe('a site with a busy route and a quiet one', () => {
     expect(trouble()).to.equal(undefined);
   });
 });
-
-describe('a release that breaks one page in twelve', () => {
-  it('gets a warning', () => {
-    const stage = new Stage();
-    let sent = 0;
-    stage.visitors = new Visitors(6, (tag) => (++sent % 12 === 0 && tag === '2' ? 'error' : 'ok'));
-    for (const line of ['deploy web:1,site', 'quietly 30', 'deploy web:2,site', 'quietly 90'])
-      stage.run(line);
-    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('succeeded');
-    expect(stage.run('warnings')).to.include('requests got a 5xx status');
-  });
-});

@@ -6,7 +6,7 @@ import { visitsMin, type Batch, type RouteRun } from './request-shares.js';
 export type RouteRuns = ReadonlyMap<string, RouteRun>;
 
 /** Changes with everything that may have cured a route. */
-function versionOf(view: ClusterView, { spec, revisionId }: Readonly<Service>): string {
+export function versionOf(view: ClusterView, { spec, revisionId }: Readonly<Service>): string {
   const changed = historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(
     ({ steps, data }) => data?.action === 'restore' || steps.some(({ hasWritten }) => hasWritten),
   );

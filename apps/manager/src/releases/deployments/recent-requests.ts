@@ -17,9 +17,10 @@ import {
 } from '#libs/model';
 import { isScheduled, isWorker, TemplateComparison } from '#libs/orchestrator';
 import { historyOf, holdOnRollout, isOpen, isUndoneByHand } from './deployment-table.js';
-import { withRouteReport, worstRoute, type RouteRuns } from './failing-routes.js';
+import { versionOf, withRouteReport, worstRoute, type RouteRuns } from './failing-routes.js';
 import { nextReport, unreported, type LastReport } from './late-reports.js';
 import { isAccepted, outageAfter, type ManualOutage } from './manual-outage.js';
+import { newFaults, withTallied, type Tally } from './new-faults.js';
 import {
   countMin,
   hasRecovered,
@@ -61,6 +62,7 @@ export class RecentRequests {
       successAtMs: number | undefined;
       outage: ManualOutage | undefined;
       routes: RouteRuns;
+      tally: Tally;
       /** When each gateway last reported a request. */
       gateways: Map<NodeId, number>;
     }
@@ -144,6 +146,11 @@ export class RecentRequests {
       if (batch.requests > 0) gateways.set(nodeId, nowMs);
       this.#services.set(service.id, {
         gateways,
+        tally: withTallied(known?.tally, ofCurrent, {
+          version: versionOf(view, service),
+          isReleased: isSettled,
+          isBesideOutage: batch.isBesideOutage,
+        }),
         successAtMs,
         outage,
         routes: withRouteReport(view, service, known?.routes, traffic, ofCurrent),
@@ -171,13 +178,19 @@ export class RecentRequests {
       if (view.nodes.get(nodeId) === undefined) this.#lastReports.delete(nodeId);
       else if (Math.abs(nowMs - atMs) < trafficPeriodsMs.idle)
         waiting += services[service.id]?.revisions[service.revisionId]?.waiting ?? 0;
-    const { routes, gateways = [] } = this.#services.get(service.id) ?? {};
+    const { routes, tally, gateways = [] } = this.#services.get(service.id) ?? {};
     const failingRoute = worstRoute(view, service, routes);
     const reports = [...gateways].flatMap(([nodeId, visitedAtMs]) => {
       const last = this.#lastReports.get(nodeId);
       return (last && unreported(last, visitedAtMs, nowMs)) ?? [];
     });
-    return { ...this.#listsOf(view, service, nowMs), waiting, failingRoute, reports };
+    return {
+      ...this.#listsOf(view, service, nowMs),
+      waiting,
+      failingRoute,
+      reports,
+      newFaults: tally && newFaults(tally, nowMs),
+    };
   }
 
   #listsOf(

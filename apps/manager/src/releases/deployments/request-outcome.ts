@@ -1,6 +1,6 @@
 /** The last part of a deployment's proof: whether the requests to its services succeed at the gateways. Pure. */
 import { hasSiteThatLacks } from '#libs/compose/changes';
-import { stackLabel, wantedReplicas, type ClusterView, type Service } from '#libs/model';
+import { stackLabel, wantedReplicas, type ClusterView, type Service, type ServiceId } from '#libs/model';
 import { findRollout, isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
@@ -397,7 +397,8 @@ export function uncountedRequests(
       Math.abs(nowMs - sinceMs) < answerMsMax &&
       steps.some(({ hasWritten }) => hasWritten) &&
       servicesOf(view, steps).some(isIncomplete)) ||
-    (!isUndo && steps.some((step) => isUnconfirmed(input, steps, step, sinceMs))) ||
+    ((!isUndo || steps.some((step) => keepsTasks(view, step))) &&
+      steps.some((step) => isUnconfirmed(input, steps, step, sinceMs))) ||
     (isEarly(sinceMs) && servicesOf(view, steps).some(isUnheard)) ||
     (isEarly(sinceMs) && !isUndo && steps.some(isUndecided)) ||
     (Math.abs(nowMs - sinceMs) < waitsMs.long &&
@@ -414,6 +415,15 @@ export function uncountedRequests(
   return waits ? { reason: 'no requests have been counted', waitMs: Infinity } : undefined;
 }
 
+/** True if the step has changed its service without replacing a task. */
+function keepsTasks(view: ClusterView, { hasWritten, objectId = '', rolloutId = '' }: Step): boolean {
+  const rollout = hasWritten ? findRollout(view, rolloutId) : undefined;
+  if (rollout?.kind !== 'rollback') return rollout?.kind === 'check';
+  return view
+    .tasksOfService(objectId as ServiceId)
+    .every(({ createdAtMs }) => createdAtMs < rollout.startedAtMs);
+}
+
 function isUnconfirmed(
   { view, nowMs, requests }: RequestInput,
   steps: readonly Step[],
@@ -428,9 +438,7 @@ function isUnconfirmed(
     sinceMs,
     countedSinceMs: requests.countedSinceMs,
     isInherited,
-    keepsTasks: steps.some(
-      ({ hasWritten, rolloutId = '' }) => hasWritten && findRollout(view, rolloutId)?.kind === 'check',
-    ),
+    keepsTasks: steps.some((each) => keepsTasks(view, each)),
     deployment: latestNumberOf(view, service),
   };
   return awaitsNextVisitor(step, steps, requests.of(view, service, nowMs), counting);
@@ -507,6 +515,7 @@ export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput
     isUnserved,
     failingRoute,
     reports = [],
+    newFaults,
   } = (service && requests?.of(view, service, nowMs)) ?? {};
   const warned = (what: string): Step => ({
     ...step,
@@ -527,9 +536,7 @@ export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput
     return warned(`its latest ${errors > 1 ? `${errors} requests` : 'request'} got a 5xx status`);
   const mixed = service && !isUndo ? sinceNewErrors({ recent, before }, latestNumberOf(view, service)) : [];
   const [few, among] = [total(mixed, 'errors'), total(mixed, 'requests')];
-  // One broken page is a small share of a busy site's requests.
-  const isNew = hasSuccess(before) && total(before, 'errors') === 0 && !hasRecovered(recent);
-  if (few > 1 && (isNew || (few < countMin && few >= shares.problem * among)))
+  if (few > 1 && few < countMin && few >= shares.problem * among)
     return warned(`${few} of its last ${among} requests got a 5xx status`);
   if (failingRoute !== undefined && failingRoute.faults > 1)
     return warned(
@@ -543,7 +550,7 @@ export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput
         'a node has stopped reporting its requests, so they may be failing. See "enxame status"',
       ],
     };
-  return rejected >= (isUnserved ? visitsMin : 2 * countMin) && hasSuccess(before)
-    ? warned(`its last ${rejected} requests got a 4xx status`)
-    : step;
+  if (rejected >= (isUnserved ? visitsMin : 2 * countMin) && hasSuccess(before))
+    return warned(`its last ${rejected} requests got a 4xx status`);
+  return newFaults === undefined || isUndo ? step : warned(newFaults);
 }

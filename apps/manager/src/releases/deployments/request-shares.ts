@@ -64,6 +64,8 @@ export interface ServiceRequests {
   visitedAtMs?: number | undefined;
   /** For a service with several routes: one that has worked, and whose latest requests have failed. */
   failingRoute?: RouteRun | undefined;
+  /** Failures that the last release did not have, however small their share. */
+  newFaults?: string | undefined;
   /** One entry for each gateway through which its visitors came, and that owes a report. */
   reports?: readonly ('late' | 'missing')[];
 }

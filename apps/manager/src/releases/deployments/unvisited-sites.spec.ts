@@ -57,8 +57,19 @@ describe('a release that replaces no task of a visited stack', () => {
       });
 });
 
-describe('an undo of a route that broke every request', () => {
-  it('succeeds although the visitors have left', () => {
+describe('an undo of a route', () => {
+  it('fails if the earlier one breaks every request', () => {
+    const stage = new Stage();
+    let sinceUndo = -Infinity;
+    stage.visitors = new Visitors(2, () => (++sinceUndo > 4 ? 'error' : 'ok'));
+    for (const line of ['deploy web:1,site', 'quietly 30', 'deploy web:1,site,private', 'quietly 30', 'undo'])
+      stage.run(line);
+    sinceUndo = 0;
+    stage.run('quietly 90');
+    expect(historyOf(stage.world.view, 'shop')[2]).to.include({ kind: 'undo', state: 'failed' });
+  });
+
+  it('succeeds if that had broken every request, although the visitors have left', () => {
     const stage = new Stage();
     let answer: Answer = 'ok';
     stage.visitors = new Visitors(2, () => answer);

@@ -1,0 +1,28 @@
+import { expect } from 'chai';
+import { historyOf } from './deployment-table.js';
+import { Stage } from './testing/stage.js';
+import { Visitors } from './testing/visitors.js';
+
+describe('a release with one broken page', () => {
+  for (const [answer, every, warning] of [
+    ['error', 12, 'got a 5xx status'],
+    ['error', 30, 'got a 5xx status'],
+    ['not-found', 12, 'got a 4xx status'],
+    ['none', 12, 'got no answer'],
+  ] as const)
+    for (const isNew of [true, false])
+      it(`${isNew ? 'warns' : 'does not warn'} of "${answer}" for one request in ${every}, which is ${isNew ? 'new' : 'as before'}`, () => {
+        const stage = new Stage();
+        let sent = 0;
+        stage.visitors = new Visitors(10, (tag) =>
+          ++sent % every === 0 && (tag === '2' || !isNew) ? answer : 'ok',
+        );
+        for (const line of ['deploy web:1,site', 'quietly 330', 'deploy web:2,site', 'quietly 330'])
+          stage.run(line);
+        expect(historyOf(stage.world.view, 'shop').map(({ state }) => state)).to.deep.equal([
+          'succeeded',
+          'succeeded',
+        ]);
+        expect(stage.run('warnings').includes(warning)).to.equal(isNew);
+      });
+});
