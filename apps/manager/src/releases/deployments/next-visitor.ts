@@ -45,6 +45,10 @@ function isUnsettled(sinceErrors: readonly Batch[]): boolean {
   return sinceErrors.length > 0 && successesIn(run) < Math.min(visitsMin, total(sinceErrors, 'errors') + 1);
 }
 
+/** The mean time to an answer, in the slowest batch. */
+const answerMsOf = (batches: readonly Batch[]): number =>
+  Math.max(0, ...batches.map(({ seconds = 0, requests }) => (1_000 * seconds) / Math.max(1, requests)));
+
 /**
  * True while a site's visitors keep coming at their usual pace, and none has been served by what the deployment has
  * changed. A fixed time would end before the next of them, or before enough have failed for a verdict.
@@ -70,13 +74,15 @@ export function awaitsNextVisitor(
   const isSuspect =
     isMixed || (total(before, 'errors') === 0 && total(run, 'errors') + total(run, 'stuck') > 0);
   const silenceMs = isHanging ? 0 : Math.abs(nowMs - (visitedAtMs ?? countedSinceMs));
+  // An answer that arrives after such a change may belong to a request that began before it.
+  const triedMs = keepsTasks ? spreadMs + Math.min(2 * answerMsOf(current), silenceMsMax) : 0;
   const mayCome =
     gapMs <= gapMsMax &&
     silenceMs < Math.min(gaps.silence * gapMs, silenceMsMax) &&
-    Math.abs(nowMs - sinceMs) < gaps.verdict * (isSuspect ? gapMsMax : gapMs);
+    Math.abs(nowMs - sinceMs) < triedMs + gaps.verdict * (isSuspect ? gapMsMax : gapMs);
   const last = isMixed || total(run, 'errors') > 0 ? undefined : recent[run.length];
   if (!mayCome || last === undefined) return mayCome;
-  if (keepsTasks) return last.atMs <= sinceMs + spreadMs;
+  if (keepsTasks) return last.atMs <= sinceMs + triedMs;
   // An earlier success counts only if nothing else has changed, and the new version has sent it.
   const own = current.filter(({ atMs }) => atMs >= last.atMs);
   const isOwn =

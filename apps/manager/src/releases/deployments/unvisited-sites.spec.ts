@@ -31,6 +31,17 @@ describe('a release that succeeds', () => {
 });
 
 describe('a release that replaces no task of a visited stack', () => {
+  it('is not proven by slow requests that began before it', () => {
+    const stage = new Stage();
+    let sinceChange = -Infinity;
+    stage.visitors = new Visitors(1, () => (++sinceChange > 16 ? 'error' : 'ok'));
+    stage.visitors.answerSeconds = 8;
+    for (const line of ['deploy web:1,site', 'quietly 30', 'deploy web:1,site,private']) stage.run(line);
+    sinceChange = 0;
+    stage.run('quietly 90');
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
+  });
+
   for (const [changed, release] of [
     ['web', 'api:1 web:1,site,pinned'],
     ['api', 'api:1,pinned web:1,site'],

@@ -24,6 +24,8 @@ export class Visitors {
   requests = new RecentRequests(-Infinity);
   backEnds?: BackEndChecks;
   failed = 0;
+  /** How long each answer is reported to have taken. */
+  answerSeconds = 0;
   /** The gateway's agent hangs, so its reports arrive only once this is false again. */
   isSilent = false;
   #unsent: TrafficReport[] = [];
@@ -61,6 +63,7 @@ export class Visitors {
       else
         for (const traffic of [route, (revisions[web.revisionId] ??= emptyTraffic())]) {
           traffic.requests++;
+          traffic.latency.sum += this.answerSeconds;
           const key = traffic === route ? 'rejected' : 'abandoned';
           traffic[key] =
             (traffic[key] ?? 0) +
