@@ -60,3 +60,4 @@ export {
 } from './earlier-image.js';
 export { portSpecOf } from './task-ports.js';
 export { markRequests } from './failing-requests.js';
+export { changesRoute } from './route-trial.js';

@@ -1,7 +1,7 @@
 /** A service's requests are judged together, so a busy route would hide another one on which nothing works. Pure. */
 import { stackLabel, type ClusterView, type Service, type ServiceTraffic } from '#libs/model';
 import { historyOf } from './deployment-table.js';
-import { visitsMin, type Batch, type RouteRun } from './request-shares.js';
+import type { Batch, RouteRun } from './request-shares.js';
 
 export type RouteRuns = ReadonlyMap<string, RouteRun>;
 
@@ -29,8 +29,8 @@ export function withRouteReport(
   for (const [route, traffic] of Object.entries(routes)) {
     const { requests, errors, rejected = 0, redirected = 0, faults = 0 } = traffic;
     const served = requests - errors - rejected - redirected;
-    const run = runs?.get(route) ?? { route, successes: 0, faults: 0 };
-    if (served > 0) next.set(route, { route, successes: run.successes + served, faults: 0 });
+    const run = runs?.get(route) ?? { route, faults: 0 };
+    if (served > 0) next.set(route, { route, faults: 0 });
     else if (faults > 0 && ownErrors > 0) {
       const version = versionOf(view, service);
       // A release that has succeeded without any fault may have cured the route.
@@ -49,7 +49,7 @@ export function withRouteReport(
   return next;
 }
 
-/** Of the routes that have worked, the one with the most faults since its last success. Undefined for a sole route. */
+/** The route with the most faults since its last success. Undefined for a sole route. */
 export function worstRoute(
   view: ClusterView,
   service: Readonly<Service>,
@@ -57,10 +57,7 @@ export function worstRoute(
 ): RouteRun | undefined {
   if (runs === undefined || runs.size < 2) return undefined;
   return [...runs.values()]
-    .filter(
-      ({ successes, faults, version }) =>
-        successes >= visitsMin && faults > 0 && version === versionOf(view, service),
-    )
+    .filter(({ faults, version }) => faults > 0 && version === versionOf(view, service))
     .sort((a, b) => b.faults - a.faults)[0];
 }
 

@@ -48,6 +48,19 @@ describe('an update by hand whose requests fail', () => {
     expect(messages.join()).to.include('has replaced its tasks, but failed').and.not.include('is complete');
   });
 
+  for (const breaks of [true, false])
+    it(`${breaks ? 'fails' : 'succeeds'} if only a route's label changes, and ${breaks ? 'breaks them' : 'they work'}`, () => {
+      const labels = () => stage.world.view.serviceByName('shop_web')!.spec.Labels!;
+      isBroken = () => breaks && 'enxame.http.timeout' in labels();
+      outcomesAfter('deploy web:1,site', 'quietly 20');
+      const { id, spec } = stage.world.view.serviceByName('shop_web')!;
+      stage.world.updateService(id, { ...spec, Labels: { ...spec.Labels, 'enxame.http.timeout': '1s' } });
+      expect(outcomesAfter('quietly 2')[0]).to.equal('running');
+      expect(outcomesAfter('quietly 10')).to.deep.equal(Array(2).fill(breaks ? 'failed' : 'succeeded'));
+      expect(outcomesAfter('undo-service web', 'quietly 10')).to.deep.equal(['succeeded', 'succeeded']);
+      expect(labels()).to.not.have.property('enxame.http.timeout');
+    });
+
   it('succeeds if they recover before its end', () => {
     outcomesAfter('deploy web:1,site', 'quietly 20', 'update web:2', 'quietly 5');
     expect(stage.world.view.serviceByName('shop_web')!.rollouts!.at(-1)!.failsRequests).to.equal(true);

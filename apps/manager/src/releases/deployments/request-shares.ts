@@ -34,8 +34,6 @@ export interface Batch {
 /** One route's faults since its last success. */
 export interface RouteRun {
   route: string;
-  /** All that this leader has counted. */
-  successes: number;
   faults: number;
   /** What was deployed when they were counted. */
   version?: string;
@@ -62,7 +60,7 @@ export interface ServiceRequests {
   isUnserved?: boolean | undefined;
   /** When any of its versions last had a request. */
   visitedAtMs?: number | undefined;
-  /** For a service with several routes: one that has worked, and whose latest requests have failed. */
+  /** For a service with several routes: one whose latest requests have failed. */
   failingRoute?: RouteRun | undefined;
   /** Failures that the last release did not have, however small their share. */
   newFaults?: string | undefined;

@@ -1,0 +1,31 @@
+/** A change by hand of how the gateway reaches a service starts no task, so it gets its own time for requests to fail. */
+import type { Service } from '#libs/model';
+import type { ServiceBoard } from '../service-board.js';
+import { ownTime } from '../term.js';
+import { amended, latestOf } from './record.js';
+
+const trialMs = 5_000;
+/** A running rollout reserves the old host names and secrets, which a script may want to use at once. */
+const namesClaim = /^enxame\.http(\.(auth|certificate|redirect-from))?$|^traefik\..*\.rule$/;
+const changesWay = /^(enxame|traefik)\.http\.(?!allow$)/;
+
+/** True if the latest rollout keeps the tasks and sites, but changes a route's port, timeout, middleware or the like. */
+export function changesRoute(service: Readonly<Service>): boolean {
+  const { kind, from, to, author } = latestOf(service);
+  if (kind !== 'check' && (kind !== 'rollback' || author === 'enxame')) return false;
+  if (from?.revisionId !== to.revisionId || from.number === to.number) return false;
+  const [before = {}, after = {}] = [service.previousSpec?.Labels, service.spec.Labels];
+  const changed = Object.keys({ ...before, ...after }).filter((name) => before[name] !== after[name]);
+  return changed.some((name) => changesWay.test(name)) && !changed.some((name) => namesClaim.test(name));
+}
+
+/** For a rollout that is otherwise proven. A deployment waits for the visitors itself. */
+export function triesRoute(board: ServiceBoard): boolean {
+  const { input, service } = board;
+  if (!changesRoute(service) || input.isBeingDeployed?.(input.view, service)) return false;
+  const { timedSinceMs } = latestOf(service);
+  if (timedSinceMs === undefined) board.patchService(amended(service, { timedSinceMs: input.nowMs }));
+  const untilMs = ownTime(input, service, timedSinceMs ?? input.nowMs) + trialMs;
+  if (untilMs > input.nowMs) board.wakeAt(untilMs);
+  return untilMs > input.nowMs;
+}
