@@ -8,16 +8,17 @@
  * successor in its own slot. That happens when a service is removed, a slot is scaled away, or a global service leaves
  * a node. Start-first lets a task overlap only with tasks of its own service.
  */
-import { isWanted, type ClusterView, type Task } from '#libs/model';
+import { isExclusive, isJob, isWanted, type ClusterView, type Task } from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
 import { stopGraceMs } from './policy.js';
 import type { PlanningInput } from './planning.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isStoppingWriter } from './stopping-writers.js';
-import { dataMountsOf, dependsOnNode, isWriter, writeSameData } from './task-data.js';
+import { dataMountsOf, dependsOnNode, fixedVolumesOf, isWriter, writeSameData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive } from './task-predicates.js';
 import { ownTime } from './term.js';
 import { promotions } from './volumes/standbys.js';
+import { servicesMounting } from './volumes/volume-users.js';
 
 /** Time for a removed node to learn of its removal, and for SIGKILL to take effect. */
 const removalMarginMs = 5_000;
@@ -79,6 +80,8 @@ export function findPredecessor(
     (other) => !mayOverlap && other.id !== task.id && mayWrite(board, other, task) && isWriter(view, other),
   );
   if (inSlot !== undefined) return inSlot;
+  const job = findRivalJob(board, task);
+  if (job !== undefined) return job;
   const own = dataMountsOf(view, task);
   // A replica that a rollback adds waits for the version that declared its data exclusive.
   const { order, state } = board.service.rollouts?.at(-1) ?? {};
@@ -107,6 +110,30 @@ export function findPredecessor(
       );
     return shared.some((mount) => !writeSameData([mount], taken));
   })?.task;
+}
+
+/**
+ * Another service's job or scheduled run that writes to one of the task's volumes, if that is exclusive. It ends by
+ * itself, so it is worth waiting for. A replica that only replaces a task does not wait, because the job may need it.
+ */
+function findRivalJob(board: ServiceBoard, task: Readonly<Task>): Readonly<Task> | undefined {
+  const { view } = board.input;
+  const isAdded = task.cause === 'create' || task.cause === 'scale';
+  for (const { localVolume: volume, isWritable } of isAdded ? dataMountsOf(view, task) : []) {
+    if (volume === undefined || !isWritable) continue;
+    const writers = servicesMounting(view, volume).filter(({ spec }) =>
+      fixedVolumesOf(spec.TaskTemplate).get(volume),
+    );
+    if (writers.length < 2 || !writers.some(({ spec }) => isExclusive(spec))) continue;
+    const rival = writers
+      .filter(({ id }) => id !== task.serviceId)
+      .flatMap(({ id, spec }) =>
+        view.tasksOfService(id).filter(({ run }) => isJob(spec) || run !== undefined),
+      )
+      .find((other) => (task.nodeId ?? other.nodeId) === other.nodeId && mayWrite(board, other, task));
+    if (rival !== undefined) return rival;
+  }
+  return undefined;
 }
 
 function mayWrite(board: ServiceBoard, other: Readonly<Task>, successor: Readonly<Task>): boolean {

@@ -77,9 +77,12 @@ function isOverdue(board: ServiceBoard, stopping: Readonly<Task>): boolean {
 function waitFor(board: ServiceBoard, task: Readonly<Task>, writer: Readonly<Task>): void {
   const { view } = board.input;
   if (writer.serviceId !== task.serviceId) board.waitsForOtherService = true;
-  if (isWanted(writer) || isLost(view, writer) || !isOverdue(board, writer)) return;
+  const isRivalJob = isWanted(writer) && writer.serviceId !== task.serviceId;
+  if (!isRivalJob && (isWanted(writer) || isLost(view, writer) || !isOverdue(board, writer))) return;
   const name = taskNameOf(view.revisions.get(writer.revisionId)?.serviceName ?? writer.serviceId, writer);
   const node = view.nodes.get(writer.nodeId ?? '')?.description.hostname;
-  const waitsFor = `waiting for task ${name} to exit: that task writes to the same data as this task and has not stopped. Check node ${node}`;
+  const waitsFor = isRivalJob
+    ? `waiting for task ${name}, which writes to the same exclusive volume`
+    : `waiting for task ${name} to exit: that task writes to the same data as this task and has not stopped. Check node ${node}`;
   if (task.waitsFor !== waitsFor) board.patchTask(task, { waitsFor });
 }

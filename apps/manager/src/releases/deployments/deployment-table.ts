@@ -547,3 +547,11 @@ export function payloadsOfDeployments(view: ClusterView): string[] {
 }
 
 export type NewDeployment = Draft<Deployment>;
+
+/** True if the deployment changes the service's routes or published ports. */
+export const reroutes = ({ changes }: Pick<Deployment, 'changes'>, service: string): boolean =>
+  changes.some(
+    ({ name, differences }) =>
+      name === service &&
+      differences.some(({ field }) => /^(label (enxame\.http|traefik)|port)/i.test(field)),
+  );

@@ -10,7 +10,7 @@ import {
   type Service,
   type ServiceId,
 } from '#libs/model';
-import { historyOf, type Deployment } from './deployment-table.js';
+import { historyOf, reroutes, type Deployment } from './deployment-table.js';
 import { reachedFrom } from './handover-order.js';
 import {
   hasTurnedVisitorsAway,
@@ -48,13 +48,6 @@ function failingAfter(view: ClusterView, { id, revisionId }: Readonly<Service>):
   const row = failingSites.rows(view).get(id);
   return row?.revisionId === revisionId ? row.deployment : undefined;
 }
-
-export const reroutes = ({ changes }: Pick<Deployment, 'changes'>, service: string): boolean =>
-  changes.some(
-    ({ name, differences }) =>
-      name === service &&
-      differences.some(({ field }) => /^(label (enxame\.http|traefik)|port)/i.test(field)),
-  );
 
 /** True if the service has failed its latest requests, and no deployment since has changed anything that it is known to need. */
 export function isStillFailing(view: ClusterView, service: Readonly<Service>): boolean {

@@ -65,6 +65,20 @@ describe('a service whose hook writes to its exclusive volume', () => {
     expect(stage.run('show')).to.include('web: demo:3 running');
   });
 
+  it('is not started by an undo beside a hook that was run by hand', () => {
+    for (const line of [
+      'deploy migrate:done1,job,volume web:1,volume,exclusive,after=migrate',
+      'run 30',
+      'scale web 0',
+      'run 15',
+      'update migrate:done-lives8s',
+      'run 2',
+      'undo 2',
+    ])
+      stage.run(line);
+    expect(turnsIn(60)).to.deep.equal(['shop_migrate', 'shop_web']);
+  });
+
   it('stops for two jobs, which take turns', () => {
     stage.run(`deploy migrate:done2,job,volume seed:done1,job,volume web:2,${owner},after=seed`);
     expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_seed']);

@@ -1,7 +1,7 @@
 /** Whether a version has lost its pages. `GET /` does not show that of an API, but its visitors do. Pure. */
 import { stackLabel, type ClusterView, type Service } from '#libs/model';
 import { mayMissByChance, rolloutRules } from '#libs/orchestrator';
-import { historyOf, type Visits } from './deployment-table.js';
+import { historyOf, reroutes, type Visits } from './deployment-table.js';
 import { followsFailedVersion, isUnreleased } from './failed-versions.js';
 import {
   countMin,
@@ -170,14 +170,15 @@ function suspectsOf(view: ClusterView, service: Readonly<Service>): Readonly<Ser
   const stack = service.spec.Labels?.[stackLabel] ?? '';
   const history = historyOf(view, stack);
   const latest = history.at(-1);
-  const written = history
-    .slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1)
-    .flatMap(({ steps }) => steps.filter(({ hasWritten }) => hasWritten));
+  const attempts = history.slice(history.findLastIndex(({ state }) => state === 'succeeded') + 1);
+  const written = attempts.flatMap(({ steps }) => steps.filter(({ hasWritten }) => hasWritten));
   const isSuspect = (each: Readonly<Service>): boolean => {
     const step = written.find(({ objectId }) => objectId === each.id);
     if (step?.isJob) return true;
     if (!mayFail(each) || (each.id !== service.id && !calls(view, service.spec, each.spec))) return false;
-    return latest!.kind === 'undo' ? step !== undefined : isUnreleased(view, stack, each);
+    if (latest!.kind === 'undo') return step !== undefined;
+    const isRerouted = step !== undefined && attempts.some((row) => reroutes(row, each.spec.Name));
+    return isRerouted || isUnreleased(view, stack, each);
   };
   return (latest?.content.services ?? [])
     .flatMap(({ spec }) => view.serviceByName(spec.Name) ?? [])

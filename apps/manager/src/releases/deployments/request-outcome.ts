@@ -2,10 +2,10 @@
 import { hasSiteThatLacks } from '#libs/compose/changes';
 import { stackLabel, wantedReplicas, type ClusterView, type Service, type ServiceId } from '#libs/model';
 import { findRollout, isScheduled, isWriter, refutationOf } from '#libs/orchestrator';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { historyOf, reroutes, type Deployment, type Step } from './deployment-table.js';
 import { hasDrainedSince, hasDrainingBackEnd } from './drained-back-ends.js';
 import { routeFaults } from './failing-routes.js';
-import { failsInItsSleep, isStillFailing, reroutes } from './failing-sites.js';
+import { failsInItsSleep, isStillFailing } from './failing-sites.js';
 import {
   lacksPagesOnPurpose,
   lostRequests,

@@ -25,8 +25,7 @@ import {
   webPortsOf,
   type Ask,
 } from './back-end-checks.js';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { reroutes } from './failing-sites.js';
+import { historyOf, reroutes, type Deployment, type Step } from './deployment-table.js';
 import { hadPage, onPurposeAdvice } from './missing-pages.js';
 import { keepsData, type RequestInput } from './request-outcome.js';
 import { countMin, hasSuccess, total } from './request-shares.js';

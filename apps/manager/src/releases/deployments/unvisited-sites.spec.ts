@@ -31,6 +31,18 @@ describe('a release that succeeds', () => {
 });
 
 describe('a release that replaces no task of a visited stack', () => {
+  it('fails if every page is missing after a change of its route', () => {
+    const stage = new Stage();
+    let answer: Answer = 'ok';
+    stage.visitors = new Visitors(2, () => answer);
+    for (const line of ['deploy web:1,site', 'quietly 30', 'deploy web:1,site,private']) stage.run(line);
+    answer = 'not-found';
+    stage.run('quietly 90');
+    expect(historyOf(stage.world.view, 'shop').at(-1)!.reason).to.include(
+      'got a 4xx status, and worked before',
+    );
+  });
+
   it('is not proven by slow requests that began before it', () => {
     const stage = new Stage();
     let sinceChange = -Infinity;
