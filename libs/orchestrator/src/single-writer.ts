@@ -9,6 +9,7 @@
  * a node. Start-first lets a task overlap only with tasks of its own service.
  */
 import { isExclusive, isJob, isWanted, type ClusterView, type Task } from '#libs/model';
+import { isHalted } from './job.js';
 import { nodeAvailability } from './node-availability.js';
 import { stopGraceMs } from './policy.js';
 import type { PlanningInput } from './planning.js';
@@ -114,19 +115,20 @@ export function findPredecessor(
 
 /**
  * Another service's job or scheduled run that writes to one of the task's volumes, if that is exclusive. It ends by
- * itself, so it is worth waiting for. A replica that only replaces a task does not wait, because the job may need it.
+ * itself, so it is worth waiting for. A replica that only replaces a task may be needed by the job, so it waits only
+ * for one that a deployment has given up.
  */
 function findRivalJob(board: ServiceBoard, task: Readonly<Task>): Readonly<Task> | undefined {
   const { view } = board.input;
   const isAdded = task.cause === 'create' || task.cause === 'scale';
-  for (const { localVolume: volume, isWritable } of isAdded ? dataMountsOf(view, task) : []) {
+  for (const { localVolume: volume, isWritable } of dataMountsOf(view, task)) {
     if (volume === undefined || !isWritable) continue;
     const writers = servicesMounting(view, volume).filter(({ spec }) =>
       fixedVolumesOf(spec.TaskTemplate).get(volume),
     );
     if (writers.length < 2 || !writers.some(({ spec }) => isExclusive(spec))) continue;
     const rival = writers
-      .filter(({ id }) => id !== task.serviceId)
+      .filter((service) => service.id !== task.serviceId && (isAdded || isHalted(service)))
       .flatMap(({ id, spec }) =>
         view.tasksOfService(id).filter(({ run }) => isJob(spec) || run !== undefined),
       )

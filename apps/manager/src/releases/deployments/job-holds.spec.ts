@@ -79,6 +79,15 @@ describe('a service whose hook writes to its exclusive volume', () => {
     expect(turnsIn(60)).to.deep.equal(['shop_migrate', 'shop_web']);
   });
 
+  for (const retries of ['', ',retries'])
+    it(`does not run beside the other replicas of a hook that has failed${retries && ' and may retry'}`, () => {
+      stage.run(
+        `deploy migrate:lives3s,job,volume,replicas=3${retries} web:2,volume,exclusive,after=migrate on-failure=rollback`,
+      );
+      expect(turnsIn(120)).to.deep.equal(['shop_web', 'shop_migrate']);
+      expect(stage.run('show')).to.include('web: demo:1 running');
+    });
+
   it('stops for two jobs, which take turns', () => {
     stage.run(`deploy migrate:done2,job,volume seed:done1,job,volume web:2,${owner},after=seed`);
     expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_seed']);

@@ -259,9 +259,15 @@ export function isRunningJob(view: ClusterView, service: Readonly<Service> | und
   );
 }
 
-/** True while a job has a task that runs, or that its restart policy may still replace. */
-export function mayRunAgain(view: ClusterView, { id }: Readonly<Service>): boolean {
-  return view.tasksOfService(id).some((task) => isWanted(task) && task.status.state !== 'complete');
+/** True while a job has a task that runs, or that its restart policy may still replace, or a replica whose turn is yet to come. */
+export function mayRunAgain(view: ClusterView, service: Readonly<Service>): boolean {
+  const tasks = view.tasksOfService(service.id);
+  if (tasks.some((task) => isWanted(task) && task.status.state !== 'complete')) return true;
+  const slots = new Set(
+    tasks.flatMap(({ revisionId, slot }) => (revisionId === service.revisionId ? slot : [])),
+  );
+  const { TotalCompletions = 0 } = service.spec.Mode?.ReplicatedJob ?? {};
+  return slots.size > 0 && slots.size < TotalCompletions && !isHalted(service) && !isScheduled(view, service);
 }
 
 /** True if no task of the current spec has started a container. */
