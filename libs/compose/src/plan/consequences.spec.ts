@@ -207,9 +207,15 @@ describe('the consequences of a plan', () => {
     expect(linesOf({}, true)).to.equal('');
     expect(linesOf({}, false)).to.include('depend on this job');
     expect(linesOf({ Mode: { ReplicatedJob: { MaxConcurrent: 2 } } }, true)).to.include('take turns');
-    expect(linesOf({}, true, { ...hook!, Name: 'dump', Labels: { 'enxame.cron': '@daily' } })).to.include(
-      'has a schedule',
-    );
+    const dump = {
+      ...hook!,
+      Name: 'dump',
+      Labels: { 'enxame.cron': '@daily', 'enxame.volumes.exclusive': 'true' },
+    };
+    expect(linesOf({}, true, dump)).to.equal('');
+    const Mounts = [{ Type: 'bind' as const, Source: '/srv/data', Target: '/a' }];
+    const TaskTemplate = { ContainerSpec: { Image: 'app', Mounts } };
+    expect(linesOf({ TaskTemplate }, true, { ...dump, TaskTemplate })).to.include('has a schedule');
   });
 
   it('include the guard that a route leaves behind when it goes to another service', () => {

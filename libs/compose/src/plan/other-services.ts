@@ -80,6 +80,7 @@ export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], wai
     const volume = contestedVolumeOf({ before: owner, after: next }, job);
     if (volume === undefined) return next ? laterWriterLines(job, next, all, waiting) : [];
     const { Name: name } = owner!;
+    if (takeTurns(owner!, volume) && !waiting.includes(name)) return [];
     const hasWaitingSuccessor =
       next === undefined &&
       all.some(({ after }) => after && waiting.includes(after.Name) && writes(after, volume));
@@ -88,6 +89,11 @@ export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], wai
       : `writes to the exclusive volume ${volume} while ${name} does. To prevent that, let ${name} depend on this job`;
   });
 }
+
+/** The cluster starts no job or scheduled run beside another one on a named volume. */
+const takeTurns = (other: ServiceSpec, volume: string): boolean =>
+  (isJob(other) || serviceLabels.cron.schedule.isSetOn(other)) &&
+  sharableDataOf(other).some(({ kind, name }) => kind === 'volume' && name === volume);
 
 /** For a writer that does not use the volume yet, or that is a job with a schedule. */
 function laterWriterLines(
@@ -98,7 +104,7 @@ function laterWriterLines(
 ): string[] {
   const specs = all.flatMap(({ after }) => after ?? []);
   const volume = isJob(job) && other.Name !== job.Name ? exclusiveVolumeIn(specs, job, other) : undefined;
-  if (volume === undefined) return [];
+  if (volume === undefined || takeTurns(other, volume)) return [];
   if (isJob(other))
     return [job, other].some((each) => serviceLabels.cron.schedule.isSetOn(each))
       ? [
