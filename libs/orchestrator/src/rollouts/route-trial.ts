@@ -1,5 +1,5 @@
 /** A change by hand of how the gateway reaches a service starts no task, so it gets its own time for requests to fail. */
-import type { Service } from '#libs/model';
+import type { Service, ServiceSpec } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { ownTime } from '../term.js';
 import { amended, latestOf } from './record.js';
@@ -14,9 +14,17 @@ export function changesRoute(service: Readonly<Service>): boolean {
   const { kind, from, to, author } = latestOf(service);
   if (kind !== 'check' && (kind !== 'rollback' || author === 'enxame')) return false;
   if (from?.revisionId !== to.revisionId || from.number === to.number) return false;
-  const [before = {}, after = {}] = [service.previousSpec?.Labels, service.spec.Labels];
-  const changed = Object.keys({ ...before, ...after }).filter((name) => before[name] !== after[name]);
+  const changed = changedLabels(service.previousSpec, service.spec);
   return changed.some((name) => changesWay.test(name)) && !changed.some((name) => namesClaim.test(name));
+}
+
+/** Failed requests from before such a change say nothing about it. */
+export const mayRepairRoute = (before: Readonly<ServiceSpec>, after: Readonly<ServiceSpec>): boolean =>
+  changedLabels(before, after).some((name) => changesWay.test(name));
+
+function changedLabels(from: Readonly<ServiceSpec> | undefined, to: Readonly<ServiceSpec>): string[] {
+  const [before = {}, after = {}] = [from?.Labels, to.Labels];
+  return Object.keys({ ...before, ...after }).filter((name) => before[name] !== after[name]);
 }
 
 /** For a rollout that is otherwise proven. A deployment waits for the visitors itself. */

@@ -36,6 +36,7 @@ import {
   type RecordFields,
 } from './record.js';
 import { withNewFields, withNewGuards } from './restored-spec.js';
+import { mayRepairRoute } from './route-trial.js';
 import { rolloutSettings } from './settings.js';
 import { specBeforeMove } from './task-ports.js';
 import { withRollouts } from './unrecorded.js';
@@ -189,7 +190,9 @@ function recordFields(
     const check = {
       ...start,
       ...(change.followsCrash && { cause: crashCause }),
-      ...(latest.failsRequests && !change.isOfDeployment && { failsRequests: true as const }),
+      ...(latest.failsRequests &&
+        !change.isOfDeployment &&
+        !mayRepairRoute(service.spec, spec) && { failsRequests: true as const }),
     };
     if (isProven(service)) return appended(service, { ...check, kind: 'check' });
     const held = specBeforeMove(view, service, revisionId);

@@ -61,6 +61,19 @@ describe('an update by hand whose requests fail', () => {
       expect(labels()).to.not.have.property('enxame.http.timeout');
     });
 
+  it('succeeds if it repairs such a label, although the visitors have left', () => {
+    outcomesAfter('deploy web:1,site', 'quietly 20');
+    const { id, spec } = stage.world.view.serviceByName('shop_web')!;
+    const relabel = (value: string) =>
+      stage.world.updateService(id, { ...spec, Labels: { ...spec.Labels, 'enxame.http.timeout': value } });
+    relabel('1s');
+    isBroken = () => true;
+    expect(outcomesAfter('quietly 10')[0]).to.equal('failed');
+    stage.visitors = undefined;
+    relabel('9s');
+    expect(outcomesAfter('quietly 10')[0]).to.equal('succeeded');
+  });
+
   it('succeeds if they recover before its end', () => {
     outcomesAfter('deploy web:1,site', 'quietly 20', 'update web:2', 'quietly 5');
     expect(stage.world.view.serviceByName('shop_web')!.rollouts!.at(-1)!.failsRequests).to.equal(true);

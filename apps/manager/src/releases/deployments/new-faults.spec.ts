@@ -26,3 +26,19 @@ describe('a release with one broken page', () => {
         expect(stage.run('warnings').includes(warning)).to.equal(isNew);
       });
 });
+
+describe('a release without new tasks after which a quiet page is broken', () => {
+  for (const [answer, warning] of [
+    ['not-found', 'got a 4xx status'],
+    ['none', 'got no answer'],
+  ] as const)
+    it(`waits until it can warn of "${answer}"`, () => {
+      const stage = new Stage();
+      let [sent, isBroken] = [0, false];
+      stage.visitors = new Visitors(5, () => (++sent % 12 === 0 && isBroken ? answer : 'ok'));
+      for (const line of ['deploy web:1,site', 'quietly 30', 'deploy web:1,site,private']) stage.run(line);
+      isBroken = true;
+      stage.run('quietly 90');
+      expect(stage.run('warnings')).to.include(warning);
+    });
+});

@@ -2,7 +2,7 @@
  * One broken page is too small a share of a site's requests to fail a deployment, and the latest requests are too few to
  * show it. So each version's requests are also summed up, and compared with those of the last release. Pure.
  */
-import { countMin, type Batch } from './request-shares.js';
+import { countMin, roundMs, type Batch } from './request-shares.js';
 
 /** Faults are new if their share has grown by this factor. */
 const growth = 4;
@@ -18,6 +18,8 @@ interface Sums {
   stuck: number;
   firstErrorAtMs?: number;
   lastErrorAtMs?: number;
+  /** Since when more requests than usual have been waiting. A busy site always has some, but never for long. */
+  piledAtMs?: number | undefined;
 }
 
 export interface Tally {
@@ -27,6 +29,8 @@ export interface Tally {
   own: Sums;
   earlier: Sums | undefined;
 }
+
+const usualPile = (earlier: Sums | undefined): number => 2 * Math.max(0, earlier?.stuck ?? 0);
 
 /** `batch` is the current version's part of a report. Errors beside a dependency's outage are not its own. */
 export function withTallied(
@@ -41,31 +45,46 @@ export function withTallied(
   const isSame = tally?.version === version;
   const sums: Sums = isSame ? tally.own : { requests: 0, errors: 0, missing: 0, stuck: 0 };
   const errors = isBesideOutage ? 0 : batch.errors;
+  const earlier = !isSame && tally?.isReleased ? tally.own : tally?.earlier;
+  const stuck = sums.stuck + batch.stuck;
   return {
     version,
     isReleased: isReleased || (isSame && tally.isReleased),
-    earlier: !isSame && tally?.isReleased ? tally.own : tally?.earlier,
+    earlier,
     own: {
       ...sums,
       requests: sums.requests + batch.requests,
       errors: sums.errors + errors,
       missing: sums.missing + (batch.missing ?? 0),
-      stuck: sums.stuck + batch.stuck,
+      stuck,
+      piledAtMs: stuck > 1 + usualPile(earlier) ? (sums.piledAtMs ?? batch.atMs) : undefined,
       ...(errors > 0 && { firstErrorAtMs: sums.firstErrorAtMs ?? batch.atMs, lastErrorAtMs: batch.atMs }),
     },
   };
 }
 
-export function newFaults({ own, earlier, isReleased }: Tally, nowMs: number): string | undefined {
+/** `text` is missing while the failures are too few to tell, so that more requests are worth a short wait. */
+export function newFaults({ own, earlier, isReleased }: Tally, nowMs: number): { text?: string } | undefined {
   if (isReleased || earlier === undefined || earlier.requests < earlierMin) return undefined;
   const hasGrown = (kind: 'errors' | 'missing'): boolean =>
-    own[kind] * earlier.requests > growth * earlier[kind] * own.requests;
-  const { requests, errors, missing, stuck, firstErrorAtMs = 0, lastErrorAtMs = 0 } = own;
+    own[kind] > 1 && own[kind] * earlier.requests > growth * earlier[kind] * own.requests;
+  const {
+    requests,
+    errors,
+    missing,
+    stuck,
+    firstErrorAtMs = 0,
+    lastErrorAtMs = 0,
+    piledAtMs = Infinity,
+  } = own;
   const gapMs = (lastErrorAtMs - firstErrorAtMs) / (errors - 1);
-  const ofAll = (count: number, all = requests): string => `${count} of the ${all} requests to this release`;
-  if (errors > 1 && hasGrown('errors') && nowMs - lastErrorAtMs < Math.max(calmMs, 2 * gapMs))
-    return `${ofAll(errors)} got a 5xx status`;
-  if (stuck >= countMin + 2 * Math.max(0, earlier.stuck))
-    return `${ofAll(stuck, requests + stuck)} got no answer`;
-  return missing >= countMin && hasGrown('missing') ? `${ofAll(missing)} got a 4xx status` : undefined;
+  const ofAll = (count: number, what: string, all = requests) => ({
+    text: `${count} of the ${all} requests to this release got ${what}`,
+  });
+  if (hasGrown('errors') && nowMs - lastErrorAtMs < Math.max(calmMs, 2 * gapMs))
+    return ofAll(errors, 'a 5xx status');
+  if (stuck >= countMin + usualPile(earlier) && nowMs - piledAtMs >= 2 * roundMs)
+    return ofAll(stuck, 'no answer', requests + stuck);
+  if (missing >= countMin && hasGrown('missing')) return ofAll(missing, 'a 4xx status');
+  return hasGrown('missing') || piledAtMs < Infinity ? {} : undefined;
 }

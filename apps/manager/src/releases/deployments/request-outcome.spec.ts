@@ -65,6 +65,7 @@ function verdictOf(timeline: string, isUndo = false, startMs = 0): string {
         number,
         state: 'running',
         steps: [],
+        changes: [],
         content: { services: [] },
       };
       world.commit([deployments.put(row as unknown as Deployment)]);

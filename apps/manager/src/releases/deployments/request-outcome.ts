@@ -156,8 +156,7 @@ function failureOf(
     : neededBy(steps, step).filter((each) => each === step || each.hasWritten);
   const mayBeCured = failed.isBesideOutage || (!isOwn && hasStartedSince(input, cures, failed));
   const isOfOldTasks = step.hasWritten && !isOwn && hasStartedSince(input, [step], failed);
-  const isOfOldRoute =
-    isUndo && failed.deployment !== history.at(-1)!.number && reroutes(history.at(-1)!, name);
+  const isOfOldRoute = failed.deployment !== history.at(-1)!.number && reroutes(history.at(-1)!, name);
   const isExcused =
     isOfOldTasks || isOfOldRoute || (mayBeCured && isInherited && !hasFailedBefore && !isUncured);
   if (nowMs - sinceMs >= waitMs && (hasRecovered(counted.recent) || isExcused)) return undefined;
@@ -365,7 +364,8 @@ export function uncountedRequests(
   };
   const isUndecided = (step: Step): boolean =>
     servicesOf(view, [step]).some((service) => {
-      const { recent, current, older, before } = requests.of(view, service, nowMs);
+      const { recent, current, older, before, newFaults } = requests.of(view, service, nowMs);
+      if (newFaults !== undefined && newFaults.text === undefined) return true;
       const visits = [...before, ...recent].filter(({ atMs }) => sinceMs - atMs < waitsMs.long);
       // An old task may have served in place of the new one until the end of its trial.
       const wasHelped = older.some(({ atMs }) => sinceMs - atMs < lateMs);
@@ -552,5 +552,5 @@ export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput
     };
   if (rejected >= (isUnserved ? visitsMin : 2 * countMin) && hasSuccess(before))
     return warned(`its last ${rejected} requests got a 4xx status`);
-  return newFaults === undefined || isUndo ? step : warned(newFaults);
+  return newFaults?.text === undefined || isUndo ? step : warned(newFaults.text);
 }

@@ -63,7 +63,7 @@ export interface ServiceRequests {
   /** For a service with several routes: one whose latest requests have failed. */
   failingRoute?: RouteRun | undefined;
   /** Failures that the last release did not have, however small their share. */
-  newFaults?: string | undefined;
+  newFaults?: { text?: string } | undefined;
   /** One entry for each gateway through which its visitors came, and that owes a report. */
   reports?: readonly ('late' | 'missing')[];
 }

@@ -80,7 +80,7 @@ describe('a release that replaces no task of a visited stack', () => {
       });
 });
 
-describe('an undo of a route', () => {
+describe('going back to an earlier route', () => {
   it('fails if the earlier one breaks every request', () => {
     const stage = new Stage();
     let sinceUndo = -Infinity;
@@ -92,19 +92,20 @@ describe('an undo of a route', () => {
     expect(historyOf(stage.world.view, 'shop')[2]).to.include({ kind: 'undo', state: 'failed' });
   });
 
-  it('succeeds if that had broken every request, although the visitors have left', () => {
-    const stage = new Stage();
-    let answer: Answer = 'ok';
-    stage.visitors = new Visitors(2, () => answer);
-    const stateAfter = (line: string, next: Answer): string => {
-      answer = next;
-      for (const each of [line, 'quietly 60']) stage.run(each);
-      return historyOf(stage.world.view, 'shop').at(-1)!.state;
-    };
-    expect([
-      stateAfter('deploy web:1,site', 'ok'),
-      stateAfter('deploy web:1,site,private', 'error'),
-      stateAfter('undo', 'avoided'),
-    ]).to.deep.equal(['succeeded', 'failed', 'succeeded']);
-  });
+  for (const repair of ['undo', 'deploy web:1,site'])
+    it(`succeeds by "${repair}" if that had broken every request, although the visitors have left`, () => {
+      const stage = new Stage();
+      let answer: Answer = 'ok';
+      stage.visitors = new Visitors(2, () => answer);
+      const stateAfter = (line: string, next: Answer): string => {
+        answer = next;
+        for (const each of [line, 'quietly 60']) stage.run(each);
+        return historyOf(stage.world.view, 'shop').at(-1)!.state;
+      };
+      expect([
+        stateAfter('deploy web:1,site', 'ok'),
+        stateAfter('deploy web:1,site,private', 'error'),
+        stateAfter(repair, 'avoided'),
+      ]).to.deep.equal(['succeeded', 'failed', 'succeeded']);
+    });
 });
