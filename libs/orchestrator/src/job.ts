@@ -3,20 +3,10 @@
  * with its own revision, so a task's revision identifies its run. Each run of a scheduled service has its own board
  * (`cron/plan-cron.ts`). Source: SwarmKit `orchestrator/jobs`.
  */
-import {
-  compareTaskStates,
-  isExclusive,
-  isWanted,
-  type ClusterView,
-  type Service,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
+import { compareTaskStates, isWanted, type Service, type Task } from '#libs/model';
 import { mayFinish } from './deployed-job.js';
 import type { ServiceBoard, Slot } from './service-board.js';
-import { fixedVolumesOf, hasSharedData } from './task-data.js';
 import { isDone, isLive, isLost, hasEnded } from './task-predicates.js';
-import { servicesMounting } from './volumes/volume-users.js';
 
 export function planJob(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
@@ -65,25 +55,10 @@ function planCompletions(board: ServiceBoard): void {
   }
 }
 
-/** The tasks of a job with exclusive data take turns. */
-function sizeOf({ input, run, service: { spec } }: ServiceBoard): {
-  MaxConcurrent: number;
-  TotalCompletions: number;
-} {
-  const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = run?.size ?? spec.Mode?.ReplicatedJob ?? {};
-  const takesTurns = MaxConcurrent > 1 && writesExclusiveData(input.view, spec);
-  return { MaxConcurrent: takesTurns ? 1 : MaxConcurrent, TotalCompletions };
-}
-
-function writesExclusiveData(view: ClusterView, spec: ServiceSpec): boolean {
-  if (isExclusive(spec)) return hasSharedData(spec.TaskTemplate);
-  const isClaimed = (volume: string): boolean =>
-    servicesMounting(view, volume).some(
-      (other) => isExclusive(other.spec) && fixedVolumesOf(other.spec.TaskTemplate).get(volume),
-    );
-  return [...fixedVolumesOf(spec.TaskTemplate)].some(
-    ([volume, isWritable]) => isWritable && isClaimed(volume),
-  );
+function sizeOf(board: ServiceBoard): { MaxConcurrent: number; TotalCompletions: number } {
+  const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } =
+    board.run?.size ?? board.service.spec.Mode?.ReplicatedJob ?? {};
+  return { MaxConcurrent, TotalCompletions };
 }
 
 /** Runs a task on every node that existed when the run began. Nodes that joined later are not part of the run. */

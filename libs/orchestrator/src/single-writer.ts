@@ -8,14 +8,21 @@
  * successor in its own slot. That happens when a service is removed, a slot is scaled away, or a global service leaves
  * a node. Start-first lets a task overlap only with tasks of its own service.
  */
-import { isExclusive, isJob, isWanted, type ClusterView, type Task } from '#libs/model';
+import { isExclusive, isJob, isWanted, type ClusterView, type Service, type Task } from '#libs/model';
 import { isHalted } from './job.js';
 import { nodeAvailability } from './node-availability.js';
 import { stopGraceMs } from './policy.js';
 import type { PlanningInput } from './planning.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isStoppingWriter } from './stopping-writers.js';
-import { dataMountsOf, dependsOnNode, fixedVolumesOf, isWriter, writeSameData } from './task-data.js';
+import {
+  dataMountsOf,
+  dependsOnNode,
+  fixedVolumesOf,
+  hasSharedData,
+  isWriter,
+  writeSameData,
+} from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive } from './task-predicates.js';
 import { ownTime } from './term.js';
 import { promotions } from './volumes/standbys.js';
@@ -81,7 +88,7 @@ export function findPredecessor(
     (other) => !mayOverlap && other.id !== task.id && mayWrite(board, other, task) && isWriter(view, other),
   );
   if (inSlot !== undefined) return inSlot;
-  const job = findRivalJob(board, task);
+  const job = findEarlierTurn(board, task) ?? findRivalJob(board, task);
   if (job !== undefined) return job;
   const own = dataMountsOf(view, task);
   // A replica that a rollback adds waits for the version that declared its data exclusive.
@@ -113,29 +120,56 @@ export function findPredecessor(
   })?.task;
 }
 
-/**
- * Another service's job or scheduled run that writes to one of the task's volumes, if that is exclusive. It ends by
- * itself, so it is worth waiting for. A replica that only replaces a task may be needed by the job, so it waits only
- * for one that a deployment has given up.
- */
-function findRivalJob(board: ServiceBoard, task: Readonly<Task>): Readonly<Task> | undefined {
-  const { view } = board.input;
-  const isAdded = task.cause === 'create' || task.cause === 'scale';
-  for (const { localVolume: volume, isWritable } of dataMountsOf(view, task)) {
-    if (volume === undefined || !isWritable) continue;
+/** The task's named volumes that one of their writers declares exclusive, each with those writers. */
+function exclusiveWritersOf(view: ClusterView, task: Readonly<Task>): Readonly<Service>[][] {
+  return dataMountsOf(view, task).flatMap(({ localVolume: volume, isWritable }) => {
+    if (volume === undefined || !isWritable) return [];
     const writers = servicesMounting(view, volume).filter(({ spec }) =>
       fixedVolumesOf(spec.TaskTemplate).get(volume),
     );
-    if (writers.length < 2 || !writers.some(({ spec }) => isExclusive(spec))) continue;
-    const rival = writers
-      .filter((service) => service.id !== task.serviceId && (isAdded || isHalted(service)))
-      .flatMap(({ id, spec }) =>
-        view.tasksOfService(id).filter(({ run }) => isJob(spec) || run !== undefined),
-      )
-      .find((other) => (task.nodeId ?? other.nodeId) === other.nodeId && mayWrite(board, other, task));
-    if (rival !== undefined) return rival;
-  }
-  return undefined;
+    return writers.some(({ spec }) => isExclusive(spec)) ? [writers] : [];
+  });
+}
+
+const isOfJob = ({ spec }: Readonly<Service>, { run }: Readonly<Task>): boolean =>
+  isJob(spec) || run !== undefined;
+
+/** A job's replicas take turns on exclusive data, in the order of their slots. All exist meanwhile, so the job never looks finished. */
+function findEarlierTurn(board: ServiceBoard, task: Readonly<Task>): Readonly<Task> | undefined {
+  const { service, input } = board;
+  if (!isOfJob(service, task) || board.isGlobal) return undefined;
+  const isDeclared = isExclusive(service.spec) && hasSharedData(service.spec.TaskTemplate);
+  if (!isDeclared && exclusiveWritersOf(input.view, task).length === 0) return undefined;
+  return board
+    .tasks()
+    .find(
+      (other) =>
+        other.slot !== task.slot &&
+        (mayWrite(board, other, task) || (isLive(other) && other.slot < task.slot)),
+    );
+}
+
+/**
+ * Another service's job or scheduled run that writes to one of the task's exclusive volumes. A job waits for any of them. A
+ * job may need a service to finish, so that waits only in a rollback, or for a job that a deployment has given up.
+ */
+function findRivalJob(board: ServiceBoard, task: Readonly<Task>): Readonly<Task> | undefined {
+  const { service, input } = board;
+  const { kind, state } = service.rollouts?.at(-1) ?? {};
+  const isBroughtBack =
+    kind === 'rollback' && state === 'running' && (task.cause === 'create' || task.cause === 'scale');
+  const waitsForAny = isBroughtBack || isOfJob(service, task);
+  // Between two turns of a job, the next one is still held.
+  const isNext = (other: Readonly<Task>): boolean =>
+    !isOfJob(service, task) && isLive(other) && other.cause === 'create' && other.waitsFor === undefined;
+  return exclusiveWritersOf(input.view, task)
+    .flat()
+    .filter((each) => each.id !== service.id && (waitsForAny || isHalted(each)))
+    .flatMap((each) => input.view.tasksOfService(each.id).filter((other) => isOfJob(each, other)))
+    .find(
+      (other) =>
+        (task.nodeId ?? other.nodeId) === other.nodeId && (mayWrite(board, other, task) || isNext(other)),
+    );
 }
 
 function mayWrite(board: ServiceBoard, other: Readonly<Task>, successor: Readonly<Task>): boolean {

@@ -65,19 +65,23 @@ describe('a service whose hook writes to its exclusive volume', () => {
     expect(stage.run('show')).to.include('web: demo:3 running');
   });
 
-  it('is not started by an undo beside a hook that was run by hand', () => {
-    for (const line of [
-      'deploy migrate:done1,job,volume web:1,volume,exclusive,after=migrate',
-      'run 30',
-      'scale web 0',
-      'run 15',
-      'update migrate:done-lives8s',
-      'run 2',
-      'undo 2',
-    ])
-      stage.run(line);
-    expect(turnsIn(60)).to.deep.equal(['shop_migrate', 'shop_web']);
-  });
+  for (const [start, settings] of [
+    ['undo 2', 'volume,exclusive,after=migrate'],
+    ['scale web 1', owner],
+  ])
+    it(`is not started by "${start}" beside any turn of a hook that was run by hand`, () => {
+      for (const line of [
+        `deploy migrate:done1,job,volume,replicas=3 web:1,${settings}`,
+        'run 60',
+        'scale web 0',
+        'run 15',
+        'update migrate:done-lives8s',
+        'run 2',
+        start!,
+      ])
+        stage.run(line);
+      expect(turnsIn(90)).to.deep.equal(['shop_migrate', 'shop_web']);
+    });
 
   for (const retries of ['', ',retries'])
     it(`does not run beside the other replicas of a hook that has failed${retries && ' and may retry'}`, () => {
@@ -106,5 +110,14 @@ describe('a service whose hook writes to its exclusive volume', () => {
   it('stops for the hook of its successor', () => {
     stage.run(`deploy migrate:done2,job,volume app:1,${owner} prune=service:web`);
     expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_app']);
+  });
+});
+
+describe('a job that is created with a service that does not wait for it', () => {
+  it('does not keep that service from starting, because it may need it', () => {
+    const stage = new Stage();
+    stage.run('deploy seed:endless,job,volume web:1,volume,exclusive');
+    stage.run('run 30');
+    expect(stage.run('show')).to.include('web: demo:1 running');
   });
 });
