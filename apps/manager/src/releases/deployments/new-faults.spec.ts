@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { historyOf } from './deployment-table.js';
+import { newFaults, withTallied, type Tally } from './new-faults.js';
 import { Stage } from './testing/stage.js';
 import { Visitors } from './testing/visitors.js';
 
@@ -40,5 +41,20 @@ describe('a release without new tasks after which a quiet page is broken', () =>
       isBroken = true;
       stage.run('quietly 90');
       expect(stage.run('warnings')).to.include(warning);
+    });
+});
+
+describe('ten requests that wait for a new release', () => {
+  for (const [seconds, isWarned] of [
+    [0.01, true],
+    [20, false],
+  ] as const)
+    it(`are ${isWarned ? 'a' : 'no'} fault if the last release took ${seconds} s for each`, () => {
+      const batch = { requests: 1, errors: 0, rejected: 0, unanswered: 0, stuck: 0, hasOwnError: false };
+      let tally: Tally | undefined;
+      for (let atMs = 0; atMs < 60_000; atMs += 1_000)
+        tally = withTallied(tally, { ...batch, atMs, seconds }, { version: '1', isReleased: true });
+      tally = withTallied(tally, { ...batch, atMs: 60_000, stuck: 10 }, { version: '2', isReleased: false });
+      expect(newFaults(tally, 70_000)?.text !== undefined).to.equal(isWarned);
     });
 });

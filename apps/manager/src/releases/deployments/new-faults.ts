@@ -16,6 +16,10 @@ interface Sums {
   errors: number;
   missing: number;
   stuck: number;
+  /** The time that the requests took, and the period in which they were reported. */
+  seconds: number;
+  fromMs: number;
+  untilMs: number;
   firstErrorAtMs?: number;
   lastErrorAtMs?: number;
   /** Since when more requests than usual have been waiting. A busy site always has some, but never for long. */
@@ -30,7 +34,12 @@ export interface Tally {
   earlier: Sums | undefined;
 }
 
-const usualPile = (earlier: Sums | undefined): number => 2 * Math.max(0, earlier?.stuck ?? 0);
+/** Twice as many requests as waited at the last release's end, or on its average. A slow site always has many. */
+function usualPile(earlier: Sums | undefined): number {
+  if (earlier === undefined) return 0;
+  const { stuck, seconds, fromMs, untilMs } = earlier;
+  return 2 * Math.max(stuck, Math.floor((1_000 * seconds) / Math.max(roundMs, untilMs - fromMs)));
+}
 
 /** `batch` is the current version's part of a report. Errors beside a dependency's outage are not its own. */
 export function withTallied(
@@ -43,7 +52,9 @@ export function withTallied(
   }: Pick<Tally, 'version' | 'isReleased'> & Pick<Batch, 'isBesideOutage'>,
 ): Tally {
   const isSame = tally?.version === version;
-  const sums: Sums = isSame ? tally.own : { requests: 0, errors: 0, missing: 0, stuck: 0 };
+  const sums: Sums = isSame
+    ? tally.own
+    : { requests: 0, errors: 0, missing: 0, stuck: 0, seconds: 0, fromMs: batch.atMs, untilMs: batch.atMs };
   const errors = isBesideOutage ? 0 : batch.errors;
   const earlier = !isSame && tally?.isReleased ? tally.own : tally?.earlier;
   const stuck = sums.stuck + batch.stuck;
@@ -57,6 +68,8 @@ export function withTallied(
       errors: sums.errors + errors,
       missing: sums.missing + (batch.missing ?? 0),
       stuck,
+      seconds: sums.seconds + (batch.seconds ?? 0),
+      untilMs: batch.atMs,
       piledAtMs: stuck > 1 + usualPile(earlier) ? (sums.piledAtMs ?? batch.atMs) : undefined,
       ...(errors > 0 && { firstErrorAtMs: sums.firstErrorAtMs ?? batch.atMs, lastErrorAtMs: batch.atMs }),
     },
