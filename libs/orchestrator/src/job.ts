@@ -3,7 +3,7 @@
  * with its own revision, so a task's revision identifies its run. Each run of a scheduled service has its own board
  * (`cron/plan-cron.ts`). Source: SwarmKit `orchestrator/jobs`.
  */
-import { compareTaskStates, isWanted, type Service, type Task } from '#libs/model';
+import { compareTaskStates, isWanted, type ClusterView, type Service, type Task } from '#libs/model';
 import { mayFinish } from './deployed-job.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isDone, isLive, isLost, hasEnded } from './task-predicates.js';
@@ -23,6 +23,14 @@ export function planJob(board: ServiceBoard): void {
 
 export function isHalted({ haltedRevisionId, revisionId }: Readonly<Service>): boolean {
   return haltedRevisionId === revisionId;
+}
+
+/** True for a job whose tasks have all ended, and whose next one is about to be created. */
+export function isBetweenTurns(view: ClusterView, job: Readonly<Service>): boolean {
+  const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = job.spec.Mode?.ReplicatedJob ?? {};
+  if (job.spec.Mode?.ReplicatedJob === undefined || isHalted(job) || MaxConcurrent === 0) return false;
+  const run = view.tasksOfService(job.id).filter(({ revisionId }) => revisionId === job.revisionId);
+  return run.every(hasEnded) && new Set(run.map(({ slot }) => slot)).size < TotalCompletions;
 }
 
 /**

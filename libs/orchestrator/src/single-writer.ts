@@ -9,7 +9,7 @@
  * a node. Start-first lets a task overlap only with tasks of its own service.
  */
 import { isExclusive, isJob, isWanted, type ClusterView, type Service, type Task } from '#libs/model';
-import { isHalted } from './job.js';
+import { isBetweenTurns, isHalted } from './job.js';
 import { nodeAvailability } from './node-availability.js';
 import { stopGraceMs } from './policy.js';
 import type { PlanningInput } from './planning.js';
@@ -159,9 +159,12 @@ function findRivalJob(board: ServiceBoard, task: Readonly<Task>): Readonly<Task>
   const isBroughtBack =
     kind === 'rollback' && state === 'running' && (task.cause === 'create' || task.cause === 'scale');
   const waitsForAny = isBroughtBack || isOfJob(service, task);
-  // Between two turns of a job, the next one is still held.
+  // Between two turns of a job, the next one is still held, or has yet to be created.
   const isNext = (other: Readonly<Task>): boolean =>
-    !isOfJob(service, task) && isLive(other) && other.cause === 'create' && other.waitsFor === undefined;
+    !isOfJob(service, task) &&
+    (isLive(other)
+      ? other.cause === 'create' && other.waitsFor === undefined
+      : isBetweenTurns(input.view, input.view.services.get(other.serviceId)!));
   return exclusiveWritersOf(input.view, task)
     .flat()
     .filter((each) => each.id !== service.id && (waitsForAny || isHalted(each)))

@@ -11,7 +11,7 @@ import {
   type Task,
 } from '#libs/model';
 import { isScheduled } from '../cron/labels.js';
-import { isHalted } from '../job.js';
+import { isBetweenTurns, isHalted } from '../job.js';
 import { isProven } from '../rollouts/record.js';
 import { isOfStableVersion } from '../rollouts/stand-ins.js';
 import { ServiceBoard, type Slot } from '../service-board.js';
@@ -106,12 +106,13 @@ export class DependencyGate {
   }
 
   /** True for a job that runs or is about to. A retry that only waits does not count, because there may be no end to those. */
-  #writesExclusiveData({ id }: Readonly<Service>): boolean {
+  #writesExclusiveData(job: Readonly<Service>): boolean {
     const { service, input } = this.#board;
     const own = fixedVolumesOf(service.spec.TaskTemplate);
+    const goesOn = isBetweenTurns(input.view, job);
     return input.view
-      .tasksOfService(id)
-      .filter((task) => (isAssigned(task) ? !hasEnded(task) : isLive(task) && !isUnplaceable(task)))
+      .tasksOfService(job.id)
+      .filter((task) => goesOn || (isAssigned(task) ? !hasEnded(task) : isLive(task) && !isUnplaceable(task)))
       .filter((task) => !isLost(input.view, task))
       .filter(({ cause, desiredState }) => cause !== 'restart' || desiredState !== 'ready')
       .flatMap((task) => dataMountsOf(input.view, task))

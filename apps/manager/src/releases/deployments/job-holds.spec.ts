@@ -35,6 +35,18 @@ describe('a service whose hook writes to its exclusive volume', () => {
       expect(turnsIn(60)).to.deep.equal(['shop_migrate', 'shop_web']);
     });
 
+  it('waits for every turn of a hook that was scaled by hand', () => {
+    stage.run(`deploy migrate:done-lives8s,job,volume web:2,${owner}`);
+    stage.run('run 13');
+    stage.run('update migrate:done-lives9s');
+    const { id, spec } = stage.world.view.serviceByName('shop_migrate')!;
+    stage.world.updateService(id, {
+      ...spec,
+      Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 3 } },
+    });
+    expect(turnsIn(90)).to.deep.equal(['shop_migrate', 'shop_web']);
+  });
+
   it("keeps its visitors' requests waiting until it is back after the hook has failed", () => {
     const { id } = stage.world.view.serviceByName('shop_web')!;
     stage.world.checkers.push((_before, view) => {
