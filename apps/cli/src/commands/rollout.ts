@@ -24,7 +24,10 @@ export function addRolloutCommands(program: CliCommand): void {
       'Like --watch, but also exit 0 as soon as the rollout waits for promotion',
       false,
     )
-    .option('--id <id>', 'Report on this rollout instead of the latest one')
+    .option(
+      '--id <id>',
+      'Report on this rollout instead of the latest one. Exits 1 if it has ended without success',
+    )
     .example('enxame rollout status --watch shop')
     .action(withFullName(showRollout));
 

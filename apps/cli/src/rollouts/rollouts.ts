@@ -46,7 +46,10 @@ export async function showRollout(service: string, options: Watched & { watch: b
       return { rollout: undefined, named: record };
     },
   );
-  if (!isWatching) return print(rollout, named, json);
+  if (!isWatching) {
+    if (named !== undefined) process.exitCode = exitCodeOf(named, undefined) ?? 0;
+    return print(rollout, named, json);
+  }
   const watched = id ?? (rollout && (await retryDuringOutage(() => watchedId(client, rollout))));
   await watch(client, rollout ?? { service }, { id: watched, json, untilPromotion });
 }
