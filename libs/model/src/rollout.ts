@@ -97,6 +97,8 @@ export interface Rollout {
   unconfirmed?: string[];
   /** The new tasks have failed every request at the gateways, so the rollout cannot succeed. */
   failsRequests?: true | undefined;
+  /** Requests are waiting for the new version, which has answered none yet. */
+  awaitsAnswers?: true | undefined;
 }
 
 /** A spec's entry in the history of its service. */

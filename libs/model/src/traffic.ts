@@ -16,10 +16,10 @@ export interface RevisionTraffic {
   latency: HistogramState;
   /** Requests that are open now. Absent: none. */
   open?: number;
-  /** Of a revision's open requests: those without response headers yet, and those with them. Gateways before 0.5.0 report neither. */
+  /** Of the open requests: those without response headers yet, and for a revision those with them. Gateways before 0.5.0 report neither. */
   waiting?: number;
   streaming?: number;
-  /** Of a revision's `requests`: those whose client left before the response headers. */
+  /** Of the `requests`: those whose client left before the response headers. */
   abandoned?: number;
   /** Of a revision's `requests`: those for which its program had no page, or denied it. Gateways up to 0.9.0 do not report it. */
   missing?: number;

@@ -126,6 +126,7 @@ export class TrafficCounter {
     else if (!isError && revisionId === undefined && !request.isFromTask)
       add(entryOf(counts.routes, request.route), 'redirected', request.count);
     if (status >= 500 && status !== 503) add(entryOf(counts.routes, request.route), 'faults', request.count);
+    if (status === 499) add(entryOf(counts.routes, request.route), 'abandoned', request.count);
     if (revisionId === undefined) return;
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
@@ -178,6 +179,7 @@ export class TrafficCounter {
       counts.open += open;
       if (route !== undefined) add(entryOf(counts.routes, route), 'open', open);
       if (revisionId === undefined) continue;
+      if (route !== undefined) add(entryOf(counts.routes, route), 'waiting', waiting);
       const revision = entryOf(counts.revisions, revisionId);
       add(revision, 'open', open);
       add(revision, 'waiting', waiting);

@@ -1,22 +1,27 @@
 /**
  * An update by hand goes on whatever its requests get, as in Swarm, where a script may migrate the data afterwards. But it
- * is no success while all of them fail.
+ * is no success while all of them fail, or none has been answered yet.
  */
 import type { Change, Rollout, Service } from '#libs/model';
 import { latestOf, rolloutRules } from './record.js';
 
+export type RequestVerdict = 'failing' | 'awaited' | undefined;
+
 /** A success also clears the mark of a rollout that has ended, so that its retry does not inherit it. */
-export function markRequests(service: Readonly<Service>, areFailing: boolean): Change[] {
+export function markRequests(service: Readonly<Service>, verdict: RequestVerdict): Change[] {
   const latest = latestOf(service);
-  if (areFailing === (latest.failsRequests === true)) return [];
-  const fields = {
-    rollouts: service.rollouts!.with(-1, { ...latest, failsRequests: areFailing || undefined }),
-  };
+  const failsRequests = verdict === 'failing' || undefined;
+  const awaitsAnswers = verdict === 'awaited' || undefined;
+  if (failsRequests === latest.failsRequests && awaitsAnswers === latest.awaitsAnswers) return [];
+  const fields = { rollouts: service.rollouts!.with(-1, { ...latest, failsRequests, awaitsAnswers }) };
   return [{ op: 'patch', table: 'services', id: service.id, ifVersion: service.version, fields }];
 }
 
 /** The outcome of a rollout whose tasks and ports are proven. */
 export const provenOutcome = (service: Readonly<Service>): Pick<Rollout, 'state' | 'reason'> =>
   latestOf(service).failsRequests && rolloutRules(service).failureAction !== 'continue'
-    ? { state: 'failed', reason: 'a 5xx status for every request to the new version, which keeps running' }
+    ? {
+        state: 'failed',
+        reason: 'an error or no answer for every request to the new version, which keeps running',
+      }
     : { state: 'succeeded' };

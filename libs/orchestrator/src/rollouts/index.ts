@@ -59,5 +59,5 @@ export {
   withImage,
 } from './earlier-image.js';
 export { portSpecOf } from './task-ports.js';
-export { markRequests } from './failing-requests.js';
-export { changesRoute } from './route-trial.js';
+export { markRequests, type RequestVerdict } from './failing-requests.js';
+export { changesRoute, mayRepairRoute } from './route-trial.js';

@@ -13,7 +13,7 @@ import { ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { end, failUpdate, failureOf, withdrawUnproven } from './failure.js';
 import { provenOutcome } from './failing-requests.js';
-import { triesRoute } from './route-trial.js';
+import { awaitsRequests } from './route-trial.js';
 import { refutationOf } from './lookup.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { resumeRescue } from './paused-rescue.js';
@@ -134,7 +134,7 @@ function planReplacing(board: ServiceBoard): void {
   if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
-  else if (hasRun && ports?.is === 'open' && hold === undefined && !triesRoute(board))
+  else if (hasRun && ports?.is === 'open' && hold === undefined && !awaitsRequests(board))
     end(board, {
       ...provenOutcome(board.service),
       stage: 'replaced',
@@ -189,7 +189,7 @@ function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
     if (ports.action === 'rollback') failUpdate(board, ports.failure, true);
     else end(board, { state: 'failed', ...ports.failure });
   } else if (ports.is === 'open') {
-    if (hasRun && !triesRoute(board))
+    if (hasRun && !awaitsRequests(board))
       end(board, {
         ...provenOutcome(board.service),
         unconfirmed: ports.unconfirmed,

@@ -5,6 +5,8 @@ import { ownTime } from '../term.js';
 import { amended, latestOf } from './record.js';
 
 const trialMs = 5_000;
+/** A little longer than the gateway's usual timeout, which turns a request that hangs into an error. */
+const answerMsMax = 70_000;
 /** A running rollout reserves the old host names and secrets, which a script may want to use at once. */
 const namesClaim = /^enxame\.http(\.(auth|certificate|redirect-from))?$|^traefik\..*\.rule$/;
 const changesWay = /^(enxame|traefik)\.http\.(?!allow$)/;
@@ -28,12 +30,13 @@ function changedLabels(from: Readonly<ServiceSpec> | undefined, to: Readonly<Ser
 }
 
 /** For a rollout that is otherwise proven. A deployment waits for the visitors itself. */
-export function triesRoute(board: ServiceBoard): boolean {
+export function awaitsRequests(board: ServiceBoard): boolean {
   const { input, service } = board;
-  if (!changesRoute(service) || input.isBeingDeployed?.(input.view, service)) return false;
-  const { timedSinceMs } = latestOf(service);
+  const { timedSinceMs, awaitsAnswers } = latestOf(service);
+  if (!(awaitsAnswers || changesRoute(service)) || input.isBeingDeployed?.(input.view, service)) return false;
   if (timedSinceMs === undefined) board.patchService(amended(service, { timedSinceMs: input.nowMs }));
-  const untilMs = ownTime(input, service, timedSinceMs ?? input.nowMs) + trialMs;
+  const untilMs =
+    ownTime(input, service, timedSinceMs ?? input.nowMs) + (awaitsAnswers ? answerMsMax : trialMs);
   if (untilMs > input.nowMs) board.wakeAt(untilMs);
   return untilMs > input.nowMs;
 }

@@ -112,8 +112,8 @@ function requestTrouble(
     comesAndGoes(later) ||
     (whyBroken(service, { recent: later, before: [] }, shares.failure) !== undefined && !hasRecovered(later));
   if ((isSeen && !isExcused) || isStillFailing(view, service)) return 'fails its requests';
-  const { route, faults = 0, untilMs = 0 } = failingRoute ?? {};
-  if (faults >= countMin && untilMs > Math.max(fromMs, nowMs - routeFaultsMs))
+  const { route, what, isCertain, untilMs = 0 } = failingRoute ?? {};
+  if (isCertain && what !== 'a 4xx status' && untilMs > Math.max(fromMs, nowMs - routeFaultsMs))
     return `fails the requests on its route ${route}`;
   const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
   const unanswered = later.filter(({ atMs }) => atMs > answeredAtMs);

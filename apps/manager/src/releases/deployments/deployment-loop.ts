@@ -1,6 +1,6 @@
 /** Advances the open deployments, and deletes the history of removed stacks. */
 import type { Log } from '#libs/log';
-import { errorCodeOf, type ClusterStore, type IdSource, type ServiceId } from '#libs/model';
+import { errorCodeOf, type ClusterStore, type IdSource, type Rollout, type ServiceId } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import {
   clockToken,
@@ -34,6 +34,10 @@ const restMs = 20;
  */
 const sweepMs = 60_000;
 
+/** True if any request may change what the rollout knows of its version. */
+const isJudged = (rollout: Readonly<Rollout> | undefined): boolean =>
+  rollout?.state === 'running' || rollout?.failsRequests === true;
+
 @Injectable()
 export class DeploymentLoop extends LeaderLoop {
   /**
@@ -42,7 +46,7 @@ export class DeploymentLoop extends LeaderLoop {
    */
   #watches = new Map<string, Watches>();
   #requests = new RecentRequests(0);
-  /** The services that have had a failed request since the last run. */
+  /** The services that have had a failed request, or any during a rollout, since the last run. */
   #suspects = new Set<ServiceId>();
   #sweptAtMs = 0;
   #clockSteps = 0;
@@ -94,7 +98,7 @@ export class DeploymentLoop extends LeaderLoop {
         for (const [id, { revisions = {} }] of Object.entries(report.services))
           if (
             failing.get(id) ||
-            this.store.view().services.get(id)?.rollouts?.at(-1)?.failsRequests ||
+            isJudged(this.store.view().services.get(id)?.rollouts?.at(-1)) ||
             Object.values(revisions).some(
               ({ requests, errors, abandoned, missing }) =>
                 errors || abandoned || (missing && missing === requests),

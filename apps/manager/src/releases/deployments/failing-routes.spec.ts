@@ -6,7 +6,7 @@ import { Visitors } from './testing/visitors.js';
 
 describe('a site with a busy route and a quiet one', () => {
   let stage: Stage;
-  let quiet: (tag: string) => 'ok' | 'error' | 'avoided';
+  let quiet: NonNullable<Visitors['second']>;
   const latest = () => historyOf(stage.world.view, 'shop').at(-1)!;
   function deploy(tag: number): string {
     for (const line of [`deploy web:${tag},site,replicas=2,one-by-one`, 'quietly 90']) stage.run(line);
@@ -26,6 +26,31 @@ describe('a site with a busy route and a quiet one', () => {
     expect(deploy(2)).to.equal('failed');
     expect(latest().reason).to.include('on its route admin got a 5xx status');
     expect(deploy(2)).to.equal('failed');
+  });
+
+  for (const [answer, what] of [
+    ['not-found', 'a 4xx status'],
+    ['none', 'no answer'],
+    ['abandoned', 'no answer'],
+  ] as const) {
+    it(`fails a release after which its requests end as ${answer}, and its retry, but not its fix`, () => {
+      quiet = (tag) => (tag === '2' ? answer : 'ok');
+      expect(deploy(2)).to.equal('failed');
+      expect(latest().reason).to.include(`on its route admin got ${what}`);
+      expect([deploy(2), deploy(3)]).to.deep.equal(['failed', 'succeeded']);
+    });
+
+    it(`accepts a release if its requests ended as ${answer} before too`, () => {
+      quiet = () => answer;
+      stage.run('quietly 60');
+      expect(deploy(2)).to.equal('succeeded');
+    });
+  }
+
+  it('accepts a release during which a few of its pages are missing', () => {
+    let asked = 0;
+    quiet = () => (asked++ % 4 === 0 ? 'ok' : 'not-found');
+    expect(deploy(2)).to.equal('succeeded');
   });
 
   for (const answer of ['ok', 'avoided'] as const)

@@ -3,7 +3,7 @@ import { latestRollout, specHistory } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { describeChanges } from '../../problems/events/describe-changes.js';
 import { Stage } from './testing/stage.js';
-import { Visitors } from './testing/visitors.js';
+import { Visitors, type Answer } from './testing/visitors.js';
 
 describe('an update by hand whose requests fail', () => {
   let stage: Stage;
@@ -33,6 +33,44 @@ describe('an update by hand whose requests fail', () => {
         'succeeded',
         'succeeded',
       ]);
+    });
+
+  for (const answer of ['timeout', 'abandoned', 'not-found'] satisfies Answer[])
+    it(`fails if all requests to its tasks end as ${answer}`, () => {
+      stage.visitors = new Visitors(2, (tag) => (tag === '2' ? answer : 'ok'));
+      outcomesAfter('deploy web:1,site', 'quietly 20');
+      expect(outcomesAfter('update web:2', 'quietly 90')).to.deep.equal(['failed', 'failed']);
+    });
+
+  it('waits for the first answer, and then succeeds', () => {
+    let isSlow = true;
+    stage.visitors = new Visitors(1, (tag) => (tag === '2' && isSlow ? 'none' : 'ok'));
+    outcomesAfter('deploy web:1,site', 'quietly 20');
+    expect(outcomesAfter('update web:2', 'quietly 30')[0]).to.equal('running');
+    isSlow = false;
+    expect(outcomesAfter('quietly 2')).to.deep.equal(['succeeded', 'succeeded']);
+  });
+
+  for (const answer of ['timeout', 'not-found'] satisfies Answer[])
+    it(`fails if all requests end as ${answer} after a route's label has changed`, () => {
+      const live = () => stage.world.view.serviceByName('shop_web')!;
+      stage.visitors = new Visitors(2, () => ('enxame.http.timeout' in live().spec.Labels! ? answer : 'ok'));
+      outcomesAfter('deploy web:1,site', 'quietly 20');
+      const { id, spec } = live();
+      stage.world.updateService(id, { ...spec, Labels: { ...spec.Labels, 'enxame.http.timeout': '60s' } });
+      expect(outcomesAfter('quietly 90')).to.deep.equal(['failed', 'failed']);
+    });
+
+  for (const gap of [1, 10])
+    it(`fails if one request in ${gap / 2} s hangs once the gateways use a route's new label`, () => {
+      let [visits, hangs] = [0, false];
+      stage.visitors = new Visitors(1, () => (visits++ % gap > 0 ? 'avoided' : hangs ? 'timeout' : 'ok'));
+      outcomesAfter('deploy web:1,site', 'quietly 20');
+      const { id, spec } = stage.world.view.serviceByName('shop_web')!;
+      stage.world.updateService(id, { ...spec, Labels: { ...spec.Labels, 'enxame.http.timeout': '60s' } });
+      stage.run('quietly 2.5');
+      [visits, hangs] = [0, true];
+      expect(outcomesAfter('quietly 90')).to.deep.equal(['failed', 'failed']);
     });
 
   it('is no success in the events either', () => {

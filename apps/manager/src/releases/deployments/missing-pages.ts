@@ -81,7 +81,8 @@ export function mayHaveLostRequests(
 
 /** True if a version has answered only with 4xx statuses, right after its predecessor served the visitors. */
 export function hasTurnedVisitorsAway({ current, older, before, isUnserved }: ServiceRequests): boolean {
-  if (!isUnserved || current.length === 0 || lastRunOf(current).length < current.length) return false;
+  if (!isUnserved || total(current, 'missing') === 0 || lastRunOf(current).length < current.length)
+    return false;
   const justBefore = before.filter(({ atMs }) => current.at(-1)!.atMs - atMs < pauseMsMax);
   const served = successesIn(justBefore) + successesIn(older) - total(older, 'missing');
   const olderShare = total(older, 'missing') / total(older, 'requests');
@@ -165,7 +166,7 @@ export const lacksPagesOnPurpose = (
 const isJudged = (view: ClusterView, service: Readonly<Service>): boolean =>
   mayFail(service) && service.traffic?.percent !== 0 && suspectsOf(view, service).length > 0;
 
-/** The migrations since the last success, and those of the site and its back ends that have changed since. */
+/** The migrations since the last success, and the services that have changed since. A site's image may name any of them. */
 function suspectsOf(view: ClusterView, service: Readonly<Service>): Readonly<Service>[] {
   const stack = service.spec.Labels?.[stackLabel] ?? '';
   const history = historyOf(view, stack);
@@ -175,7 +176,7 @@ function suspectsOf(view: ClusterView, service: Readonly<Service>): Readonly<Ser
   const isSuspect = (each: Readonly<Service>): boolean => {
     const step = written.find(({ objectId }) => objectId === each.id);
     if (step?.isJob) return true;
-    if (!mayFail(each) || (each.id !== service.id && !calls(view, service.spec, each.spec))) return false;
+    if (!mayFail(each)) return false;
     if (latest!.kind === 'undo') return step !== undefined;
     const isRerouted = step !== undefined && attempts.some((row) => reroutes(row, each.spec.Name));
     return isRerouted || isUnreleased(view, stack, each);

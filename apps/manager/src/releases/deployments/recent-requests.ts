@@ -142,18 +142,25 @@ export class RecentRequests {
       const lasting = lists.isBrokenByHand ? known!.outage : undefined;
       const outage = outageAfter(view, service, { outage: lasting, successAtMs }, batch);
       const cleanRun = cleanRunOf(withBatch(recent, batch), before, () => lastUndoOf(view, service));
+      const version = versionOf(view, service);
       const gateways = known?.gateways ?? new Map<NodeId, number>();
       if (batch.requests > 0) gateways.set(nodeId, nowMs);
       this.#services.set(service.id, {
         gateways,
         tally: withTallied(known?.tally, ofCurrent, {
-          version: versionOf(view, service),
+          version,
           isReleased: isSettled,
           isBesideOutage: batch.isBesideOutage,
         }),
         successAtMs,
         outage,
-        routes: withRouteReport(view, service, known?.routes, traffic, ofCurrent),
+        routes: withRouteReport(view, service, known?.routes, {
+          routes: traffic.routes,
+          last: last[id]?.routes,
+          own: ofCurrent,
+          version,
+          isSettled,
+        }),
         revisionId: service.revisionId,
         sites: sitesOf(service),
         visitedAtMs: batch.requests > 0 ? nowMs : visitedAtMs,
@@ -179,7 +186,7 @@ export class RecentRequests {
       else if (Math.abs(nowMs - atMs) < trafficPeriodsMs.idle)
         waiting += services[service.id]?.revisions[service.revisionId]?.waiting ?? 0;
     const { routes, tally, gateways = [] } = this.#services.get(service.id) ?? {};
-    const failingRoute = worstRoute(view, service, routes);
+    const failingRoute = worstRoute(view, service, routes, nowMs);
     const reports = [...gateways].flatMap(([nodeId, visitedAtMs]) => {
       const last = this.#lastReports.get(nodeId);
       return (last && unreported(last, visitedAtMs, nowMs)) ?? [];

@@ -32,6 +32,12 @@ describe('a release of a site without a page at /', () => {
     expect(stateAfter('deploy web:3,site,replicas=3,in-turn')).to.equal('succeeded');
   });
 
+  it('fails if only a back end has changed, although no address names it', () => {
+    stage.visitors = new Visitors(2, (_web, api) => answer(api));
+    const states = [1, 2, 2, 3].map((tag) => stateAfter(`deploy api:${tag} web:1,site`));
+    expect(states).to.deep.equal(['succeeded', 'failed', 'failed', 'succeeded']);
+  });
+
   it('fails as a sole writer, also when it is repeated, and an undo succeeds', () => {
     stateAfter('deploy web:1,site,volume');
     for (const _try of [1, 2]) {

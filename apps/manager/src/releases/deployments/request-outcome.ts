@@ -33,7 +33,7 @@ import {
   sinceNewErrors,
   sinceSuccess,
   type Batch,
-  type RouteRun,
+  type FailingRoute,
   type ServiceRequests,
 } from './request-shares.js';
 import { isRouted, servicesOf, type RouteFailure } from './route-outcome.js';
@@ -125,8 +125,10 @@ function failureOf(
     if (hang !== undefined && !(isUndo && answers))
       return failure(hang, isOutage() ? waitsMs.usual : waitsMs.long, false);
     const broken = isUndo ? undefined : brokenRoute(view, service, counted);
-    if (broken !== undefined && broken.faults >= countMin)
-      return failure(routeFaults(service, broken), waitsMs.usual, false);
+    if (broken?.isCertain)
+      return broken.what === 'a 4xx status'
+        ? { reason: `${routeFaults(service, broken)}. ${onPurposeAdvice}`, waitMs: waitsMs.usual }
+        : failure(routeFaults(service, broken), waitsMs.usual, false);
     const isCertain = step.warnings?.includes(warningsOf.own) || isRefuted(view, steps, step, service);
     const isStored = isUncured || isCertain || hasFailedBefore || step.warnings?.includes(warningsOf.other);
     const waitMs = isUnconfirmed(input, steps, step, sinceMs) ? Infinity : waitsMs.usual;
@@ -175,7 +177,7 @@ function brokenRoute(
   view: ClusterView,
   service: Readonly<Service>,
   { failingRoute }: ServiceRequests,
-): RouteRun | undefined {
+): FailingRoute | undefined {
   return (failingRoute?.fromMs ?? -Infinity) >= changingSinceMs(view, service) && mayFail(service)
     ? failingRoute
     : undefined;
@@ -538,10 +540,9 @@ export function withErrorWarning({ view, nowMs, requests, isUndo }: RequestInput
   const [few, among] = [total(mixed, 'errors'), total(mixed, 'requests')];
   if (few > 1 && few < countMin && few >= shares.problem * among)
     return warned(`${few} of its last ${among} requests got a 5xx status`);
-  if (failingRoute !== undefined && failingRoute.faults > 1)
-    return warned(
-      `the last ${failingRoute.faults} requests on its route ${failingRoute.route} got a 5xx status`,
-    );
+  const { route, count = 0, what, isCertain } = failingRoute ?? {};
+  if (what === 'a 5xx status' ? count > 1 : isCertain && !isUndo)
+    return warned(`the last ${count} requests on its route ${route} got ${what}`);
   if (!isUndo && reports.includes('missing'))
     return {
       ...step,

@@ -31,14 +31,15 @@ export interface Batch {
   isBesideOutage?: boolean;
 }
 
-/** One route's faults since its last success. */
-export interface RouteRun {
+/** One route's failures of one kind since its last success. */
+export interface FailingRoute {
   route: string;
-  faults: number;
-  /** What was deployed when they were counted. */
-  version?: string;
-  fromMs?: number;
-  untilMs?: number;
+  count: number;
+  what: 'a 5xx status' | 'a 4xx status' | 'no answer';
+  /** They are enough for a verdict. */
+  isCertain: boolean;
+  fromMs: number;
+  untilMs: number;
 }
 
 /** Each list has the newest first. */
@@ -61,7 +62,7 @@ export interface ServiceRequests {
   /** When any of its versions last had a request. */
   visitedAtMs?: number | undefined;
   /** For a service with several routes: one whose latest requests have failed. */
-  failingRoute?: RouteRun | undefined;
+  failingRoute?: FailingRoute | undefined;
   /** Failures that the last release did not have, however small their share. */
   newFaults?: { text?: string } | undefined;
   /** One entry for each gateway through which its visitors came, and that owes a report. */

@@ -30,7 +30,8 @@ export class Visitors {
   isSilent = false;
   #unsent: TrafficReport[] = [];
   /** Answers one more request in each visit, on a second route. */
-  second?: (web: string) => 'ok' | 'error' | 'avoided';
+  second?: (web: string) => Exclude<Answer, 'timeout'>;
+  #waitingOnSecond: RevisionId[] = [];
   #sent = 0;
   #waiting: { id: RevisionId; untilMs: number }[] = [];
 
@@ -88,14 +89,26 @@ export class Visitors {
     const routes: Record<string, RevisionTraffic> = { web: route };
     const web = pick('shop_web');
     const answer = web && this.second?.(tagOf(web));
-    if (answer === 'ok' || answer === 'error')
-      for (const traffic of [
-        (routes['admin'] = emptyTraffic()),
-        (revisions[web!.revisionId] ??= emptyTraffic()),
-      ]) {
+    const secondParts = (id: RevisionId): RevisionTraffic[] => [
+      (routes['admin'] ??= emptyTraffic()),
+      (revisions[id] ??= emptyTraffic()),
+    ];
+    if (answer === 'none') this.#waitingOnSecond.push(web!.revisionId);
+    else if (answer !== undefined && answer !== 'avoided')
+      for (const traffic of secondParts(web!.revisionId)) {
+        const add = (key: 'rejected' | 'missing' | 'abandoned') => (traffic[key] = (traffic[key] ?? 0) + 1);
         traffic.requests++;
         traffic.faults = traffic.errors += Number(answer === 'error');
+        if (answer === 'abandoned') add('abandoned');
+        if (traffic === routes['admin'] && (answer === 'abandoned' || answer === 'not-found'))
+          add('rejected');
+        else if (answer === 'not-found') add('missing');
       }
+    this.#waitingOnSecond = this.#waitingOnSecond.filter((id) =>
+      running.some(({ revisionId }) => revisionId === id),
+    );
+    for (const traffic of this.#waitingOnSecond.flatMap(secondParts))
+      traffic.waiting = (traffic.waiting ?? 0) + 1;
     const services = { [site.id]: { open: 0, held: 0, revisions, routes } };
     this.#unsent.push({ periodMs: 500, services });
     for (const report of this.isSilent ? [] : this.#unsent.splice(0))
