@@ -1,10 +1,11 @@
 import { isWanted } from '#libs/model';
+import { lostVolumes } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { setImmediate } from 'node:timers/promises';
 import { rootAccess } from '../../api/routing/index.js';
-import { historyOf } from './deployment-table.js';
+import { historyOf, type DataStep } from './deployment-table.js';
 import { planUndo } from './plan-undo.js';
-import { misfitNotes, SuccessorImages } from './successors.js';
+import { misfitNotes, requireRoom, SuccessorImages } from './successors.js';
 import { Stage } from './testing/stage.js';
 
 describe('a deployment that stops a service before its successor starts', () => {
@@ -99,6 +100,20 @@ describe('a deployment that stops a service before its successor starts', () => 
     expect(stage.run('undo')).to.include(
       'refused: the undo would stop site, and web could not start: no suitable node',
     );
+  });
+
+  it('accepts the undo that finishes a restore, although its volume is blocked until then', async () => {
+    await stateAfter(15, 'deploy web:1,volume,on=n1');
+    stage.world.commit([lostVolumes.put({ id: 'shop_data', command: 'enxame stack undo' })]);
+    const { view, nowMs, newId } = stage.world;
+    const context = { view, nowMs, newId, access: rootAccess() };
+    const restoring = (name: string) => ({
+      ...latest(),
+      data: { stops: ['shop_web'], volumes: [{ name }] } as DataStep,
+    });
+    expect(() => requireRoom(context, restoring('shop_other'))).to.throw('has not been restored yet');
+    expect(() => requireRoom(context, restoring('shop_data'))).to.not.throw();
+    expect(misfitNotes(context, restoring('shop_data'))).to.deep.equal([]);
   });
 
   it('warns of an undo that does not fit, if the old task stays', async () => {

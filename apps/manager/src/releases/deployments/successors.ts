@@ -2,7 +2,7 @@
  * An ordinary update keeps an old task until the new one has a node and an image. A handover, a change of mode and a job on
  * an exclusive volume stop a service first, so a deployment makes sure of both before it changes any service.
  */
-import { publishedPortsOf, takesOver } from '#libs/compose/changes';
+import { mountedDataOf, publishedPortsOf, takesOver } from '#libs/compose/changes';
 import {
   describeError,
   EnxameError,
@@ -12,7 +12,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
+import { isLostVolume, isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { fitOf } from '../../objects/services/admission/dry-run.js';
 import type { FitInput } from '../../scheduling/placement/check-fit.js';
@@ -116,9 +116,18 @@ export function obstacleOf(
   return obstacles.toSorted((a, b) => a.waitMs - b.waitMs)[0];
 }
 
+/** After an undo that failed half way, such a service fits nowhere until the next undo has restored its volume. */
+const awaitsRestore = (view: ClusterView, { data }: Plan, spec: ServiceSpec): boolean =>
+  mountedDataOf(spec).some(
+    ({ name }) => isLostVolume(view, name) && data?.volumes.some((each) => each.name === name),
+  );
+
 /** For the plan of an undo, whose client checks the images. */
 export function requireRoom(input: FitInput, undo: Plan): void {
-  const { service, stopped, fit } = fitsOf(input, undo).find((each) => each.fit.placed === 0) ?? {};
+  const { service, stopped, fit } =
+    fitsOf(input, undo).find(
+      (each) => each.fit.placed === 0 && !awaitsRestore(input.view, undo, each.service.spec),
+    ) ?? {};
   if (service !== undefined)
     throw new EnxameError(
       'failed-precondition',
@@ -127,10 +136,13 @@ export function requireRoom(input: FitInput, undo: Plan): void {
 }
 
 /** For the same plan. The old tasks of a service that does not fit stay. */
-export function misfitNotes(input: FitInput, { steps, content }: Plan): string[] {
+export function misfitNotes(input: FitInput, undo: Plan): string[] {
+  const { steps, content } = undo;
   const changed = changedServices(steps);
   const specs = content.services.flatMap(({ spec }) =>
-    changed.includes(spec.Name) && !isScheduled(input.view, { spec })
+    changed.includes(spec.Name) &&
+    !isScheduled(input.view, { spec }) &&
+    !awaitsRestore(input.view, undo, spec)
       ? { ...spec, UpdateConfig: rollbackConfigOf(input.view, spec) }
       : [],
   );
