@@ -39,6 +39,18 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('quietly 180')).to.equal(undefined);
   });
 
+  for (const [when, before] of [
+    ['since', []],
+    ['also before', ['quietly 20', 'deploy api:1 web:2,site,after=api', 'quietly 90']],
+  ] as const)
+    it(`is reported while a quarter of its requests fail, ${when} its deployment`, () => {
+      let [sent, isBroken] = [0, true];
+      stage.visitors = new Visitors(4, () => (sent++ % 4 === 0 && isBroken ? 'error' : 'ok'));
+      expect(troubleAfter(...before, 'quietly 10')).to.contain('shop_web fails its requests');
+      isBroken = false;
+      expect(troubleAfter('quietly 10')).to.equal(undefined);
+    });
+
   it('is reported while no visitor can reach its route', () => {
     expect(troubleAfter('gateway down')).to.contain('shop_web cannot be reached at');
     expect(troubleAfter('gateway up')).to.equal(undefined);

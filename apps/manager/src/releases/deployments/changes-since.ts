@@ -17,12 +17,10 @@ import type { RequestInput } from './request-outcome.js';
 import {
   comesAndGoes,
   countMin,
-  hasRecovered,
   hasSuccess,
+  keepsFailing,
   roundMs,
-  shares,
   total,
-  whyBroken,
   whyStalled,
 } from './request-shares.js';
 import { routeFailure } from './route-outcome.js';
@@ -95,7 +93,7 @@ function hasJustRestarted(view: ClusterView, { id, spec }: Readonly<Service>, no
   return running.length > 0 && running.every(isNew);
 }
 
-/** The deployment has judged the earlier requests itself. Errors that it has accepted count only once nothing succeeds. */
+/** The deployment has judged the earlier requests itself. Errors that it has only warned of count if they go on. */
 function requestTrouble(
   { view, nowMs, requests }: RequestInput,
   row: Readonly<Deployment>,
@@ -104,14 +102,8 @@ function requestTrouble(
   const fromMs = row.updatedAtMs > nowMs ? 0 : row.updatedAtMs + roundMs;
   const { recent = [], waiting = 0, failingRoute } = requests?.of(view, service, nowMs) ?? {};
   const later = recent.filter(({ atMs }) => atMs > fromMs);
-  const wasWarned = row.steps.some(
-    ({ name, warnings }) => name === service.spec.Name && warnings?.join().includes('5xx'),
-  );
-  const isExcused = wasWarned && hasSuccess(later);
-  const isSeen =
-    comesAndGoes(later) ||
-    (whyBroken(service, { recent: later, before: [] }, shares.failure) !== undefined && !hasRecovered(later));
-  if ((isSeen && !isExcused) || isStillFailing(view, service)) return 'fails its requests';
+  if (keepsFailing(later) || comesAndGoes(later) || isStillFailing(view, service))
+    return 'fails its requests';
   const { route, what, isCertain, untilMs = 0 } = failingRoute ?? {};
   if (isCertain && what !== 'a 4xx status' && untilMs > Math.max(fromMs, nowMs - routeFaultsMs))
     return `fails the requests on its route ${route}`;

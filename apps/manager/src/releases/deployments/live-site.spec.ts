@@ -51,10 +51,10 @@ describe('a release whose back end goes live before its site', () => {
     );
     start('manual');
     expect(reasonAfter(release(3, 'manual'), 'run 90')).to.equal(undefined);
-    let answer: Answer = 'error';
-    stage.visitors = new Visitors(4, () => answer);
+    let sent = 0;
+    stage.visitors = new Visitors(4, () => (sent++ % 4 === 0 ? 'error' : 'ok'));
     expect(reasonAfter('run 10')).to.contain('requests to service shop_web have failed');
-    answer = 'avoided';
+    let answer: Answer = 'avoided';
     stage.visitors = new Visitors(4, () => answer);
     expect(reasonAfter('new-leader', 'run 10')).to.contain('have failed');
     answer = 'ok';

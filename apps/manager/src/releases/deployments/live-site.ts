@@ -11,7 +11,15 @@ import type { Verdict } from './judge-service.js';
 import { lostRequests } from './missing-pages.js';
 import { completionOf } from './one-off-services.js';
 import { requestFailure, uncountedRequests, type RequestInput } from './request-outcome.js';
-import { countMin, hasRecovered, hasSuccess, shares, whyBroken, whyHanging } from './request-shares.js';
+import {
+  countMin,
+  hasRecovered,
+  hasSuccess,
+  keepsFailing,
+  shares,
+  whyBroken,
+  whyHanging,
+} from './request-shares.js';
 import { routeFailure, servicesOf, type RouteFailure } from './route-outcome.js';
 
 /** As long as an unchanged service gets to recover. */
@@ -79,12 +87,12 @@ export function troubleWhileWaiting(
       return `service ${step.name} has no running task. ${advice}`;
     const counted = requests?.of(view, service, nowMs);
     if (counted === undefined) continue;
-    const isBroken = whyBroken(service, counted, shares.failure) && !hasRecovered(counted.recent);
     const failing = `the latest requests to service ${step.name} have failed. ${advice}`;
     // A new leader has no counts, which does not show that the errors are over.
     const isUnrefuted = earlier === failing && !hasSuccess(counted.recent);
     const isLost = lostRequests(view, service, counted, 'end') >= countMin;
-    if (isBroken || isUnrefuted || isLost || whyHanging(service, counted, counted.recent)) return failing;
+    if (keepsFailing(counted.recent) || isUnrefuted || isLost || whyHanging(service, counted, counted.recent))
+      return failing;
   }
   return undefined;
 }

@@ -77,8 +77,8 @@ export const pauseMsMax = 30_000;
 export const countMin = 5;
 /** With fewer recent requests, a site cannot be expected to get more. */
 export const visitsMin = 3;
-/** The shares of failed requests that fail a deployment or an undo, and that show a service to have a problem. */
-export const shares = { failure: 0.5, undo: 1, problem: 0.2 };
+/** The shares of failed requests that fail a deployment or an undo, that show a service to have a problem, and that a status reports. */
+export const shares = { failure: 0.5, undo: 1, problem: 0.2, reported: 0.1 };
 /** Errors from before the deployment excuse new ones, unless they have grown by this factor. */
 const worsening = 1.5;
 /** Errors are over once a service that still had them would show so many successes in a row only this rarely. */
@@ -119,6 +119,11 @@ export function hasRecovered(batches: readonly Batch[]): boolean {
   const luck = successesIn(during) / (successesIn(during) + total(during, 'errors'));
   return succeedsAfter(since, batches[last]!) && luck ** successesIn(since) <= luckMax;
 }
+
+/** True while a share of the requests fails that `enxame status` would report too. */
+export const keepsFailing = (batches: readonly Batch[]): boolean =>
+  total(batches, 'errors') >= Math.max(countMin, shares.reported * total(batches, 'requests')) &&
+  !hasRecovered(batches);
 
 /** True for frequent errors that have returned after as many successes as have now followed them. */
 export function comesAndGoes(batches: readonly Batch[]): boolean {
