@@ -198,6 +198,23 @@ describe('planNetworkAllocation', () => {
     expect(endpointOf(next, 'db')).to.deep.equal({ mode: 'dnsrr', virtualIps: [], ports: [] });
   });
 
+  it('keeps the virtual IP of a service that changes to dnsrr, for the callers that know it', () => {
+    const before = allocated({
+      ...emptyCluster(),
+      networks: [network('back')],
+      services: [service('db', { networks: ['back'] })],
+    });
+    const endpoint = endpointOf(before, 'db')!;
+    expect(endpoint.virtualIps).to.have.length(1);
+    const changed = { ...service('db', { networks: ['back'], mode: 'dnsrr' }), endpoint };
+    const after = allocated({
+      ...before,
+      services: [changed, service('new', { networks: ['back'], mode: 'dnsrr' })],
+    });
+    expect(endpointOf(after, 'db')).to.deep.equal({ ...endpoint, mode: 'dnsrr' });
+    expect(endpointOf(after, 'new')!.virtualIps).to.deep.equal([]);
+  });
+
   it('gives a service on the ingress network a virtual IP only when it publishes a port there', () => {
     const next = allocated({
       ...emptyCluster(),

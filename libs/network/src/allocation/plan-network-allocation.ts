@@ -94,8 +94,10 @@ function endpointFor(pass: Pass, service: Readonly<Service>): ServiceEndpoint | 
     if (subnetOf(pass, network) === undefined) return lacksSubnet(pass, network);
     // As in Docker, services do not talk to each other over the ingress network. A service that publishes nothing gets
     // no virtual address there, and so no rules in any node's kernel.
-    if (mode === 'dnsrr' || (network.spec.Ingress && !isPublished)) continue;
+    if (network.spec.Ingress && !isPublished) continue;
     const old = service.endpoint?.virtualIps.find((vip) => vip.networkId === network.id);
+    // After a change to dnsrr, the name no longer leads to the virtual IP, but callers that have looked it up still use it.
+    if (mode === 'dnsrr' && old === undefined) continue;
     const address = old?.address ?? allocateVirtualIp(pass, service, network);
     if (address === undefined) {
       return `network ${network.spec.Name} (${subnetOf(pass, network)}) has no address left for a virtual IP`;

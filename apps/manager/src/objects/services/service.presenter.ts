@@ -89,7 +89,7 @@ function presentEndpoint(view: ClusterView, service: Readonly<Service>): Record<
   return {
     Spec,
     ...(endpoint.ports.length === 0 ? {} : { Ports: endpoint.ports }),
-    ...(endpoint.virtualIps.length === 0
+    ...(endpoint.virtualIps.length === 0 || endpoint.mode === 'dnsrr'
       ? {}
       : {
           VirtualIPs: endpoint.virtualIps.flatMap(({ networkId, address }) =>
