@@ -61,6 +61,13 @@ describe('the result of a deployment that succeeded', () => {
     ]);
   });
 
+  it('does not call a stack up while a paused node runs its old version', async () => {
+    const text = '2/3 running; the old version stays on n3, where no new task can start';
+    expect(
+      await printed(apiWith([{}]), 'shop', [], [{ kind: 'service', action: 'update', text }]),
+    ).to.deep.equal(['shop is running, but some nodes keep the old version: https://a.test']);
+  });
+
   it('does not call a stack up whose web server has never answered without an error', async () => {
     const step = {
       kind: 'service',

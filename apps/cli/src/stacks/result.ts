@@ -53,7 +53,12 @@ export async function printSuccess(
     );
   if (state === 'waiting' && steps.some(({ action, state }) => action === 'remove' && state === 'queued'))
     terminal.print('Pruning follows the last promotion.');
-  const line = isPast && result === 'is up' ? wasUp : result;
+  const keepsOld = since.length === 0 && steps.some(({ text }) => text.includes('the old version stays on'));
+  const line = keepsOld
+    ? qualified(result.replace('is up', 'is running'), 'some nodes keep the old version')
+    : isPast && result === 'is up'
+      ? wasUp
+      : result;
   terminal.print(`${name} ${line}${urls.length > 0 ? `: ${urls.join(' ')}` : ''}`);
 }
 
@@ -64,9 +69,10 @@ const hasFailedRequests = (steps: readonly Step[]): boolean =>
 
 /** The cluster only warns of some failures, but a stack that has them is not called up. */
 const withFailedRequests = (text: string, steps: readonly Step[]): string =>
-  hasFailedRequests(steps)
-    ? `${text}, ${text.includes(', but ') ? 'and' : 'but'} recent requests have failed`
-    : text;
+  hasFailedRequests(steps) ? qualified(text, 'recent requests have failed') : text;
+
+const qualified = (text: string, doubt: string): string =>
+  `${text}, ${text.includes(', but ') ? 'and' : 'but'} ${doubt}`;
 
 function upResult(steps: readonly Step[], notes: readonly string[]): string {
   if (notes.some((note) => note.startsWith('Not in this deployment')))
