@@ -62,9 +62,13 @@ export async function awaitTurn(
     const params = { stack, number: 'latest' };
     let latest = await retryDuringOutage(() => unless(404, api.call('getDeployment', { params })));
     if (latest?.state !== 'running') return latest?.number ?? 0;
-    const { number, author, message } = latest;
+    const { number, author, message, cancelledBy } = latest;
     const whose = `deployment ${number} of ${stack} by ${author}${message ? ` (${message})` : ''}`;
-    terminal.print(`Waiting for ${whose}. To stop it, run: enxame stack cancel ${stack}`);
+    const awaitsJob =
+      cancelledBy !== undefined && latest.steps.some(({ isJob, state }) => isJob && state === 'running');
+    terminal.print(
+      `Waiting for ${whose}. To stop ${awaitsJob ? 'its job' : 'it'}, run: enxame stack cancel ${stack}${awaitsJob ? ' --stop-jobs' : ''}`,
+    );
     onWait?.(number);
     let react = onFailing;
     while (latest.state === 'running') {

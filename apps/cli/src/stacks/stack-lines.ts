@@ -168,7 +168,8 @@ function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment)
   const renewed = notes.flatMap(
     (note) => /^The (secret \S+) gets (new|its earlier) content/.exec(note)?.[1] ?? [],
   );
-  if (changes.length === 0) changes.push(...renewed.map((secret) => `${secret}: update`));
+  const unlisted = renewed.filter((secret) => !steps.some(({ kind, name }) => `${kind} ${name}` === secret));
+  changes.push(...(changes.length === 0 ? renewed : unlisted).map((secret) => `${secret}: update`));
   const more = changes.splice(changesShownMax).length;
   return [
     ...(message ? [`"${message}"`] : []),

@@ -51,6 +51,14 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
       expect(troubleAfter('quietly 10')).to.equal(undefined);
     });
 
+  it('does not miss a migration that an undo with data has removed on purpose', () => {
+    const deploy = (tag: number) => `deploy api:${tag},volume web:1,site m:done${tag},no-restart,volume`;
+    troubleAfter(deploy(1), 'run 40', `${deploy(2)} snapshot=yes`, 'run 2', 'data done', 'run 40');
+    expect(troubleAfter('undo data=yes', 'data stop', 'run 20', 'data done', 'run 60')).to.equal(undefined);
+    expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'succeeded' });
+    expect(stage.world.view.serviceByName('shop_m')).to.equal(undefined);
+  });
+
   it('is reported while no visitor can reach its route', () => {
     expect(troubleAfter('gateway down')).to.contain('shop_web cannot be reached at');
     expect(troubleAfter('gateway up')).to.equal(undefined);

@@ -37,7 +37,10 @@ function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpe
     .map(({ spec }) => spec)
     .filter(
       (spec) =>
-        !runsOnce(view, spec) && row.steps.some(({ kind, name }) => kind === 'service' && name === spec.Name),
+        !runsOnce(view, spec) &&
+        row.steps.some(
+          ({ kind, name, action }) => kind === 'service' && name === spec.Name && action !== 'remove',
+        ),
     );
 }
 
