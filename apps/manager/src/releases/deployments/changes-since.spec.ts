@@ -1,3 +1,4 @@
+import type { NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { troubleSince } from './changes-since.js';
 import { deploymentFindings } from './deployment-findings.js';
@@ -57,6 +58,14 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('undo data=yes', 'data stop', 'run 20', 'data done', 'run 60')).to.equal(undefined);
     expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'succeeded' });
     expect(stage.world.view.serviceByName('shop_m')).to.equal(undefined);
+  });
+
+  it('is reported while a paused node keeps the old version of a global service', () => {
+    const deploy = (tag: number) => `deploy api:1 web:1,site,after=api agent:${tag},global`;
+    expect(troubleAfter('node n2', deploy(1), 'run 20', 'pause n2')).to.equal(undefined);
+    expect(troubleAfter(deploy(2), 'run 30')).to.contain('keeps its old version on the paused node n2');
+    stage.world.patchNode('n2' as NodeId, { spec: { Role: 'worker', Availability: 'active' } });
+    expect(troubleAfter('run 30')).to.equal(undefined);
   });
 
   it('is reported while no visitor can reach its route', () => {

@@ -13,6 +13,7 @@ import { keepsFailingRuns } from './cron-outcome.js';
 import { historyOf, type Deployment } from './deployment-table.js';
 import { failsInItsSleep, isStillFailing } from './failing-sites.js';
 import { doubtAbout, hasCrashedSince, keepsCrashing, replicasOf } from './final-verdict.js';
+import { nodesLeftBehind } from './judge-service.js';
 import type { RequestInput } from './request-outcome.js';
 import {
   comesAndGoes,
@@ -57,6 +58,11 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
       return `service ${spec.Name} fails its scheduled runs. See "enxame cron history ${spec.Name}"`;
     }
     if (isStopped && !failsInItsSleep(view, live)) continue;
+    const paused = nodesLeftBehind(view, live).find((node) => node.spec.Availability === 'pause');
+    if (paused !== undefined) {
+      const { hostname } = paused.description;
+      return `service ${spec.Name} keeps its old version on the paused node ${hostname}. To replace it, run: docker node update --availability active ${hostname}`;
+    }
     const ofTasks = isStopped ? undefined : taskTrouble(input, row, live);
     const what = ofTasks ?? requestTrouble(input, row, live);
     if (what === undefined) continue;

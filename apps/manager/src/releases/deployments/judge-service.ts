@@ -10,6 +10,7 @@ import {
   waitingForPorts,
   wantedReplicas,
   type ClusterView,
+  type Node,
   type Rollout,
   type Service,
   type Task,
@@ -195,11 +196,15 @@ function countOf(view: ClusterView, service: Readonly<Service>) {
  * Names the nodes that still run a global service's old version. A task is not replaced on a node that accepts no new
  * tasks, such as a paused one.
  */
-function leftBehind(view: ClusterView, service: Readonly<Service>): string {
+export function nodesLeftBehind(view: ClusterView, service: Readonly<Service>): Readonly<Node>[] {
   const templates = new TemplateComparison(view);
-  const nodes = (service.spec.Mode?.Global ? liveTasks(view, service) : [])
+  return (service.spec.Mode?.Global ? liveTasks(view, service) : [])
     .filter((task) => !templates.runsButForConstraints(task, service.revisionId))
-    .flatMap(({ nodeId = '' }) => view.nodes.get(nodeId)?.description.hostname ?? []);
+    .flatMap(({ nodeId = '' }) => view.nodes.get(nodeId) ?? []);
+}
+
+function leftBehind(view: ClusterView, service: Readonly<Service>): string {
+  const nodes = nodesLeftBehind(view, service).map(({ description }) => description.hostname);
   return nodes.length === 0
     ? ''
     : `; the old version stays on ${nodes.join(', ')}, where no new task can start`;
