@@ -1,109 +1,19 @@
 import { eventually } from '#libs/concurrency/testing';
-import {
-  type AssignmentItem,
-  type Change,
-  type ItemChange,
-  type NodeId,
-  type TaskId,
-  withChange,
-} from '#libs/model';
+import { type AssignmentItem, type Change, type NodeId, type TaskId } from '#libs/model';
 import { promotions } from '#libs/orchestrator';
-import { session, type ReadyMessage, unpackedAssignment } from '#libs/rpc';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { keyOf, splitKey, type ItemKey } from './assignment-items.js';
 import { pathsStayMs } from './closed-entries.js';
-import { Dispatcher, type Feed } from './dispatcher.js';
+import { Dispatcher } from './dispatcher.js';
 import type { ItemKind } from './item-kinds.js';
 import { keptMsMax } from './last-endpoints.js';
 import { sharedItem, ownItems, plainTask } from './testing/example-cluster.js';
+import { Follower } from './testing/follower.js';
 import { MemoryStore } from './testing/memory-store.js';
 import { firstChanges, neededBy, nodes, reach, step } from './testing/changing-cluster.js';
-
-/** Applies its messages as an agent does. Sometimes its stream is full, and sometimes it loses its session. */
-class Follower {
-  #dispatcher: Dispatcher;
-  readonly nodeId: NodeId;
-  readonly #readsChanges: boolean;
-  #feed: Feed | undefined;
-  #items = new Map<string, AssignmentItem>();
-  #generation = 0;
-  isFull = false;
-  changes = 0;
-  #busyTasks: string[] = [];
-
-  constructor(dispatcher: Dispatcher, nodeId: NodeId, readsChanges: boolean) {
-    this.#dispatcher = dispatcher;
-    this.nodeId = nodeId;
-    this.#readsChanges = readsChanges;
-  }
-
-  connect(): void {
-    this.isFull = false;
-    const feed = this.#dispatcher.attach(this.nodeId, {
-      appliedGeneration: this.#generation,
-      readsChanges: this.#readsChanges,
-      unpacks: this.#readsChanges,
-      send: (message) => this.#take(message),
-    });
-    this.#feed = feed;
-    this.#dispatcher.acknowledge(feed, this.#generation);
-  }
-
-  disconnect(): void {
-    if (this.#feed) this.#dispatcher.detach(this.#feed);
-    this.#feed = undefined;
-  }
-
-  /** Switches to a new leader, which ends the session with the previous one. */
-  follow(leader: Dispatcher): void {
-    this.disconnect();
-    this.#dispatcher = leader;
-  }
-
-  drain(): void {
-    this.isFull = false;
-    if (this.#feed) this.#dispatcher.drained(this.#feed);
-  }
-
-  reportBusy(taskIds: string[]): void {
-    this.#busyTasks = taskIds;
-    if (this.#feed) this.#dispatcher.acknowledge(this.#feed, this.#generation, taskIds);
-  }
-
-  get isConnected(): boolean {
-    return this.#feed !== undefined;
-  }
-
-  get items(): AssignmentItem[] {
-    return [...this.#items].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, item]) => item);
-  }
-
-  #take({ bytes }: ReadyMessage): boolean {
-    const { body } = session.LeaderMessage.decode(bytes);
-    if (body?.$case !== 'assignment') throw new Error('not an assignment');
-    const { generation, complete, put, changes, remove, more, silent } = unpackedAssignment(body.assignment);
-    if (body.assignment.packed.length > 0) expect(this.#readsChanges).to.equal(true);
-    expect(more).to.equal(false);
-    expect(generation).to.be.above(this.#generation);
-    this.#generation = generation;
-    if (complete) this.#items.clear();
-    for (const { kind, id, body: text } of put) this.#items.set(`${kind}:${id}`, JSON.parse(text.toString()));
-    if (changes.length > 0) expect(this.#readsChanges).to.equal(true);
-    for (const text of changes) {
-      const change = JSON.parse(text.toString()) as ItemChange;
-      const key = keyOf(change);
-      this.#items.set(key, withChange(this.#items.get(key), change));
-      this.changes++;
-    }
-    for (const { kind, id } of remove) this.#items.delete(`${kind}:${id}`);
-    const feed = this.#feed;
-    if (feed && !silent) setImmediate(() => this.#dispatcher.acknowledge(feed, generation, this.#busyTasks));
-    return !this.isFull;
-  }
-}
 
 /** A feature's kind with an item for every task, for an audience that nodes enter and leave. */
 const notes: ItemKind = {
@@ -272,7 +182,12 @@ describe('the dispatcher', () => {
     }
   });
 
-  for (const why of ['its agent is expected back', 'a new leader has not heard from it'])
+  for (const [why, undone] of [
+    ['its agent is expected back'],
+    ['a new leader has not heard from it'],
+    ['its agent is expected back, also in a rollback from a version that works', 'succeeded'],
+    ['its agent is expected back, but not in a rollback from a version that has failed', 'failed'],
+  ] as const)
     it(`holds a stop for a node that is down while ${why}`, async () => {
       const { store, lead, awayAgents, unheard } = await newCluster(1_000);
       const missing = why.includes('agent') ? awayAgents : unheard;
@@ -289,6 +204,17 @@ describe('the dispatcher', () => {
           const object = { ...task, serviceId: 'web' as never, networks };
           await store.propose([{ op: 'put', table: 'tasks', object }]);
         }
+        if (undone !== undefined) {
+          const rollouts = [
+            { kind: 'update', state: undone, to: {} },
+            { kind: 'rollback', state: 'running', to: {} },
+          ] as never;
+          const object = { ...plainTask('next', 'n1', 'ready', 'ready'), serviceId: 'web' as never };
+          await store.propose([
+            { op: 'patch', table: 'services', id: 'web' as never, fields: { rollouts } },
+            { op: 'put', table: 'tasks', object },
+          ]);
+        }
         await settled(store, followers);
         away.disconnect();
         missing.add(away.nodeId);
@@ -299,8 +225,8 @@ describe('the dispatcher', () => {
           host.items.some((item) => item.kind === 'balance' && item.endpoints.length === 1),
         );
         await delay(20 * roundMs);
-        expect(told()).to.include({ desiredState: 'running' });
-        missing.clear();
+        if (undone !== 'failed') expect(told()).to.include({ desiredState: 'running' });
+        if (undone !== 'failed') missing.clear();
         leader.checkGates();
         await eventually(() => told()?.desiredState === 'shutdown');
       } finally {

@@ -19,6 +19,7 @@ import {
   type TaskId,
 } from '#libs/model';
 import { isFailingOverFrom, isRollbackWaiting, isWriter, stopsForHandover } from '#libs/orchestrator';
+import { isRolloutUrgent } from '../../releases/deployments/deployment-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import {
@@ -61,6 +62,12 @@ export function firstGeneration(term: number): number {
 
 /** The session's handle to a connected node's feed. */
 export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged' | 'generationOffset'>;
+
+/** True if the version that a rollback replaces is not known to fail, so that nobody gains from cutting off a node's clients. */
+function leavesWorkingVersion(view: ClusterView, id: ServiceId): boolean {
+  const service = view.services.get(id)!;
+  return service.rollouts?.at(-2)?.state === 'succeeded' && !isRolloutUrgent(view, service);
+}
 
 /** True if the task's node need not be told about the change. Most task changes are the node's own status reports. */
 function isShownAlike(
@@ -358,8 +365,9 @@ export class Dispatcher {
     if (this.#isUnheard(nodeId) && this.#hasEndpoints(task)) return true;
     const node = view.nodes.get(nodeId);
     if (node?.status.state !== 'disconnected' && !this.#isAgentAway(nodeId)) return false;
-    if (node?.status.state === 'down' && task && isRollbackWaiting(view, task.serviceId)) return false;
-    if (this.#hasEndpoints(task)) return true;
+    const holdsRollback = node?.status.state === 'down' && task && isRollbackWaiting(view, task.serviceId);
+    if (this.#hasEndpoints(task)) return !holdsRollback || leavesWorkingVersion(view, task!.serviceId);
+    if (holdsRollback) return false;
     // The service has no other endpoint, so waiting prolongs its outage. Wait only for a gateway, which can hold
     // requests, or learn that another service has the route now. That one may be waiting for a writer's data.
     if (node?.description.gateway === undefined || task === undefined) return false;
