@@ -27,6 +27,7 @@ import { RegistryLogins } from './registry-logins.js';
 import { StackClient } from './stack-client.js';
 import { StackImages } from './stack-images.js';
 import { Terminal } from './terminal.js';
+import { snapshotRefusal } from './snapshot-advice.js';
 import { withDepartures, withImageVolumes } from './unmounted-data.js';
 
 /** A step of a build may print nothing for a long time. */
@@ -134,6 +135,8 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   if (options.json) printJson(planDocument(report));
   else terminal.print(...planLines(report, options.dryRun));
   if (!options.prune) refuseSecondWriters(plan);
+  const noSnapshot = snapshotRefusal(report.plan, options.snapshot, changesAnything(report));
+  if (noSnapshot !== undefined) throw new UserError(noSnapshot);
   if (isPlanOnly) return;
 
   if (changesAnything(report)) await askWhetherToGoOn(options, 'Deploy?');

@@ -1,6 +1,6 @@
 import type { Plan } from '#libs/compose';
 import { expect } from 'chai';
-import { snapshotAdvice } from './snapshot-advice.js';
+import { snapshotAdvice, snapshotRefusal } from './snapshot-advice.js';
 
 describe('the advice about a snapshot', () => {
   const service = (key: string, field: string | undefined, spec: object = {}, Mounts: object[] = []) => ({
@@ -45,6 +45,23 @@ describe('the advice about a snapshot', () => {
     expect([advice([db()], true), advice([labelled, job('image')])]).to.deep.equal(
       Array(2).fill('A snapshot of the pinned volumes is taken first.'),
     );
+  });
+
+  it('refuses one that would miss the files of a volume that no service has used', () => {
+    const refusal = (services: object[], asked?: boolean, state = 'found') => {
+      const data = [{ kind: 'volume', name: 'shop_db', state, nodes: ['n2'] }];
+      return snapshotRefusal({ services, data } as unknown as Plan, asked, true);
+    };
+    for (const text of [refusal([db()], true), refusal([labelled])])
+      expect(text).to.include('enxame volume use shop_db --on n2');
+    const reader = service('web', 'image', {}, [{ Source: 'shop_db', ReadOnly: true }]);
+    expect([
+      refusal([db()]),
+      refusal([labelled], false),
+      refusal([reader], true),
+      refusal([db()], true, 'kept'),
+      refusal([db()], true, 'new'),
+    ]).to.deep.equal(Array(5).fill(undefined));
   });
 
   it('names the data that the snapshot leaves out', () => {

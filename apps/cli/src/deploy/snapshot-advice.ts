@@ -1,6 +1,39 @@
-/** The plan's lines that announce a snapshot and what it leaves out, or explain why the user should take one. */
+/** The plan's lines that announce a snapshot and what it leaves out, or explain why the user should take one or cannot. */
 import type { Plan, ServicePlan } from '#libs/compose';
 import { isJob, settingsOf } from '#libs/model';
+
+const takesSnapshot = (
+  services: Plan['services'],
+  asked: boolean | undefined,
+  hasChanges: boolean,
+): boolean => asked ?? (hasChanges && services.some(({ spec }) => settingsOf(spec).volumes.takesSnapshot));
+
+const isWrittenBy = ({ spec }: ServicePlan, volume: string): boolean =>
+  (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
+    ({ Source, ReadOnly }) => !ReadOnly && Source === volume,
+  );
+
+/** The cluster knows only the volumes that a service has used, so its snapshot would miss the files of any other. */
+export function snapshotRefusal(
+  { services, data }: Pick<Plan, 'services' | 'data'>,
+  asked: boolean | undefined,
+  hasChanges: boolean,
+): string | undefined {
+  const missed = data.filter(
+    ({ kind, state, isPerNode, name }) =>
+      kind === 'volume' &&
+      state === 'found' &&
+      !isPerNode &&
+      services.some((each) => isWrittenBy(each, name)),
+  );
+  if (missed.length === 0 || !takesSnapshot(services, asked, hasChanges)) return undefined;
+  return [
+    `cannot take a snapshot of ${missed.map(({ name }) => name).join(', ')}: no service has used the files there yet. Nothing was changed. Deploy with --no-snapshot, or first name the node that has the data:`,
+    ...missed.map(
+      ({ name, nodes }) => `  enxame volume use ${name} --on ${nodes.length === 1 ? nodes[0] : 'NODE'}`,
+    ),
+  ].join('\n');
+}
 
 /** `asked` is the command line's choice. If it is undefined, the labels decide. */
 export function snapshotAdvice(
@@ -18,7 +51,7 @@ export function snapshotAdvice(
         (state !== 'new' || kind === 'host-path') && (kind !== 'volume' || isPerNode),
     )
     .map(({ name }) => name);
-  if (asked ?? (hasChanges && services.some(({ spec }) => settingsOf(spec).volumes.takesSnapshot)))
+  if (takesSnapshot(services, asked, hasChanges))
     return [
       ...(volumes.length > 0 ? ['A snapshot of the pinned volumes is taken first.'] : []),
       ...(left.length > 0
@@ -26,10 +59,7 @@ export function snapshotAdvice(
         : []),
     ];
   if (volumes.length === 0) return [];
-  const writes = ({ spec }: ServicePlan): boolean =>
-    (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
-      ({ Source, ReadOnly }) => !ReadOnly && volumes.some(({ name }) => name === Source),
-    );
+  const writes = (each: ServicePlan): boolean => volumes.some(({ name }) => isWrittenBy(each, name));
   const [reason] = services.flatMap((each) => {
     const { action, needsBuild, keepsImage, spec, differences, service } = each;
     if (isJob(spec))
