@@ -47,6 +47,16 @@ describe('a service whose hook writes to its exclusive volume', () => {
     expect(turnsIn(90)).to.deep.equal(['shop_migrate', 'shop_web']);
   });
 
+  it('comes back if it becomes a job itself, and that fails', () => {
+    stage.run('deploy app:1,volume,exclusive prune=service:web prune=service:migrate');
+    stage.run('run 60');
+    stage.run('deploy app:1,job,volume,exclusive,arg=once');
+    stage.run('run 11');
+    stage.run('crash app');
+    expect(stage.run('run 60')).to.include('Deployment 3 of shop failed: app: rolled back');
+    expect(stage.run('show')).to.match(/^app: demo:1 running$/m);
+  });
+
   it("keeps its visitors' requests waiting until it is back after the hook has failed", () => {
     const { id } = stage.world.view.serviceByName('shop_web')!;
     stage.world.checkers.push((_before, view) => {

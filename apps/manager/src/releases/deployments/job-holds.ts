@@ -21,6 +21,8 @@ export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, 
   const own = steps.filter(({ stage }) => stage === 'services');
   return [...own, ...steps.filter(({ stage }) => stage === 'make-way')].flatMap(
     (step): { step: Step; service: Readonly<Service> }[] => {
+      // Once a service has become this job, only the return of its old version can have that name.
+      if (step.name === job.name && job.hasWritten) return [];
       const service = view.serviceByName(step.name);
       const next = content.services.find((each) => each.spec.Name === step.name)?.spec;
       if (service === undefined || !contestedVolumeOf({ before: service.spec, after: next }, spec)) return [];
