@@ -186,7 +186,7 @@ export class ServiceBoard {
   isCurrent(task: Readonly<Task>): boolean {
     const { revisionId } = this.#service;
     if (this.#templates.runs(task, revisionId)) return true;
-    if (!this.#templates.sameButForConstraints(task.revisionId, revisionId)) return false;
+    if (!this.#templates.runsButForConstraints(task, revisionId)) return false;
     const node = task.nodeId === undefined ? undefined : this.input.view.nodes.get(task.nodeId);
     return node !== undefined && this.allowsNode(node);
   }

@@ -30,7 +30,7 @@ export class TemplateComparison {
 
   /** True if the task runs the revision's template. A digest that names the image which the task runs is no difference. */
   runs(task: Readonly<Task>, id: RevisionId): boolean {
-    if (this.same(task.revisionId, id)) return true;
+    if (this.same(task.revisionId, id)) return !this.#predatesUnpinning(task, id);
     const digest = task.status.container?.image?.digest;
     const [own, other] = [task.revisionId, id].map((each) => this.#view.revisions.get(each)?.taskTemplate);
     if (digest === undefined || own === undefined || !other?.ContainerSpec?.Image?.endsWith(digest))
@@ -39,7 +39,25 @@ export class TemplateComparison {
   }
 
   runsButForConstraints(task: Readonly<Task>, id: RevisionId): boolean {
-    return this.sameButForConstraints(task.revisionId, id) || this.runs(task, id);
+    return this.sameButForConstraints(task.revisionId, id)
+      ? !this.#predatesUnpinning(task, id)
+      : this.runs(task, id);
+  }
+
+  /**
+   * A rollback adds a digest if the tag has moved, and keeps the tasks that have that image. An update that removes the digest
+   * gives the service their template again, but asks for the image that the tag means now.
+   */
+  #predatesUnpinning(task: Readonly<Task>, id: RevisionId): boolean {
+    const digest = task.status.container?.image?.digest;
+    if (task.revisionId === id || digest === undefined) return false;
+    const { from } =
+      this.#view.services
+        .get(task.serviceId)
+        ?.rollouts?.findLast(({ kind, to }) => kind === 'update' && to.revisionId === id) ?? {};
+    const imageOf = (each = ''): string | undefined =>
+      this.#view.revisions.get(each)?.taskTemplate.ContainerSpec?.Image;
+    return imageOf(from?.revisionId) === `${imageOf(id)}@${digest}`;
   }
 
   #text(id: RevisionId, withoutConstraints: boolean): string {
