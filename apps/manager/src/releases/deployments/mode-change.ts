@@ -14,7 +14,13 @@ import {
 import { rootAccess } from '../../api/routing/index.js';
 import { modeOf } from '../../objects/services/admission/defaults.js';
 import { planCreate, planRemoval, planRestore } from '../../objects/services/service-changes.js';
-import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
+import {
+  hasCompletedBefore,
+  historyOf,
+  type DeployedService,
+  type Deployment,
+  type Step,
+} from './deployment-table.js';
 import { isRunningJob, judgeService, type Verdict } from './judge-service.js';
 import { onFormerService } from './parked-services.js';
 import { endedPause } from './paused-schedules.js';
@@ -103,7 +109,7 @@ export function returnToOldMode(
     : { ...back, state: 'running', text: rollingBack + step.text.replace(/; it never started.*/, '') };
 }
 
-/** The last recorded version that worked, if it has another mode. A job is not brought back, because it would run. */
+/** The last recorded version that worked, if it has another mode. A job or migration is not brought back, because it would run. */
 function oldVersion(
   view: ClusterView,
   { stack, content }: Readonly<Deployment>,
@@ -119,6 +125,7 @@ function oldVersion(
   );
   const old = row && serviceIn(row.content);
   if (old === undefined || old.isUnproven || runsOnce(view, old.spec)) return undefined;
+  if (old.hasCompleted || hasCompletedBefore(view, old.spec)) return undefined;
   return modeOf(old.spec) === modeOf(serviceIn(content)!.spec) ? undefined : { ...old, number: row!.number };
 }
 

@@ -18,6 +18,8 @@ describe('a service that runs once', () => {
     ['an update', ['deploy m:done2,on-failure p:1'], 'Deployment 2 of shop succeeded'],
     ['an update that fails', ['deploy m:crash,on-failure p:1'], 'Deployment 2 of shop failed'],
     ['its own rollback', ['deploy m:crash,on-failure,rollback p:1'], 'Deployment 2 of shop failed'],
+    ['a change to a job that fails', ['deploy m:crash,job p:1'], 'Deployment 2 of shop failed'],
+    ['a change of mode that fails', ['deploy m:crash,on-failure,global p:1'], 'Deployment 2 of shop failed'],
     ['a cancel', ['deploy m:2,on-failure p:1; run 2; cancel'], 'cancelled'],
     [
       'an undo of a version that runs on',
