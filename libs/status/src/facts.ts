@@ -90,6 +90,8 @@ export interface ServiceFacts {
   updateMessage?: string;
   isJob?: true;
   isGlobal?: true;
+  /** Its restart policy lets it end, as that of a migration does. */
+  mayRunOnce?: true;
   ports?: PortConfig[];
   /** The temporary job of `enxame run`, whose user sees the result. */
   isCommandRun?: true;

@@ -43,6 +43,7 @@ export interface Info {
 
 interface ShownService {
   Spec: {
+    TaskTemplate?: { RestartPolicy?: { Condition?: string } };
     Name: string;
     Mode?: object;
     EndpointSpec?: { Ports?: PortConfig[] };
@@ -218,6 +219,7 @@ export function serviceFacts(
     ...(isCommandRun(Spec) && { isCommandRun: true }),
     ...(Spec.EndpointSpec?.Ports && { ports: Spec.EndpointSpec.Ports }),
     ...('Global' in mode ? { isGlobal: true } : {}),
+    ...((Spec.TaskTemplate?.RestartPolicy?.Condition || 'any') !== 'any' && { mayRunOnce: true }),
     ...(health === undefined ? {} : { health }),
     running: ServiceStatus.RunningTasks,
     wanted: ServiceStatus.DesiredTasks,

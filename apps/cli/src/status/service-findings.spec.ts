@@ -211,6 +211,15 @@ describe('status findings for services', () => {
     expect([kindsWith(8080), kindsWith(443)]).to.deep.equal([['advice'], []]);
   });
 
+  it('advises no rollback of a service that may be a migration', () => {
+    const commandsOf = (mayRunOnce?: true): string => {
+      const services = [{ name: 'init', running: 0, wanted: 1, updateState: 'paused', mayRunOnce }];
+      return serviceStates({ services } as unknown as ClusterFacts)[0]!.commands.join();
+    };
+    expect(commandsOf()).to.include('docker service rollback init');
+    expect(commandsOf(true)).to.include('enxame why init').and.not.include('rollback');
+  });
+
   it("sets a problem's severity by the number of working replicas", () => {
     const severityOf = (running: number, unsteady = 0): unknown => {
       const health = { completed: 0, abandoned: 0, isCrashLooping: unsteady > 0, unsteady, tasks: [] };

@@ -149,7 +149,9 @@ function commandsFor(service: ServiceFacts): string[] {
   return [
     health?.noNode || isRollbackPaused ? `enxame why ${name}` : `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`enxame logs ${name} --tail 20`] : []),
-    ...(canRollBack ? [`docker service rollback ${name}`] : []),
+    // A rollback may run an earlier migration again. Only the manager knows if it would.
+    ...(canRollBack && !health?.noNode && service.mayRunOnce ? [`enxame why ${name}`] : []),
+    ...(canRollBack && !service.mayRunOnce ? [`docker service rollback ${name}`] : []),
     ...(health?.abandoned && !isRollbackPaused ? [retryOf(service)] : []),
   ];
 }

@@ -20,6 +20,7 @@ import {
   finishesOnItsNode,
   holdOnRollout,
   holdWarning,
+  hasCompletedBefore,
 } from '../../releases/deployments/deployment-table.js';
 import { restoredDataWarnings } from '../../releases/deployments/restored-data.js';
 import { cause, otherPort, suggest } from './cause.js';
@@ -186,12 +187,17 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
   }
 }
 
-/** Suggests a rollback, or an undo of the whole stack if another service has taken a port of the previous version. */
+/** Suggests a rollback, or an undo of the whole stack if the previous version is a migration or has lost its port. */
 function wayBack(
   view: ClusterView,
   { id, spec, previousSpec }: Readonly<Service>,
 ): CauseDto['suggestions'][number] {
   const stack = spec.Labels?.[stackLabel];
+  if (stack !== undefined && hasCompletedBefore(view, previousSpec))
+    return suggest(
+      'Take the stack back, without running the earlier command again',
+      `enxame stack undo ${stack}`,
+    );
   return stack !== undefined && previousSpec && findPortConflict(view, { id, spec: previousSpec })
     ? suggest('Another service has its port now, so take the whole stack back', `enxame stack undo ${stack}`)
     : suggest('Return to the previous version', `docker service rollback ${spec.Name}`);

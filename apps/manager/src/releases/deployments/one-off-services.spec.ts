@@ -35,6 +35,11 @@ describe('a service that runs once', () => {
     expect(said).to.include(undone).and.include('y: demo:y running').and.include('z: demo:z running');
   });
 
+  it('is not offered a rollback after its update has failed', () => {
+    const { said } = play('deploy m:done1,no-restart p:1', 'deploy m:crash,no-restart p:1', 'why m');
+    expect(said).to.include('  enxame stack undo shop').and.not.include('docker service rollback');
+  });
+
   it("is named in an undo's note on the data if it was added", () => {
     expect(play('deploy p:1', 'deploy p:2 m:done1,no-restart', 'undo').said).to.include('Job m has run');
   });
