@@ -1,5 +1,5 @@
 /** The record of a stack's deployment. The leader executes the deployment, and clients only watch it. */
-import { replicasMaxOf, type Difference } from '#libs/compose/changes';
+import { overlappingSites, replicasMaxOf, type Difference } from '#libs/compose/changes';
 import {
   FeatureTable,
   isJob,
@@ -19,6 +19,7 @@ import {
   type TaskImage,
 } from '#libs/model';
 import {
+  isHalted,
   dependenciesOf,
   findDependency,
   isScheduled,
@@ -370,18 +371,28 @@ export const isUndoneByHand = (view: ClusterView, service: Readonly<Service>): b
   !isBeingDeployed(view, service);
 
 /** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
-export function withheldSitesOf(
-  view: ClusterView,
-  { id, spec, rollouts, stableRevisionId }: Readonly<Service>,
-): string[] {
+export function withheldSitesOf(view: ClusterView, service: Readonly<Service>): string[] {
+  const { id, spec, rollouts, stableRevisionId } = service;
   for (const row of historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse()) {
     const step = row.steps.find(({ objectId, rolloutId }) => objectId === id && rolloutId !== undefined);
     if (step === undefined) continue;
+    if (step.withheldSites?.length === 0 && isHalted(service)) return takenSites(view, spec);
     const since = rollouts?.slice(rollouts.findLastIndex(({ state }) => state === 'succeeded') + 1);
     const isUnproven = since?.some((each) => each.id === step.rolloutId);
     return isOpen(row) || isUnproven || stableRevisionId === undefined ? (step.withheldSites ?? []) : [];
   }
   return [];
+}
+
+/** The sites that a new service has taken from the wider routes of the last release. They go back there if it is stopped. */
+function takenSites(view: ClusterView, after: ServiceSpec): string[] {
+  const history = historyOf(view, after.Labels?.[stackLabel] ?? '');
+  const released = history.findLast(({ state }) => state === 'succeeded')?.content.services ?? [];
+  const sites = released.flatMap(({ spec }) => {
+    const still = overlappingSites({ after }, view.serviceByName(spec.Name)?.spec);
+    return overlappingSites({ after }, spec).filter((site) => still.includes(site));
+  });
+  return [...new Set(sites)];
 }
 
 /** Identifies what a version runs. Its code may be in a config. */
