@@ -56,6 +56,11 @@ describe('the consequences of a plan', () => {
     ],
     ['ports: [8080:80]', hostPort, [only, 'publishes 8080/tcp only on the nodes that run its tasks']],
     [`user: a\n${hostPort}`, `user: b\n${hostPort}`, [only, moves]],
+    [
+      `user: a\n${hostPort}\ndeploy: {replicas: 2}`,
+      `user: b\n${hostPort}\ndeploy: {replicas: 2}`,
+      ['its host port 8080/tcp does not answer on a node while the task there is replaced', moves],
+    ],
     [`user: a\n${on('a')}`, `user: b\n${on('a')}`, [only]],
     [`user: a\nvolumes: [data:/d]\n${hostPort}`, `user: b\nvolumes: [data:/d]\n${hostPort}`, [only]],
     [

@@ -178,7 +178,10 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const replacesTasks = differences.some(replacesAllTasks);
   const { Order: order, Parallelism: atOnce = 0 } = after.UpdateConfig ?? { Parallelism: 1 };
   const hasSteps = !change.goesBack && serviceLabels.rollout.strategy.isSetOn(after);
-  if (hasSteps || (atOnce > 0 && atOnce < count)) return undefined;
+  if (hasSteps || (atOnce > 0 && atOnce < count))
+    return replacesTasks && hostPortsOf(after).length > 0
+      ? `its host port ${hostPortsOf(after).join(', ')} does not answer on a node while the task there is replaced`
+      : undefined;
   const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';
   // Only the node knows whether the next image declares the same volume.
   const isSingleWriter =
