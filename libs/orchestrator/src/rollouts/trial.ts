@@ -100,8 +100,9 @@ function begin(board: ServiceBoard): RolloutProgress | undefined {
   if (strategy === undefined || sideBySideRefusal(spec) !== undefined) return undefined;
   if (!keepsHistory(board.input.view)) return undefined;
   const wanted = board.tasks().filter(isWanted);
-  if (wanted.length === 0 && !hasOnlyOldTasks(board) && !isAsleepWithUpdate(board.input.view, board.service))
-    return undefined;
+  const hasNothingToTry =
+    wantedReplicas(board.service) === 0 || (wanted.length === 0 && !hasOnlyOldTasks(board));
+  if (hasNothingToTry && !isAsleepWithUpdate(board.input.view, board.service)) return undefined;
   if (wanted.some((task) => board.isCurrent(task))) return undefined;
   const { nowMs } = board.input;
   const times = { sinceMs: nowMs, windowMs: nowMs };
