@@ -24,6 +24,7 @@ export * from './features.js';
 export * from './generic-resources.js';
 export * from './ids.js';
 export * from './item-change.js';
+export * from './kept-copies.js';
 export * from './kernel-link.js';
 export * from './labels/index.js';
 export * from './network-kinds.js';

@@ -10,7 +10,7 @@ import {
   type Filters,
   type Route,
 } from '#libs/docker-api';
-import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
+import { keptCopySuffix, EnxameError, isEnxameError, type ContainerId } from '#libs/model';
 import { needsVolume, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
 import { IsObject, IsOptional, IsString } from 'class-validator';
 import { randomBytes } from 'node:crypto';
@@ -173,7 +173,7 @@ function nameMatches(name: string, pattern: string): boolean {
 
 /** Data that a restore, a snapshot, a failover or a move has set aside. It may be the only copy, so it is removed only by name. */
 function isKeptCopy({ name, notes }: LocalVolume): boolean {
-  return /-(replaced|snapshot|diverged|standby)-\d{8,}$/.test(name) || notes?.movedTo !== undefined;
+  return new RegExp(`${keptCopySuffix('\\d{8,}')}$`).test(name) || notes?.movedTo !== undefined;
 }
 
 async function prune(

@@ -1,11 +1,12 @@
-import { EnxameError, type ClusterView } from '#libs/model';
+import { EnxameError, keptCopySuffix, type ClusterView } from '#libs/model';
 import type { Access } from '../../api/routing/index.js';
 import { Ownership } from '../../access/tokens/policy/ownership.js';
 
+/** The copies that Enxame keeps have longer names than users can choose. */
+const validName = new RegExp(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,199}(${keptCopySuffix('\\d{1,17}')})?$`);
+
 export function checkName(volume: string): string {
-  // The copies that Enxame keeps have longer names than users can choose.
-  if (/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,199}(-(diverged|replaced|standby|snapshot)-\d{1,17})?$/.test(volume))
-    return volume;
+  if (validName.test(volume)) return volume;
   throw new EnxameError('invalid-argument', `${JSON.stringify(volume)} is not a valid volume name`);
 }
 

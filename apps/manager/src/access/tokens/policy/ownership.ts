@@ -8,6 +8,7 @@ import {
   hostNetwork,
   imageBaseName,
   imageRefusal,
+  keptCopySuffix,
   stackOfName,
   type ClusterView,
   type ServiceSpec,
@@ -70,8 +71,7 @@ export class Ownership {
       );
     }
     this.requireOwnName('volume', pattern);
-    // A snapshot and the data that a restore has set aside are as protected as their volume.
-    const names = [pattern, pattern.replace(/(-(snapshot|replaced)-[\d*]+)+$/, '')];
+    const names = withOriginals(pattern);
     this.#requireUnshared(`use the volume ${source}`, (spec) =>
       (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
         ({ Type, Source }) =>
@@ -145,6 +145,14 @@ export function imagesOf({ TaskTemplate: { ContainerSpec: container } }: Service
 /** The volume's name with `*` for the parts that differ between tasks. */
 function volumePattern(source: string, serviceName: string): string {
   return source.replace(/\{\{\s*\.Service\.Name\s*\}\}/g, () => serviceName).replace(fixedPlaceholders, '*');
+}
+
+const keptCopyEnd = new RegExp(`${keptCopySuffix('[\\d*]+')}$`);
+
+/** Returns the name, and those of the volumes that it is a kept copy of. A copy is as protected as they are. */
+function withOriginals(pattern: string): string[] {
+  const original = pattern.replace(keptCopyEnd, '');
+  return original === pattern ? [pattern] : [pattern, ...withOriginals(original)];
 }
 
 /** May return false positives: if a name has a placeholder, only the text before it is compared. */

@@ -482,6 +482,9 @@ describe('what a token may write', function () {
       ['does not start with', volume('data')],
       ["a service outside the token's stacks uses it", volume('shop_shared')],
       ["a service outside the token's stacks uses it", volume('shop_{{.Node.Hostname}}')],
+      ...['snapshot-1', 'replaced-1', 'diverged-1', 'standby-1', 'standby-1-replaced-{{.Task.Slot}}'].map(
+        (copy) => ["a service outside the token's stacks uses it", volume(`shop_shared-${copy}`)] as const,
+      ),
       ['allowed placeholders', volume('shop_{{index .Service.Labels "x"}}')],
       ['belongs to stack shop_eu', spec({ Image: 'registry.test:5000/shop_eu_db:1' })],
       ['belongs to stack shop_eu', spec({ Mounts: [{ Type: 'image', Source: 'shop_eu_db', Target: '/i' }] })],
