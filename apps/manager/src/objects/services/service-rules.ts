@@ -83,7 +83,7 @@ function checkMode(spec: ServiceSpec): void {
   }
 }
 
-function checkTask(task: UncheckedTask): void {
+export function checkTask(task: UncheckedTask): void {
   if (task.NetworkAttachmentSpec !== undefined) {
     throw missing('a network attachment (TaskTemplate.NetworkAttachmentSpec)');
   }

@@ -152,6 +152,33 @@ describe('the deployments API', () => {
     expect(audit.text).to.include('"object":"deployment 1 of stack shop"');
   });
 
+  it('records only admitted specs, also of a service that seems unchanged', async () => {
+    const deploy = (...Mounts: object[]) => call(shop, `POST ${path}`, { services: [web({ Mounts })] });
+    const volume = (Labels: object) => ({
+      Type: 'volume',
+      Source: 'shop_data',
+      Target: '/a',
+      VolumeOptions: { Labels },
+    });
+    const first = volume({ a: '1,.VolumeOptions.Labels.b=2' });
+    await api.local.call('POST', '/services/create', {
+      ...web({ Mounts: [first] }).spec,
+      Labels: { 'com.docker.stack.namespace': 'shop' },
+    });
+    const hidden = await deploy({ Type: 'bind', Source: '/etc', Target: '/a' }, first);
+    expect([hidden.status, hidden.message]).to.deep.equal([
+      400,
+      'service shop_web: invalid TaskTemplate.ContainerSpec.Mounts[1].Target: duplicate mount point: /a',
+    ]);
+
+    // A plan shows these two mounts in the same way.
+    expect((await deploy(volume({ a: '1', b: '2' }))).status).to.equal(201);
+    const view = api.local.store.view();
+    expect(historyOf(view, 'shop').at(-1)!.content.services[0]!.spec).to.deep.equal(
+      view.serviceByName('shop_web')!.spec,
+    );
+  });
+
   it('shows no values of variables, secrets or logins', async () => {
     await api.local.call('POST', '/services/create', {
       ...web().spec,

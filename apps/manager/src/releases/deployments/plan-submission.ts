@@ -47,7 +47,7 @@ import { newVolumeNotes, rerunNotes } from './lost-jobs.js';
 import { changedByOthers, plainLabelsOf } from './manual-changes.js';
 import { withLateCompletions } from './one-off-services.js';
 import { requireUsableSecrets, routeSecretNotes } from './route-secrets.js';
-import { inOrder, plainly, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { inOrder, plainly, removalStep, serviceStep, specToRecord, tryOut } from './service-steps.js';
 import { requireFreeRoutes } from './site-handover.js';
 import { planSnapshot } from './snapshot-rules.js';
 import {
@@ -330,7 +330,7 @@ function putPayload(transaction: Transaction, stack: string, noun: PayloadNoun, 
 
 function readService(view: ClusterView, stack: string, request: ServiceRequestDto): DeployedService {
   const sent = labelled(stack, documentOf(ServiceSpecDto, request.spec) as ServiceSpec);
-  const spec = completed(view, withPayloadIds(view, sent));
+  const spec = specToRecord(view, completed(view, withPayloadIds(view, sent)));
   const live = view.serviceByName(spec.Name);
   const hasSameImage =
     live?.spec.TaskTemplate.ContainerSpec?.Image === spec.TaskTemplate.ContainerSpec?.Image;

@@ -24,6 +24,7 @@ import {
   type ServiceWrite,
   type WriteContext,
 } from '../../objects/services/service-changes.js';
+import { checkTask } from '../../objects/services/service-rules.js';
 import { onFormerService, planParkingAside, swapsWithFormer } from './parked-services.js';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { differencesOf, fingerprintOf, isPartOf, runsOnce, withAutoscaledCount } from './stack-content.js';
@@ -53,6 +54,17 @@ function actionFor(view: ClusterView, live: ServiceSpec | undefined, spec: Servi
   if (live === undefined) return 'create';
   if (modeOf(live) !== modeOf(spec)) return 'recreate';
   return differencesOf(view, live, spec).length > 0 ? 'update' : 'keep';
+}
+
+/**
+ * Returns the spec to record for a service. An unchanged service is not written, so admission never sees what was sent.
+ * Its live spec is recorded instead, because an undo writes records with its own caller's rights.
+ */
+export function specToRecord(view: ClusterView, sent: ServiceSpec): ServiceSpec {
+  const live = view.serviceByName(sent.Name)?.spec;
+  if (live === undefined || actionFor(view, live, sent) !== 'keep') return sent;
+  checkTask(sent.TaskTemplate);
+  return live;
 }
 
 export function removalStep(kind: Step['kind'], name: string, objectId: string, isFirst = false): Step {
