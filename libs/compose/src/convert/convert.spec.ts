@@ -144,12 +144,12 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     expect(stack.warnings).to.deep.equal([]);
   });
 
-  it('chooses no order for a canary whose file declares its volumes exclusive', () => {
-    const orders = ['', ', enxame.volumes.exclusive: "true"'].map((more) => {
+  it("declares a canary's volumes exclusive only if its file does", () => {
+    const labels = ['', ', enxame.volumes.exclusive: "true"'].map((more) => {
       const web = withWeb(`deploy: { labels: { enxame.http: a.test, enxame.rollout: canary${more} } }`);
-      return stackOf({ 'compose.yaml': web }).services[0]!.spec.UpdateConfig?.Order;
+      return stackOf({ 'compose.yaml': web }).services[0]!.spec.Labels!['enxame.volumes.exclusive'];
     });
-    expect(orders).to.deep.equal(['start-first', undefined]);
+    expect(labels).to.deep.equal([undefined, 'true']);
   });
 
   it('ships bound files and small directories as configs', () => {

@@ -7,7 +7,6 @@ import {
   hostNetwork,
   publishedHttpPortsOf,
   serviceLabels,
-  settingsOf,
   urlsOf,
   type ServiceSpec,
   type UpdateConfig,
@@ -45,12 +44,11 @@ export function startFirstDefaults(
     spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ||
     service.get('devices').isSet;
   if (needsNodeToItself || mountedDataOf(spec).some(({ isWritable }) => isWritable)) return {};
-  // Add no defaults if the file itself declares exclusive volumes and a rollout strategy. With the defaults, the
-  // cluster would assume that `enxame deploy` had set the exclusive label, and would let a canary share the volumes.
-  if (settingsOf(spec).volumes.isExclusive && serviceLabels.rollout.strategy.isSetOn(spec)) return {};
   const defaults: UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' };
   // Only the node knows whether the image has a VOLUME. If it does, this label makes the cluster stop the old task
-  // first after all.
-  const Labels = { [serviceLabels.volumes.isExclusive.name]: 'true', ...spec.Labels };
+  // first after all. A canary or blue-green rollout asks for both versions at once, which the label would forbid.
+  const Labels = serviceLabels.rollout.strategy.isSetOn(spec)
+    ? spec.Labels
+    : { [serviceLabels.volumes.isExclusive.name]: 'true', ...spec.Labels };
   return { Labels, UpdateConfig: { ...defaults, ...update }, RollbackConfig: { ...defaults, ...rollback } };
 }

@@ -27,7 +27,7 @@ export const volumes = {
     isExclusive: label({
       name: 'enxame.volumes.exclusive',
       summary:
-        "Updates a task stop-first if it writes to any volume, host path or image `VOLUME`, even with the order start-first. Refuses canary and blue-green rollouts for it, scaling a pinned volume's sole writer up, and a writer that is added later. `enxame deploy` sets it when it chooses that order.",
+        "Updates a task stop-first if it writes to any volume, host path or image `VOLUME`, even with the order start-first. Refuses canary and blue-green rollouts for it, scaling a pinned volume's sole writer up, and a writer that is added later. `enxame deploy` sets it when it chooses that order for a rolling update.",
       parse: flag,
       default: 'false',
       samples: ['true'],

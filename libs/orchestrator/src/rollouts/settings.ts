@@ -5,7 +5,6 @@ import {
   serviceLabels,
   settingsOf,
   shownTaskSpec,
-  stackLabel,
   type Labelled,
   type Objections,
   type RolloutProgress,
@@ -66,26 +65,10 @@ export function exclusiveRefusal(
   spec: Readonly<ServiceSpec>,
   hasAnonymousVolumes: boolean,
 ): string | undefined {
-  if (!settingsOf(spec).volumes.isExclusive || hasDeployDefaults(spec)) return undefined;
+  if (!settingsOf(spec).volumes.isExclusive) return undefined;
   if (!hasWritableData(spec.TaskTemplate) && !hasAnonymousVolumes) return undefined;
   const { name } = serviceLabels.volumes.isExclusive;
   return `the old and the new version would write to the same volume (or the image's VOLUME), which ${name} forbids. Remove the label ${labels.strategy.name}, or set ${name}=false if sharing is safe`;
-}
-
-/**
- * Whether the spec has the defaults that `enxame deploy` gives a site with one replica and no writable mount. The
- * exclusive label is then assumed to come from that command and not from the user. So a canary may share the image's
- * `VOLUME` with a warning, as in 0.6.0.
- */
-function hasDeployDefaults(spec: Readonly<ServiceSpec>): boolean {
-  const { Labels, Mode, UpdateConfig, RollbackConfig, TaskTemplate } = spec;
-  return (
-    Labels?.[stackLabel] !== undefined &&
-    Mode?.Replicated?.Replicas === 1 &&
-    UpdateConfig?.Order === 'start-first' &&
-    RollbackConfig !== undefined &&
-    !hasWritableData(TaskTemplate)
-  );
 }
 
 export function* rolloutRule({ view, spec, before }: RuleInput): Objections {
