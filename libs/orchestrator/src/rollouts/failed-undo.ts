@@ -1,8 +1,8 @@
 /** An undo of a version that works is taken back if the earlier version fails. */
-import { isWanted, type Change, type ClusterView, type Service, type Task } from '#libs/model';
+import { isWanted, type ClusterView, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { isWriter } from '../task-data.js';
-import { amended, rolloutRules, undoesProven } from './record.js';
+import { rolloutRules, undoesProven } from './record.js';
 
 export function givesUpUndo(board: ServiceBoard): boolean {
   const { input, service } = board;
@@ -27,10 +27,4 @@ export function mayReturnFromUndo(
     tasks.some((task) => isWanted(task) && isOldAndRunning(task)) ||
     !tasks.some((task) => isWriter(view, task) || task.status.container?.hasAnonymousVolumes)
   );
-}
-
-/** Fails an undo that cannot return, for a reason that only the manager knows. */
-export function pausedUndo(service: Readonly<Service>, reason: string, nowMs: number): Change {
-  const fields = amended(service, { state: 'failed', stage: 'paused', reason, endedAtMs: nowMs });
-  return { op: 'patch', table: 'services', id: service.id, ifVersion: service.version, fields };
 }

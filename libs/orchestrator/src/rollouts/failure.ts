@@ -1,5 +1,5 @@
 /** Ends rollouts, and handles failed updates. */
-import { isWanted, type Rollout, type Task } from '#libs/model';
+import { isWanted, type Change, type Rollout, type Service, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { givesUpUndo } from './failed-undo.js';
 import { refutationOf } from './lookup.js';
@@ -51,6 +51,12 @@ export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = f
     withdrawUnproven(board);
   }
   endSplit(board);
+}
+
+/** Fails and pauses a rollout that cannot go back, for a reason that only the manager knows. */
+export function pausedRollout(service: Readonly<Service>, reason: string, nowMs: number): Change {
+  const fields = amended(service, { state: 'failed', stage: 'paused', reason, endedAtMs: nowMs });
+  return { op: 'patch', table: 'services', id: service.id, ifVersion: service.version, fields };
 }
 
 /**

@@ -7,7 +7,8 @@ export {
   specOfRevision,
   type HistoryEntry,
 } from './history.js';
-export { mayReturnFromUndo, pausedUndo } from './failed-undo.js';
+export { mayReturnFromUndo } from './failed-undo.js';
+export { pausedRollout } from './failure.js';
 export { heldSpecOf, isHeldAgain } from './held-spec.js';
 export {
   archiveAll,

@@ -1,6 +1,6 @@
 /** `enxame rollout undo` has no deployment to judge it, so this fails it if the earlier version fails every request. Pure. */
 import type { Change, ClusterView, IdSource, ServiceId, Task } from '#libs/model';
-import { latestRollout, mayReturnFromUndo, pausedUndo, rolloutRules } from '#libs/orchestrator';
+import { latestRollout, mayReturnFromUndo, pausedRollout, rolloutRules } from '#libs/orchestrator';
 import { planAutomaticRollback } from '../../objects/services/service-changes.js';
 import { isUndoneByHand } from './deployment-table.js';
 import { mayHaveUpgradedData } from './paused-update.js';
@@ -37,5 +37,5 @@ export function planFailingUndo(
   const obstacle =
     back?.refusals[0]!.message ??
     `its image may have changed the data. To return anyway, run "enxame rollout undo ${service.spec.Name} --to ${latestRollout(view, service).from!.number}"`;
-  return [pausedUndo(service, `${reason}. Cannot roll back: ${obstacle}`, nowMs)];
+  return [pausedRollout(service, `${reason}. Cannot roll back: ${obstacle}`, nowMs)];
 }

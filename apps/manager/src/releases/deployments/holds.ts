@@ -5,7 +5,7 @@ import type { DataStep, Deployment, Step } from './deployment-table.js';
 import { jobHolds, writerWait } from './job-holds.js';
 import { runsOnce } from './stack-content.js';
 import { awaitedBy, hasFailed } from './step-waits.js';
-import { halt } from './step-writes.js';
+import { halt } from './halt.js';
 
 /** Returns the changes that make the stack's holds match the deployment. An ended deployment holds nothing. */
 export function planHolds(view: ClusterView, deployment: Readonly<Deployment>): Change[] {

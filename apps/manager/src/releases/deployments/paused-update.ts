@@ -18,7 +18,7 @@ import { hasCompletedBefore, historyOf, type Deployment, type Step } from './dep
 import { servedBefore, withStableVersion } from './served-before.js';
 import { isDataRestored } from './service-steps.js';
 import { lacksOnlyRoom } from './final-verdict.js';
-import { halt } from './step-writes.js';
+import { halt } from './halt.js';
 import { withoutTakenPorts } from './taken-ports.js';
 import type { Transaction } from './transaction.js';
 import { originOf, staysUpInUndo } from './undo-order.js';
@@ -60,8 +60,7 @@ export function endPausedUpdate(
     step.after?.some((each) => each.name === name) === true &&
     !staysUpInUndo(view.serviceByName(name)?.previousSpec);
   if (isLeftToUndo && (oldServes || !steps.some(isAwaited))) return undefined;
-  const risksData =
-    proven !== undefined && !goesToOlder(view, deployment) && mayHaveUpgradedData(view, service, tasks);
+  const risksData = proven !== undefined && goingBackRisksData(view, deployment, service);
   const canGoBack =
     !isOneOff &&
     service.previousSpec !== undefined &&
@@ -108,6 +107,17 @@ export function goesToOlder(view: ClusterView, { stack, restores }: Readonly<Dep
   return restores !== undefined && originOf(history, restores) < originOf(history, serving);
 }
 
+/** True if taking the deployment's change back would start an older image on data that a newer one has had. */
+export function goingBackRisksData(
+  view: ClusterView,
+  deployment: Readonly<Deployment>,
+  service: Readonly<Service>,
+): boolean {
+  return (
+    !goesToOlder(view, deployment) && mayHaveUpgradedData(view, service, view.tasksOfService(service.id))
+  );
+}
+
 /** A new image, such as a database's, may have converted its files. Running the old one on them is the user's decision. */
 export function mayHaveUpgradedData(
   view: ClusterView,
@@ -143,7 +153,8 @@ export function mayHaveUpgradedData(
  * False if the task's program certainly never started. A script that exits with 127 counts as a bad command, but has
  * run.
  */
-export function mayHaveRun({ status }: Readonly<Task>): boolean {
+export function mayHaveRun({ status, desiredState, nodeId }: Readonly<Task>): boolean {
+  if (nodeId === undefined || desiredState === 'ready') return false;
   const { state, message, error = '' } = status;
   const hasNoProgram =
     message === failedAtStart && failureOf(status)?.kind === 'command' && withoutExitCode(error) === error;

@@ -18,6 +18,8 @@ import {
   isHalted,
   latestRollout,
   loopLifeMsOf,
+  pausedRollout,
+  rolloutRules,
   stableVersion,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
@@ -45,6 +47,7 @@ import {
 } from './deployment-table.js';
 import { awaitsDataNode } from './left-data.js';
 import { doubtAbout, lacksOnlyRoom, replicasOf } from './final-verdict.js';
+import { halt } from './halt.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { hasNeverStarted, isRunningJob, mayRunAgain, needsAnotherTry } from './judge-service.js';
 import { keptNetworksWarning, writeWithOldNetworks } from './kept-networks.js';
@@ -52,6 +55,7 @@ import { isOnlyRelabelled, isTakenBack } from './manual-changes.js';
 import { calls } from './service-calls.js';
 import { completionOf, mayBeMigrating } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
+import { goingBackRisksData } from './paused-update.js';
 import { keepPause } from './paused-schedules.js';
 import { withoutRequestWarning } from './request-outcome.js';
 import { servicesOf } from './route-outcome.js';
@@ -345,10 +349,6 @@ export function haltJob(transaction: Transaction, step: Step): Step {
   return step;
 }
 
-export function halt({ id, version, revisionId }: Readonly<Service>): Change {
-  return { op: 'patch', table: 'services', id, ifVersion: version, fields: { haltedRevisionId: revisionId } };
-}
-
 /**
  * Stops a new service whose step has failed or was cancelled, so that it cannot go live later. There is no earlier
  * version to return to, and removing the service would delete its logs.
@@ -526,6 +526,7 @@ export function withdraw(
         draft.add([halt(service)]);
         return ended('it is stopped until the next deployment');
       }
+      if (pauseForData(draft, deployment, service, { ...step, state })) return ended(pausedForData);
       const target = (rollout.state === 'running' ? abortTarget : rollbackTarget)(view, service);
       const { spec, step: back } = withoutTakenPorts(
         view,
@@ -545,13 +546,30 @@ export function withdraw(
   );
 }
 
+const pausedForData = 'cannot roll back: its new image may have changed its data';
+
+/** Pauses the update of a writer whose new image has run, unless the user has asked to roll back on failure. */
+function pauseForData(
+  transaction: Transaction,
+  deployment: Readonly<Deployment>,
+  service: Readonly<Service>,
+  { state, text }: Step,
+): boolean {
+  const { view, nowMs } = transaction.context;
+  const isAskedFor =
+    state === 'failed' && [deployment.onFailure, rolloutRules(service).failureAction].includes('rollback');
+  if (isAskedFor || !goingBackRisksData(view, deployment, service)) return false;
+  transaction.add([pausedRollout(service, text, nowMs)]);
+  return true;
+}
+
 /**
  * Returns a service to the version that worked before an unfinished undo, unless the data was set back under it. An
  * undo that cannot start would otherwise go live whenever the obstacle is gone.
  */
 function withdrawUndo(
   transaction: Transaction,
-  { stack }: Readonly<Deployment>,
+  deployment: Readonly<Deployment>,
   service: Readonly<Service>,
   step: Step,
 ): Step {
@@ -559,10 +577,13 @@ function withdrawUndo(
   const { id, state, code } = latestRollout(view, service);
   const isOpen = id === step.rolloutId && (code === 'no-node' || state === 'running');
   const proven = servedBefore(view, service);
-  if (!step.hasWritten || !isOpen || proven === undefined || isDataRestored(view, stack)) return step;
+  if (!step.hasWritten || !isOpen || proven === undefined || isDataRestored(view, deployment.stack))
+    return step;
   const isCancelled = step.state === 'cancelled';
   if (!isCancelled && lacksOnlyRoom(view, service))
     return { ...step, text: `${step.text}; the replicas that run have gone back, and stay so` };
+  if (pauseForData(transaction, deployment, service, step))
+    return { ...step, text: `${step.text}; ${pausedForData}` };
   const target = rollbackTarget(view, service);
   const { changes, refusals } = isCancelled
     ? planRestore(context, service, { ...target, action: 'cancelled' })
