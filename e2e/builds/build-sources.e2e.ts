@@ -1,7 +1,9 @@
 /** Builds whose context or files come from git repositories or the web. */
 import { once } from 'node:events';
+import { symlinkSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { tarOfFile } from '#libs/images';
@@ -59,6 +61,17 @@ describe('docker build', function () {
       expect([missing.status, missing.said]).to.satisfy(
         ([status, said]: [number, string]) => status === 400 && said.includes('nowhere'),
       );
+    });
+
+    it('looks for the directory only inside the repository', async () => {
+      const outside = context({ Dockerfile: `FROM ${busyboxImage}\n` });
+      const files = context({ word: '' });
+      symlinkSync(outside, join(files, 'link'));
+      await server.add('linked', files);
+      for (const folder of ['link', `../../..${outside}`])
+        expect((await remote(`${url}/smart/linked.git#main:${folder}`)).said, folder).to.include(
+          'does not exist',
+        );
     });
 
     it('adds a repository', async () => {

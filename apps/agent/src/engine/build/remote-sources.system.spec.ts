@@ -3,12 +3,12 @@ import { Outbound, type ImageWork } from '#libs/images';
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { download } from './download.js';
 import { fetchRepository, gitPlaceOf, type RepositoryKeys } from './repository.js';
 
@@ -35,6 +35,9 @@ describe('a repository URL', () => {
     ],
     ['https://host/a.git?tga=a', 'unknown parameter "tga"'],
     ['https://host/a.git?tag=a#b', 'not both'],
+    ['https://host/a.git#--help', 'invalid refspec'],
+    ['https://host/a.git?ref=--help', 'invalid refspec'],
+    ['https://host/a.git?commit=--help', 'invalid refspec'],
     ['https://host/a.tar?b=c.git', undefined],
     ['https://host/a.gitignore', undefined],
   ];
@@ -43,6 +46,92 @@ describe('a repository URL', () => {
       if (typeof expected === 'string') expect(() => gitPlaceOf(text)).to.throw(expected);
       else expect(gitPlaceOf(text)).to.deep.equal(expected);
     });
+});
+
+describe('a fetched repository', () => {
+  const { signal } = new AbortController();
+  const path = process.env['PATH'];
+  let folder: string;
+  let outbound: Outbound;
+  let server: Server;
+  let authorizations: string[];
+
+  beforeEach(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'enxame-sources-'));
+    outbound = new Outbound({ proxies: { httpProxy: '', httpsProxy: '', noProxy: '' } });
+    authorizations = [];
+    server = createServer(({ url = '', headers: { authorization } }, response) => {
+      if (authorization !== undefined) authorizations.push(authorization);
+      if (url.startsWith('/private'))
+        return void response.writeHead(401, { 'www-authenticate': 'Basic' }).end();
+      try {
+        response.end(readFileSync(join(folder, url.replace(/\?.*/, ''))));
+      } catch {
+        response.writeHead(404).end();
+      }
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+  });
+  afterEach(async () => {
+    process.env['PATH'] = path;
+    await outbound.close();
+    server.closeAllConnections();
+    server.close();
+    rmSync(folder, { recursive: true });
+  });
+
+  const urlOf = (name: string): string =>
+    `http://127.0.0.1:${(server.address() as AddressInfo).port}/${name}`;
+  const write = (name: string, text: string): void => {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text, { mode: 0o755 });
+  };
+
+  /** Commits the files, and fetches them. With `.gitmodules`, the repository has a submodule called `sub`. */
+  async function fetchWith(files: Record<string, string>): Promise<unknown> {
+    for (const [name, text] of Object.entries(files)) write(name, text);
+    const git = (...args: string[]): Buffer =>
+      execFileSync('git', ['-C', folder, ...args], { env: { PATH: path } });
+    git('init', '--quiet');
+    git('add', '.');
+    if ('.gitmodules' in files) git('update-index', '--add', '--cacheinfo', `160000,${'1'.repeat(40)},sub`);
+    git('-c', 'user.name=t', '-c', 'user.email=t@localhost', 'commit', '--quiet', '--message', 'one');
+    git('update-server-info');
+    const work = { imageTree: async () => 'fetched' } as unknown as ImageWork;
+    return fetchRepository(work, { url: urlOf('.git'), ref: 'HEAD', folder: '' }, { outbound, signal }).catch(
+      String,
+    );
+  }
+
+  for (const name of ['.gitconfig', '.config/git/config'])
+    it(`does not configure git with ${name}`, async () => {
+      expect(await fetchWith({ [name]: '[invalid' })).to.equal('fetched');
+    });
+
+  it('does not supply a login with .netrc', async () => {
+    const result = await fetchWith({
+      '.netrc': 'machine 127.0.0.1 login ana password word\n',
+      '.gitmodules': `[submodule "sub"]\npath = sub\nurl = ${urlOf('private')}\n`,
+    });
+    expect(authorizations).to.deep.equal([]);
+    expect(result).to.include('could not read Username');
+  });
+
+  it('does not supply programs through a relative entry of PATH', async () => {
+    process.env['PATH'] = `.:${path}`;
+    expect(await fetchWith({ git: '#!/bin/sh\nexit 1\n' })).to.equal('fetched');
+  });
+
+  it('runs no hooks', async () => {
+    // This wrapper makes `git init` install a hook that fails.
+    write('template/hooks/post-checkout', '#!/bin/sh\nexit 1\n');
+    write(
+      'bin/git',
+      `#!/bin/sh\nexport PATH='${path}' GIT_TEMPLATE_DIR='${folder}/template'\nexec git "$@"\n`,
+    );
+    process.env['PATH'] = `${folder}/bin:${path}`;
+    expect(await fetchWith({})).to.equal('fetched');
+  });
 });
 
 describe('fetching build sources through a corporate proxy', () => {

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { BuildClient } from './build-client.js';
 import { openAgentSocket } from './ssh-socket.js';
@@ -163,6 +163,7 @@ export async function fetchRepository(
   }
 }
 
+/** Runs git in a checkout. Git runs as root, so nothing in the checkout may configure it or the programs it starts. */
 async function runGit(
   folder: string,
   args: readonly string[],
@@ -174,8 +175,10 @@ async function runGit(
 ): Promise<string> {
   const env = {
     ...proxyVariables(outbound.proxies),
-    PATH: process.env['PATH'],
-    HOME: folder,
+    // A relative entry would find programs in the checkout.
+    PATH: process.env['PATH']?.split(':').filter(isAbsolute).join(':') || undefined,
+    // Without a home there is no .gitconfig, .netrc or XDG directory. ssh takes its home from /etc/passwd.
+    HOME: '/dev/null',
     // Git must not ask for a password, and a submodule must not name files of this node.
     GIT_TERMINAL_PROMPT: '0',
     // Like BuildKit, accept the key of an unknown host. The key is not saved, because ssh writes new keys to the first
@@ -187,8 +190,10 @@ async function runGit(
     LC_ALL: 'C',
     ...further,
   };
+  // Some versions of git let a submodule write into `.git`, so hooks are turned off.
+  const argv = ['-c', 'core.hooksPath=/dev/null', ...args];
   try {
-    const { stdout } = await run('git', args, { cwd: folder, env, signal, maxBuffer: outputBytesMax });
+    const { stdout } = await run('git', argv, { cwd: folder, env, signal, maxBuffer: outputBytesMax });
     return stdout;
   } catch (error) {
     signal.throwIfAborted();
