@@ -387,6 +387,36 @@ describe('docker build', function () {
       .and.be.above(4);
   });
 
+  it('does not mount a file of the node through a symbolic link in the context', async () => {
+    const outside = join(context({ word: 'of the node' }), 'word');
+    const path = context({ Dockerfile: `FROM ${busyboxImage}\nRUN --mount=source=lin*,target=/m cat /m\n` });
+    symlinkSync(outside, join(path, 'link'));
+    const { stdout, stderr } = await build(path);
+    expect(stdout).not.to.include('of the node');
+    expect(stderr).to.include('the mount source lin* is not a regular file or a directory');
+  });
+
+  it('mounts a file whatever its name', async () => {
+    const Dockerfile = `FROM ${busyboxImage}\nRUN --mount=source=.wh.word,target=/m cat /m\n`;
+    expect(await built(context({ Dockerfile, '.wh.word': 'of the context' }))).to.include('of the context');
+  });
+
+  for (const name of ['Dockerfile', '.dockerignore'])
+    it(`refuses a ${name} that is too large`, async () => {
+      const large = `#${'-'.repeat(1022)}\n`.repeat(2049);
+      const { stderr } = await build(context({ Dockerfile: `FROM ${busyboxImage}\n`, [name]: large }));
+      expect(stderr).to.include(`${name} is larger than the limit of 2 MiB`);
+    });
+
+  for (const [command, words] of [
+    ['truncate -s 5M /etc/passwd', '/etc/passwd in the image is larger than the limit of 4 MiB'],
+    ['rm -f /etc/group && mkfifo /etc/group', '/etc/group in the image is not a regular file'],
+  ] as const)
+    it(`refuses --chown if ${words}`, async () => {
+      const Dockerfile = `FROM ${busyboxImage}\nRUN ${command}\nCOPY --chown=anna:anna Dockerfile /\n`;
+      expect((await build(context({ Dockerfile }))).stderr).to.include(words);
+    });
+
   it('is cancelled while a command runs, and leaves no container', async () => {
     const path = context({ Dockerfile: `FROM ${busyboxImage}\nRUN echo runs; sleep 300\n` });
     const archive = join(folder, 'cancelled.tar');

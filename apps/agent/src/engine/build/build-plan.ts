@@ -12,11 +12,11 @@ import {
   type StageInstruction,
 } from '#libs/images';
 import { EnxameError } from '#libs/model';
-import { buffer } from 'node:stream/consumers';
-import { Readable } from 'node:stream';
 import type { BuildRequest } from './build-request.js';
+import { readWhole } from './read-whole.js';
 
 export const ignoreFile = '.dockerignore';
+const textBytesMax = 2 * 1024 * 1024;
 
 export interface BuildPlan {
   dockerfile: Dockerfile;
@@ -45,11 +45,12 @@ export async function findDockerfile(
   throw new EnxameError('invalid-argument', `Cannot locate specified Dockerfile: ${wanted}`);
 }
 
-/** Undefined when there is no such file. */
+/** Reads a Dockerfile or an ignore file. Returns undefined if the path is missing or a directory. */
 export async function textOf(files: SourceTree, path: string): Promise<string | undefined> {
   const entry = files.resolve(path.replace(/^\/+/, ''));
-  if (entry?.type !== 'file') return undefined;
-  return readBuildText(await buffer(Readable.from(files.content(entry))), path);
+  if (entry === undefined || entry.type === 'folder') return undefined;
+  const file = { name: path, bytesMax: textBytesMax, type: entry.type, sizeBytes: entry.sizeBytes };
+  return readBuildText(await readWhole(file, () => files.content(entry)), path);
 }
 
 /** Parses a Dockerfile into a plan. Throws `invalid-argument`, naming the faulty line and what is wrong with it. */

@@ -2,6 +2,7 @@
 import { exchange, type Outbound } from '#libs/images';
 import { EnxameError, describeError, type ErrorCode } from '#libs/model';
 import { STATUS_CODES } from 'node:http';
+import { readWhole } from './read-whole.js';
 
 export interface Download {
   /** Last part of the URL's path; empty when there is none. */
@@ -52,7 +53,7 @@ export async function download(outbound: Outbound, text: string, signal: AbortSi
       name: decodeURIComponent(url.pathname.slice(url.pathname.lastIndexOf('/') + 1)),
       contentType: [headers['content-type'] ?? []].flat()[0] ?? '',
       mtimeSeconds: Number.isNaN(modified) ? 0 : Math.floor(modified / 1000),
-      bytes: await bounded(body, shown),
+      bytes: await readWhole({ name: shown, bytesMax }, () => body),
     };
   } catch (error) {
     if (signal.aborted || error instanceof EnxameError) throw error;
@@ -98,21 +99,6 @@ async function refusalOf(
     refusalCodes[status] ?? 'internal',
     `failed to GET ${shown} with status ${status} ${STATUS_CODES[status] ?? ''}: ${said}`,
   );
-}
-
-async function bounded(body: AsyncIterable<Uint8Array>, shown: string): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of body) {
-    length += chunk.length;
-    if (length > bytesMax)
-      throw new EnxameError(
-        'invalid-argument',
-        `Get "${shown}": the response is larger than ${bytesMax} bytes`,
-      );
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
 }
 
 /** Calls `download`, and prefixes its error messages with `what`. */

@@ -1,11 +1,14 @@
 /** Resolves the user and group names of `--chown` and USER in the image being built. */
 import type { ImageWork } from '#libs/images';
 import { EnxameError } from '#libs/model';
-import { buffer } from 'node:stream/consumers';
-import { Readable } from 'node:stream';
+import { lstat } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { BuildRules } from './build-rules.js';
+import { readWhole } from './read-whole.js';
 
 const idMax = 2 ** 32 - 2;
+/** The same limit applies when a container starts. */
+const accountsBytesMax = 4 * 1024 * 1024;
 
 const files = {
   user: { path: '/etc/passwd', letter: 'uid' },
@@ -73,8 +76,21 @@ async function fileText(
 ): Promise<string | undefined> {
   const target = await work.lookUp(layers, path);
   const found = target.existing.find((each) => each.path === target.path);
-  if (found?.type !== 'file') return undefined;
-  const tree = await work.imageTree(layers, path);
-  const [entry] = tree.children('');
-  return entry && (await buffer(Readable.from(tree.content(entry)))).toString('utf8');
+  if (found === undefined) return undefined;
+  const sizeBytes = await sizeIn(layers, found.path);
+  const file = { name: `${path} in the image`, bytesMax: accountsBytesMax, type: found.type, sizeBytes };
+  const bytes = await readWhole(file, async function* () {
+    const tree = await work.imageTree(layers, path);
+    for (const entry of tree.children('')) yield* tree.content(entry);
+  });
+  return bytes.toString('utf8');
+}
+
+/** Returns the size in the topmost layer that has the file. The links in `path` must already be resolved. */
+async function sizeIn(layers: readonly string[], path: string): Promise<number> {
+  for (const layer of layers) {
+    const stats = await lstat(join(layer, path)).catch(() => undefined);
+    if (stats !== undefined) return stats.size;
+  }
+  return 0;
 }

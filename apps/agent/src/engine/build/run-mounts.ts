@@ -88,6 +88,12 @@ async function sourceOf(
       'invalid-argument',
       `RUN failed: the mount source ${source} must match exactly one file or directory`,
     );
+  // The source is mounted by its path on the node, where a symbolic link would lead to the node's own files.
+  if (!item.isFolder && item.entries[0]?.entry.type !== 'file')
+    throw new EnxameError(
+      'invalid-argument',
+      `RUN failed: the mount source ${source} is not a regular file or a directory`,
+    );
   return { ...item, keepsOwner: true };
 }
 
@@ -143,8 +149,10 @@ async function openOne(
     case 'bind': {
       if (item === undefined) return;
       // The step gets a copy of the files, so changes to a writable mount are discarded with the copy.
-      const folder = await folderOf(deps, step, target, item);
-      return bind(item.isFolder ? folder : join(folder, item.name), mount.readOnly);
+      // A single file gets a fixed name, so that no name from the build becomes part of a path on the node.
+      const name = 'file';
+      const folder = await folderOf(deps, step, target, { ...item, name });
+      return bind(item.isFolder ? folder : join(folder, name), mount.readOnly);
     }
     case 'secret': {
       const data = await step.client.secret(mount.id);

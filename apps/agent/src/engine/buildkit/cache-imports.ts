@@ -20,6 +20,7 @@ import { EnxameError, type Digest } from '#libs/model';
 import { buffer } from 'node:stream/consumers';
 import type { SourceStep } from '../build/cache-sources.js';
 import type { GivenCaches } from '../build/build-parts.js';
+import { readWhole } from '../build/read-whole.js';
 import type { BuildProgress } from './build-progress.js';
 import type { ClientSession } from './client-sessions.js';
 
@@ -138,7 +139,7 @@ export class CacheImports implements GivenCaches {
     const steps = new Map<Digest, FoundStep>();
     for (const image of chosen.map((each) => parseManifest(each))) {
       if (image.kind === 'index') continue;
-      const config = await readWhole(source, image.config);
+      const config = await configIn(source, image.config);
       for (const [key, step] of readInlineCache(config, image.layers)) steps.set(key, step);
     }
     return steps;
@@ -148,7 +149,7 @@ export class CacheImports implements GivenCaches {
     const cache = readCacheDocument(document);
     if (cache === undefined)
       throw new EnxameError('invalid-argument', `cache source ${name} contains no build cache`);
-    return { source, steps: readCacheConfig(await readWhole(source, cache.config), cache) };
+    return { source, steps: readCacheConfig(await configIn(source, cache.config), cache) };
   }
 
   async find(key: Digest, layers: number): Promise<SourceStep | undefined> {
@@ -182,18 +183,12 @@ export class CacheImports implements GivenCaches {
   }
 }
 
-async function readWhole(
+async function configIn(
   source: ContentSource,
   { digest, size }: Pick<ContentDescriptor, 'digest' | 'size'>,
 ): Promise<Buffer> {
-  if (size > configBytesMax)
-    throw new EnxameError(
-      'invalid-argument',
-      `the imported cache's config is larger than ${configBytesMax} bytes`,
-    );
-  const chunks: Buffer[] = [];
-  for await (const chunk of source.blob(digest)) chunks.push(chunk);
-  const bytes = Buffer.concat(chunks);
+  const file = { name: "the imported cache's config", bytesMax: configBytesMax, sizeBytes: size };
+  const bytes = await readWhole(file, () => source.blob(digest));
   if (digestOf(bytes) !== digest)
     throw new EnxameError('data-damaged', `the imported cache's config does not match its digest ${digest}`);
   return bytes;

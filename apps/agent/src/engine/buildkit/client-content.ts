@@ -5,6 +5,7 @@
 import { digestOf, type ContentDescriptor, type ContentSource, type ContentTarget } from '#libs/images';
 import { EnxameError, type Digest } from '#libs/model';
 import { buildkit, type CallMetadata, type ConnectionCalls } from '#libs/rpc';
+import { readWhole } from '../build/read-whole.js';
 
 const { ContentService, WriteAction } = buildkit.content;
 type WriteContentRequest = buildkit.content.WriteContentRequest;
@@ -35,18 +36,8 @@ export class ClientContent implements ContentSource, ContentTarget {
   }
 
   async document(reference: string): Promise<Buffer> {
-    const chunks: Buffer[] = [];
-    let length = 0;
-    for await (const chunk of this.blob(reference as Digest)) {
-      chunks.push(chunk);
-      length += chunk.length;
-      if (length > documentBytesMax)
-        throw new EnxameError(
-          'invalid-argument',
-          `blob ${reference} from the client is larger than ${documentBytesMax} bytes`,
-        );
-    }
-    const bytes = Buffer.concat(chunks);
+    const file = { name: `blob ${reference} from the client`, bytesMax: documentBytesMax };
+    const bytes = await readWhole(file, () => this.blob(reference as Digest));
     if (digestOf(bytes) !== reference)
       throw new EnxameError('data-damaged', `blob ${reference} from the client does not match its digest`);
     return bytes;

@@ -35,6 +35,13 @@ const stat = (fields: Partial<buildkit.filesync.Stat>): buildkit.filesync.Stat =
   ...fields,
 });
 
+const packet = (fields: Partial<Packet>): Packet => ({
+  type: PacketType.STAT,
+  id: 0,
+  data: Buffer.alloc(0),
+  ...fields,
+});
+
 describe('directories as packets', () => {
   it('reads types and permissions from Go’s modes', () => {
     const cases: [number, string, string, number][] = [
@@ -64,12 +71,6 @@ describe('directories as packets', () => {
         stat({ path: 'd/c', size: 100_000n }),
         stat({ path: 'e', linkname: 'a' }),
       ];
-      const packet = (fields: Partial<Packet>): Packet => ({
-        type: PacketType.STAT,
-        id: 0,
-        data: Buffer.alloc(0),
-        ...fields,
-      });
       for (const each of stats) await there.send(packet({ stat: each }));
       await there.send(packet({}));
       const asked: number[] = [];
@@ -107,6 +108,17 @@ describe('directories as packets', () => {
       ['e', 'link', ''],
     ]);
     expect(bytes).to.equal(100_005);
+  });
+
+  it('are refused if a file that waits for its turn is much larger than announced', async () => {
+    const [here, there] = pair();
+    for (const path of ['a', 'b']) await there.send(packet({ stat: stat({ path }) }));
+    await there.send(packet({}));
+    const data = Buffer.alloc(1024 * 1024);
+    for (let count = 0; count < 65; count++) await there.send(packet({ type: PacketType.DATA, id: 1, data }));
+    there.end();
+    const { value: first } = await receiveFolder(here).next();
+    expect(await textOf(first).catch(String)).to.include('much more data than it announced for b');
   });
 });
 

@@ -21,6 +21,8 @@ const packetOf = (fields: Partial<Packet>): Packet => ({
 const filesMax = 4_000_000;
 /** Small files are requested in batches, to avoid a round trip for each. */
 const askedBytesMax = 4 * 1024 * 1024;
+/** Limits the content that arrives before its turn. It exceeds `askedBytesMax`, because a file may grow meanwhile. */
+const waitingBytesMax = 64 * 1024 * 1024;
 const sentBytes = 32 * 1024;
 const nanosecondsPerSecond = 1_000_000_000n;
 
@@ -112,6 +114,7 @@ export async function* receiveFolder(
   const asked = new Map<number, Asked>();
   let askedTo = 0;
   let askedBytes = 0;
+  let waitingBytes = 0;
   const askAhead = async (current: number): Promise<void> => {
     for (; askedTo < stats.length; askedTo++) {
       const stat = stats[askedTo] as Stat;
@@ -130,6 +133,12 @@ export async function* receiveFolder(
         'invalid-argument',
         `the client sent data for a file that was not requested (file ID ${id})`,
       );
+    waitingBytes += data.length;
+    if (waitingBytes > waitingBytesMax)
+      throw new EnxameError(
+        'invalid-argument',
+        `the client sent much more data than it announced for ${stats[id]?.path}`,
+      );
     if (data.length === 0) file.ended = true;
     else file.waiting.push(data);
     onBytes(data.length);
@@ -139,6 +148,7 @@ export async function* receiveFolder(
     const file = asked.get(id) as Asked;
     for (;;) {
       const piece = file.waiting.shift();
+      waitingBytes -= piece?.length ?? 0;
       if (piece !== undefined) yield piece;
       else if (file.ended) break;
       else await take();

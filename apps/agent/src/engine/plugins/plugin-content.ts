@@ -20,10 +20,12 @@ import {
   type Reference,
 } from '#libs/images';
 import { EnxameError, invalidArgument, type Digest, type RegistryAuth } from '#libs/model';
+import { buffer } from 'node:stream/consumers';
+import { readWhole } from '../build/read-whole.js';
 import { readPluginConfig, type PluginConfig } from './plugin-config.js';
 
 const layerType = 'application/vnd.docker.image.rootfs.diff.tar.gzip';
-const configBytesMax = 4 * 1024 * 1024;
+const configFile = { name: "the plugin's config", bytesMax: 4 * 1024 * 1024 };
 const membersMax = 1_000_000;
 const indexDepthMax = 4;
 
@@ -76,7 +78,7 @@ async function* rootOf(
   let hasRoot = false;
   for await (const member of members) {
     const { name, type, link, sizeBytes, content } = member;
-    if (name === 'config.json') found.config = await bytesOf(content, configBytesMax);
+    if (name === 'config.json') found.config = await readWhole({ ...configFile, sizeBytes }, () => content);
     const [top, ...rest] = name.replace(/\/+$/, '').split('/');
     if (top !== 'rootfs') continue;
     hasRoot = true;
@@ -88,17 +90,6 @@ async function* rootOf(
   }
   if (!hasRoot) throw invalidArgument('no rootfs found');
   yield tarEnd;
-}
-
-async function bytesOf(source: AsyncIterable<Buffer>, bytesMax: number): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of source) {
-    length += chunk.length;
-    if (length > bytesMax) throw invalidArgument(`the plugin's config is larger than ${bytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
 }
 
 interface Remote {
@@ -128,7 +119,7 @@ async function findIn(source: ContentSource, reference: Reference): Promise<Remo
     const { mediaType, digest } = document.config;
     if (mediaType !== pluginConfigType)
       throw invalidArgument(`Encountered remote "${mediaType}"(image) when fetching`);
-    const configBytes = await bytesOf(source.blob(digest), configBytesMax);
+    const configBytes = await readWhole(configFile, () => source.blob(digest));
     if (digestOf(configBytes) !== digest)
       throw new EnxameError('data-damaged', `plugin verification failed for digest ${digest}`);
     return { source, manifest: document, bytes, configBytes };
@@ -181,7 +172,7 @@ export async function pushContent(
     await target.putBlob({ digest, size: work.sizeOf(digest) }, () => work.readBlob(digest));
     progress({ status: 'Pushed', progressDetail: {}, id });
   }
-  const bytes = await bytesOf(work.readBlob(content.manifest), configBytesMax);
+  const bytes = await buffer(work.readBlob(content.manifest));
   const Tag = reference.tag ?? 'latest';
   await target.putDocument(bytes, parseManifest(bytes).mediaType, Tag);
   progress({ status: `${Tag}: digest: ${content.manifest} size: ${bytes.length}` });

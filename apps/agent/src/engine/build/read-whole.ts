@@ -1,0 +1,33 @@
+/** Reads content that a user supplies into memory, up to a limit, so that it cannot exhaust the agent's memory. */
+import { EnxameError } from '#libs/model';
+
+export interface WholeFile {
+  /** The name in errors. */
+  name: string;
+  bytesMax: number;
+  /** The file's type and size, if its source states them. */
+  type?: string;
+  sizeBytes?: number;
+}
+
+/**
+ * Throws `invalid-argument` for a file that is too large or not a regular file. The stated type and size are checked
+ * before `open` is called. The bytes are counted too, because a source may send more than it stated.
+ */
+export async function readWhole(
+  { name, bytesMax, type = 'file', sizeBytes = 0 }: WholeFile,
+  open: () => AsyncIterable<Uint8Array>,
+): Promise<Buffer> {
+  const tooLarge = (): EnxameError =>
+    new EnxameError('invalid-argument', `${name} is larger than the limit of ${bytesMax / 1024 ** 2} MiB`);
+  if (type !== 'file') throw new EnxameError('invalid-argument', `${name} is not a regular file`);
+  if (sizeBytes > bytesMax) throw tooLarge();
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of open()) {
+    length += chunk.length;
+    if (length > bytesMax) throw tooLarge();
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
