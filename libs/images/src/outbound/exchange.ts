@@ -64,7 +64,7 @@ async function once(
   { url, method, body }: Pick<Exchange, 'method' | 'body'> & { url: URL },
 ): Promise<Answer> {
   const credentials = authorization?.(url);
-  const { dispatcher, proxy } = route.to(url);
+  const { dispatcher, proxy } = await route.to(url);
   try {
     return await request(url, {
       method,

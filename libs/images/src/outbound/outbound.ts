@@ -4,6 +4,8 @@
  */
 import { ProxyRules, Trust } from '#libs/http';
 import type { ProxySettings } from '#libs/model';
+import { lookup, type LookupAddress } from 'node:dns';
+import type { LookupFunction } from 'node:net';
 import { release } from 'node:os';
 import type { SecureContext } from 'node:tls';
 import { Agent, buildConnector, ProxyAgent, type Dispatcher } from 'undici';
@@ -26,6 +28,8 @@ export interface OutboundOptions {
   connectTimeoutMs?: number;
   /** Awaited before each connection that uses no proxy. */
   beforeConnect?: (host: string) => Promise<void>;
+  /** The system's resolver by default. */
+  lookup?: LookupFunction;
 }
 
 /** How to reach an address. */
@@ -34,13 +38,10 @@ export interface Hop {
   proxy?: URL;
 }
 
-/**
- * The connection settings for one server and every server that it refers to. As in Docker, its token service and
- * storage are trusted like the server itself.
- */
+/** The connection settings for one server and every server that it refers to, such as its token service and storage. */
 export interface Route {
   readonly userAgent: string;
-  to(url: URL): Hop;
+  to(url: URL): Hop | Promise<Hop>;
 }
 
 /** In the form of Docker's own `User-Agent`. */
@@ -61,7 +62,9 @@ export class Outbound {
   readonly #rules: ProxyRules;
   readonly #trust: Trust;
   readonly #connectTimeoutMs: number;
+  readonly #lookup: LookupFunction;
   readonly #routes = new Map<SecureContext, ProxiedRoute>();
+  readonly #closing = new AbortController();
 
   constructor(options: OutboundOptions = {}) {
     this.proxies = options.proxies ?? { httpProxy: '', httpsProxy: '', noProxy: '' };
@@ -73,10 +76,18 @@ export class Outbound {
       environment: options.environment ?? {},
     });
     this.#connectTimeoutMs = options.connectTimeoutMs ?? defaultConnectTimeoutMs;
+    this.#lookup = options.lookup ?? lookup;
   }
 
   proxyFor(url: URL): URL | undefined {
     return this.#rules.proxyFor(url);
+  }
+
+  /** Returns no addresses if the lookup fails. The request that follows reports that. */
+  addressesOf(name: string): Promise<LookupAddress[]> {
+    return new Promise((resolve) =>
+      this.#lookup(name, { all: true }, (error, found) => resolve(error ? [] : (found as LookupAddress[]))),
+    );
   }
 
   /**
@@ -88,13 +99,46 @@ export class Outbound {
     let route = this.#routes.get(secureContext);
     if (route === undefined) {
       const tls = { secureContext, rejectUnauthorized: !insecure };
-      route = new ProxiedRoute(this, tls, this.#connectTimeoutMs);
+      route = new ProxiedRoute(
+        this,
+        this.#direct({ ...tls, lookup: this.#lookup }),
+        tls,
+        this.#connectTimeoutMs,
+      );
       this.#routes.set(secureContext, route);
     }
     return route;
   }
 
+  /**
+   * Like an insecure `route`, but connects only to `addresses`. It uses no proxy, because a proxy would look the name up
+   * again.
+   */
+  insecureRouteAt(host: string, addresses: readonly LookupAddress[]): Route {
+    const dispatcher = this.#direct({
+      secureContext: this.#trust.contextFor({ host, insecure: true }),
+      rejectUnauthorized: false,
+      autoSelectFamily: true,
+      lookup: (_name, _options, done) => process.nextTick(done, null, addresses),
+      // These routes are not kept, because DNS decides how many there are. Their idle connections close by themselves.
+      signal: this.#closing.signal,
+    });
+    return { userAgent: this.userAgent, to: () => ({ dispatcher }) };
+  }
+
+  #direct(options: buildConnector.BuildOptions): Agent {
+    const connect = buildConnector({ ...options, timeout: this.#connectTimeoutMs });
+    return new Agent({
+      connect: (server, done) =>
+        void this.beforeConnect(server.hostname)
+          .then(() => connect(server, done))
+          .catch((error: Error) => done(error, null)),
+      maxHeaderSize: headerBytesMax,
+    });
+  }
+
   async close(): Promise<void> {
+    this.#closing.abort();
     await Promise.all([...this.#routes.values()].map((route) => route.close()));
   }
 }
@@ -106,20 +150,11 @@ class ProxiedRoute implements Route {
   readonly #tls: TlsOptions;
   readonly #connectTimeoutMs: number;
 
-  constructor(outbound: Outbound, tls: TlsOptions, connectTimeoutMs: number) {
+  constructor(outbound: Outbound, direct: Agent, tls: TlsOptions, connectTimeoutMs: number) {
     this.#outbound = outbound;
     this.#tls = tls;
     this.#connectTimeoutMs = connectTimeoutMs;
-
-    const connect = buildConnector({ ...tls, timeout: connectTimeoutMs });
-    this.#direct = new Agent({
-      connect: (server, done) =>
-        void outbound
-          .beforeConnect(server.hostname)
-          .then(() => connect(server, done))
-          .catch((error: Error) => done(error, null)),
-      maxHeaderSize: headerBytesMax,
-    });
+    this.#direct = direct;
   }
 
   get userAgent(): string {

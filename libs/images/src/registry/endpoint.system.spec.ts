@@ -32,6 +32,8 @@ describe('registry hosts', () => {
     ['docker.io', false],
     ['here.test:5000', true],
     ['both.test', true],
+    ['partly.test', false],
+    ['partly-here.test', false],
     ['written.test:5000', true],
     ['written.test', false],
     ['[fd00::5]:5000', true],
@@ -41,7 +43,10 @@ describe('registry hosts', () => {
     it(`${insecure ? 'accepts any certificate' : 'requires a valid certificate'} from ${host}`, async () => {
       const addresses: Record<string, string[]> = {
         'here.test': ['127.0.1.1'],
-        'both.test': ['10.1.1.1', '10.98.5.7'],
+        localhost: ['::1', '127.0.0.1'],
+        'both.test': ['127.0.0.1', '10.98.5.7'],
+        'partly.test': ['10.1.1.1', '10.98.5.7'],
+        'partly-here.test': ['127.0.0.1', '192.0.2.7'],
       };
       expect(await isInsecureHost(host, named, async (name) => addresses[name] ?? [])).to.equal(insecure);
     });

@@ -1,6 +1,6 @@
 /** Where an image comes from: a registry, or another node that serves its own images by the same protocol. */
 import { rangeOf } from '#libs/http';
-import { lookup } from 'node:dns/promises';
+import type { LookupAddress } from 'node:dns';
 import { isIP } from 'node:net';
 import { Agent } from 'undici';
 import { exchange } from '../outbound/exchange.js';
@@ -75,7 +75,10 @@ export function insecureEntry(text: string): string {
 
 type Resolve = (name: string) => Promise<readonly string[]>;
 
-/** Docker's rule: a host that is listed, or any of whose addresses is in a listed range. */
+/**
+ * True for a host that is listed, or all of whose addresses are in listed ranges. One such address is not enough, because
+ * the connection may go to any of the others.
+ */
 export async function isInsecureHost(
   host: string,
   insecureHosts: readonly string[],
@@ -83,22 +86,56 @@ export async function isInsecureHost(
 ): Promise<boolean> {
   const name = hostnameOf(host);
   const entries = insecureHosts.map(insecureEntry);
-  if (name === 'localhost' || entries.includes(host) || entries.includes(name)) return true;
+  if (entries.includes(host) || entries.includes(name)) return true;
   const ranges = [...loopbackRanges, ...entries].flatMap((entry) => rangeOf(entry) ?? []);
   const addresses = isIP(name) === 0 ? await resolve(name) : [name];
-  return addresses.some((address) =>
-    ranges.some((range) => range.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4')),
+  return (
+    addresses.length > 0 &&
+    addresses.every((address) =>
+      ranges.some((range) => range.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4')),
+    )
   );
 }
 
-/** Returns no addresses for a host that is reached through a proxy, because the proxy resolves its name. */
-function resolver(outbound: Outbound, host: string): Resolve {
-  return async (name) => {
-    if (outbound.proxyFor(new URL(`https://${host}`)) !== undefined) return [];
-    // An unknown name is reported later, by the request itself.
-    const found = await lookup(name, { all: true }).catch(() => []);
+interface Access {
+  insecure: boolean;
+  route: Route;
+  /** The host is insecure only because of a DNS answer, so `route` connects only to the addresses in that answer. */
+  isPinned: boolean;
+}
+
+/** `host` is `registry` or a server that it refers to. Both use the registry's certificates. */
+async function accessTo(
+  { options, outbound }: EndpointDependencies,
+  { registry, host }: { registry: string; host: string },
+): Promise<Access> {
+  let found: LookupAddress[] = [];
+  const insecure = await isInsecureHost(host, options.insecureHosts ?? [], async (name) => {
+    // A proxy resolves the name itself, so this node's answer says nothing about the server.
+    if (outbound.proxyFor(new URL(`https://${host}`)) === undefined) found = await outbound.addressesOf(name);
     return found.map(({ address }) => address);
+  });
+  const isPinned = insecure && found.length > 0;
+  const route = isPinned
+    ? outbound.insecureRouteAt(registry, found)
+    : outbound.route({ host: registry, insecure });
+  return { insecure, route, isPinned };
+}
+
+/**
+ * As in Docker, a registry's token service and storage are trusted like the registry itself. A DNS answer says nothing about
+ * other names, though, so if it made the registry insecure, each of them is checked separately.
+ */
+async function registryAccess(dependencies: EndpointDependencies, registry: string): Promise<Access> {
+  const own = await accessTo(dependencies, { registry, host: registry });
+  if (!own.isPinned) return own;
+  const known = new Map([[new URL(`https://${registry}`).hostname, own]]);
+  const to: Route['to'] = async (url) => {
+    const access = known.get(url.hostname) ?? (await accessTo(dependencies, { registry, host: url.host }));
+    if (access.isPinned) known.set(url.hostname, access);
+    return access.route.to(url);
   };
+  return { ...own, route: { userAgent: own.route.userAgent, to } };
 }
 
 /** Returns the endpoint of a name's registry. An insecure registry is probed for HTTPS support. */
@@ -109,9 +146,9 @@ export async function registryEndpoint(
 ): Promise<Endpoint> {
   const { domain } = reference;
   const isHub = domain === defaultDomain;
-  const insecure =
-    !isHub && (await isInsecureHost(domain, options.insecureHosts ?? [], resolver(outbound, domain)));
-  const route = outbound.route({ host: domain, insecure });
+  const { insecure, route } = isHub
+    ? { insecure: false, route: outbound.route({ host: domain }) }
+    : await registryAccess({ options, outbound }, domain);
   const host = isHub ? dockerHubHost : domain;
   const scheme = insecure && !(await speaksHttps(route, host, signal)) ? 'http' : 'https';
   return endpointAt(options, { baseUrl: `${scheme}://${host}`, path: reference.path, route });
@@ -150,9 +187,7 @@ export async function mirrorEndpoints(
   if (domain !== defaultDomain) return [];
   return Promise.all(
     (options.mirrors ?? []).map(async (url) => {
-      const { host } = new URL(url);
-      const insecure = await isInsecureHost(host, options.insecureHosts ?? [], resolver(outbound, host));
-      const route = outbound.route({ host, insecure });
+      const { route } = await registryAccess({ options, outbound }, new URL(url).host);
       return endpointAt(options, { baseUrl: url.replace(/\/+$/, ''), path, route });
     }),
   );
