@@ -7,7 +7,14 @@ import { keys, networkSets, setOf } from './element-set.js';
 import type { Ipv6Program } from './program.js';
 import { switchedForwarding, switchedInput, switchedSets } from './switched-networks.js';
 import { translations } from './translations.js';
-import { masquerade, natPriority, tableName, withoutRedirects, type Ruleset } from './ruleset.js';
+import {
+  masquerade,
+  natPriority,
+  overlayEntry,
+  tableName,
+  withoutRedirects,
+  type Ruleset,
+} from './ruleset.js';
 
 function fixedChains(program: Ipv6Program): string {
   const container = `"${program.containerPrefix}*"`;
@@ -25,6 +32,7 @@ function fixedChains(program: Ipv6Program): string {
     iifname ${container} iifname != ${bridges[0]} ip6 saddr != fe80::/10 fib saddr oifname != ${container} drop
   }
 ${switchedInput('ip6', bridges)}
+${overlayEntry(program.overlayPrefix)}
   chain balance_incoming {
     type nat hook prerouting priority ${priority}; policy accept;
     ip6 saddr @subnets ip6 daddr vmap @virtual_addresses

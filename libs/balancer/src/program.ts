@@ -158,6 +158,8 @@ export interface Ipv6Program {
   containerPrefix: string;
   /** Prefix of the names of bridges, which also begins with `containerPrefix`. */
   bridgePrefix: string;
+  /** Prefix of the names of overlays' devices. */
+  overlayPrefix: string;
   /** Bridges that have containers attached but whose names lack these prefixes. */
   bridges: readonly string[];
   networks: readonly BalancedNetwork[];

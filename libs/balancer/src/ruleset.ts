@@ -277,6 +277,7 @@ ${balancing(program, inside)}
   }
 ${switchedInput('ip', bridges)}
 ${overlayGuard('ip', program)}${nodesByLinks(program)}
+${overlayEntry(program.devicePrefix.overlay)}
   # Networks are isolated from each other and from the outside, except for published ports. Only the node where a packet
   # starts checks it. Other nodes accept whatever arrives over the overlay.
   chain isolation {
@@ -350,6 +351,26 @@ export function masquerade(match: string, { dataPathPort }: Pick<BalancerProgram
     ${match} masquerade`;
 }
 
+/** Matches packets from the socket of any program on the node. The kernel's own sockets have no owner. */
+const fromProgram = 'meta skuid >= 0';
+
+/**
+ * The priority of packets that a program sends through an overlay. A program needs CAP_NET_RAW or CAP_NET_ADMIN to set one
+ * above 6 (socket(7)). Queues treat this one as the default. A mark would not do, because VXLAN routes by it.
+ */
+const throughOverlay = 'e78a:0';
+
+/**
+ * Returns the chain that lets the node's programs use overlays. A VXLAN packet keeps the socket and the priority of the
+ * packet inside it, so only the priority tells it from a packet that the program addressed to the overlay's port.
+ */
+export function overlayEntry(overlayPrefix: string): string {
+  return `  chain overlay_entry {
+    type filter hook postrouting priority filter; policy accept;
+    oifname "${overlayPrefix}*" ${fromProgram} meta priority set ${throughOverlay}
+  }`;
+}
+
 /** `family` is that of the addresses at which the nodes reach each other. */
 export function overlayGuard(
   family: 'ip' | 'ip6',
@@ -362,6 +383,17 @@ export function overlayGuard(
     udp dport ${program.dataPathPort} ${family} saddr != @peers drop
     # Containers' packets also have their node's address, but masquerading gives them these source ports.
     udp dport ${program.dataPathPort} udp sport ${containerSourcePorts} drop
+  }
+  # Other nodes trust this node's address, so only the kernel may send from it to the overlay's port. This applies to all
+  # destinations, because a node also listens at addresses that the cluster does not know.
+  chain overlay_guard_local {
+    type filter hook output priority filter; policy accept;
+    udp dport ${program.dataPathPort} ${fromProgram} meta priority != ${throughOverlay} drop
+  }
+  # Other programs, such as dockerd, also give their containers' packets this node's address.
+  chain overlay_guard_forward {
+    type filter hook forward priority filter; policy accept;
+    udp dport ${program.dataPathPort} ${family} daddr @peers ${family} saddr != @peers drop
   }${encryptedAlone(family, program)}`;
 }
 

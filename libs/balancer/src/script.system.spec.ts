@@ -278,6 +278,7 @@ describe('the kernel accepts every script', function () {
       ...base,
       containerPrefix: 'e1234-',
       bridgePrefix: 'e1234-b-',
+      overlayPrefix: 'v1234-',
       networks: [{ subnet: 'fd00::/64', internal: false }],
       publishedPorts: [],
     };

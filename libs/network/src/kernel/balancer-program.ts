@@ -217,6 +217,7 @@ export function ipv6ProgramOf(
     ...(balancer.blocksOutside ? { blocksOutside: true } : {}),
     ...(balancer.guest === undefined ? {} : { isGuest: true }),
     bridgePrefix: bridgePrefix(tag),
+    overlayPrefix: overlayPrefix(tag),
     bridges: namedBridges(tag, networks),
     networks: [
       ...overlays.flatMap((network) => {

@@ -54,9 +54,14 @@ describe("the overlay's port", function () {
 
   /**
    * Returns how many datagrams to the overlay's port pass the filters of `to`. A datagram to an open port marks the
-   * end.
+   * end. `first` is the destination of the datagram before it.
    */
-  async function arriving(from: string, to: string, address: string): Promise<number> {
+  async function arriving(
+    from: string,
+    to: string,
+    address: string,
+    first = `${address}/${overlayPort}`,
+  ): Promise<number> {
     const table = `table ip seen {
       chain input {
         type filter hook input priority 10
@@ -65,8 +70,8 @@ describe("the overlay's port", function () {
       }
     }\n`;
     await inside(to, ['nft', '-f', '-'], table);
-    const send = (port: number): string => `echo hello > /dev/udp/${address}/${port}`;
-    await inside(from, ['bash', '-c', `${send(overlayPort)}; ${send(openPort)}`]);
+    const sends = [first, `${address}/${openPort}`].map((place) => `echo hello > /dev/udp/${place}`);
+    await inside(from, ['bash', '-c', sends.join('; ')]);
     const count = await eventually('the datagram to the open port', async () => {
       const listed = await inside(to, ['nft', 'list', 'table', 'ip', 'seen']);
       const [overlay, open] = [...listed.matchAll(/packets (\d+)/g)].map((match) => Number(match[1]));
@@ -107,8 +112,8 @@ describe("the overlay's port", function () {
     await world.close();
   });
 
-  it('is open to other nodes and closed to strangers', async () => {
-    expect(await arriving(nodes[0]!.namespace, nodes[1]!.namespace, addresses[1])).to.equal(1);
+  it("is open to other nodes' overlays and closed to strangers", async () => {
+    expect(await arriving(container, nodes[1]!.namespace, addresses[1], '10.77.2.5/9')).to.be.above(0);
     expect(await arriving(outsider, nodes[1]!.namespace, addresses[1])).to.equal(0);
   });
 
@@ -118,6 +123,20 @@ describe("the overlay's port", function () {
       other: await arriving(container, nodes[1]!.namespace, addresses[1]),
       second: await arriving(container, nodes[1]!.namespace, secondAddress),
     }).to.deep.equal({ own: 0, other: 0, second: 0 });
+  });
+
+  it('is closed to containers that another program masquerades', async () => {
+    const [node, guest] = [nodes[0]!.namespace, await world.namespace('guest')];
+    const outer = `link add docker0 up type veth peer name eth0 netns ${guest}\naddr add 198.51.100.1/24 dev docker0\n`;
+    const inner = 'link set eth0 up\naddr add 198.51.100.2/24 dev eth0\nroute add default via 198.51.100.1\n';
+    await inside(node, ['ip', '-batch', '-'], outer);
+    await inside(guest, ['ip', '-batch', '-'], inner);
+    const table = `table ip docker {
+      chain forward { type filter hook forward priority -10; iifname "docker0" meta mark set 1; }
+      chain source { type nat hook postrouting priority 100; ip saddr 198.51.100.0/24 masquerade; }
+    }\n`;
+    await inside(node, ['nft', '-f', '-'], table);
+    expect(await arriving(guest, nodes[1]!.namespace, addresses[1])).to.equal(0);
   });
 
   it('does not keep containers from the same port of other machines', async () => {
