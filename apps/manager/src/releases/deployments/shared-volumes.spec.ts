@@ -131,7 +131,7 @@ describe('a volume of service p', () => {
 
   it('keeps its renamed writer if the rename is cancelled', () => {
     run('deploy p:1,volume');
-    stage.run('deploy q:2,volume prune=service:p:first');
+    for (const line of ['deploy q:2,volume prune=service:p:first', 'run 3']) stage.run(line);
     expect(run('cancel', 'show')).to.include('q: demo:2 running');
   });
 

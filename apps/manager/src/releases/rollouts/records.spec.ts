@@ -228,15 +228,15 @@ describe('rollout records', () => {
       expect(refusalOf(specOf('demo:2', canary))).to.include('would write to the same volume');
     });
 
-    it('let a canary share the VOLUME, with a warning, if enxame deploy has added the label', () => {
+    it("refuse a canary of a VOLUME's writer, also with the settings that enxame deploy adds", () => {
       const order = { Parallelism: 1, Order: 'start-first' } as const;
       const Labels = { ...canary.Labels, [stackLabel]: 'shop' };
       const deployed = { Labels, UpdateConfig: order, RollbackConfig: order };
       send(specOf('demo:1', deployed), 30);
       reportAnonymousVolume();
-      const { refusals, warnings } = send(specOf('demo:2', deployed), 5);
-      expect([refusals, latest().state, tasks().length]).to.deep.equal([[], 'running', 2]);
-      expect(warnings.join()).to.include('write to the same anonymous volumes');
+      const { refusals } = send(specOf('demo:2', deployed), 5);
+      expect(refusals.join()).to.include('which enxame.volumes.exclusive forbids');
+      expect(tasks()).to.have.length(1);
     });
 
     it('roll back a canary that admission lets through, before it starts a task', () => {
