@@ -3,17 +3,19 @@
  * ENXAME_STOCK_RELEASE=12. The steps build on each other. Every command is slow under emulation, so there are few.
  */
 import { expect } from 'chai';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { busyboxArchive } from '../harness/busybox-image.js';
+import { eventually } from '../harness/cluster.js';
 import { makePackage } from '../machines/installation.js';
 import { clientAddress, serverAddress, StockServer } from './server.js';
 
 const release = process.env['ENXAME_STOCK_RELEASE'] ?? '13';
 const stackFile = fileURLToPath(new URL('../../../e2e/stock-server/stack.yml', import.meta.url));
+const socketcallSource = fileURLToPath(new URL('../../../e2e/stock-server/socketcall.c', import.meta.url));
 const page = `http://${serverAddress}:8080/`;
 /** Plain HTTP, which the gateway redirects to HTTPS. */
 const site = 'http://shop.internal/';
@@ -116,6 +118,28 @@ describe(`a stock Debian ${release} server`, function () {
     } finally {
       outside.kill();
     }
+  });
+
+  it('lets a 32-bit program use the network, and denies it blocked families once an older profile is replaced', async () => {
+    const program = join(folder, 'socketcall');
+    const flags = ['-m32', '-static', '-nostdlib', '-fno-pie', '-fno-stack-protector'];
+    execFileSync('gcc', [...flags, '-o', program, socketcallSource]);
+    await server.upload(program);
+    const ask = `docker exec ${task} /data/socketcall`;
+    const confined = 'inet works, alg denied, vsock denied';
+    expect(await server.sh(`docker cp -q socketcall ${task}:/data/; ${ask}`)).to.equal(confined);
+
+    const older =
+      'abi <abi/3.0>, profile docker-default flags=(attach_disconnected) { file, network, capability, signal, ptrace, }';
+    expect(await server.sh(`echo '${older}' | apparmor_parser --replace --skip-cache; ${ask}`)).to.equal(
+      'inet works, alg not denied, vsock not denied',
+    );
+    await server.sh('systemctl restart enxame');
+    await eventually(
+      'the current profile',
+      600_000,
+      async () => (await server.trySh(ask)).stdout.trim() === confined,
+    );
   });
 
   it('keeps its interface settings when the machine reapplies its sysctls', async () => {

@@ -3,6 +3,7 @@
 #include "cgroup.h"
 #include "cleanup.h"
 #include "kernel.h"
+#include "mount_points.h"
 #include "mounts.h"
 #include "netlink.h"
 #include "paths.h"
@@ -229,7 +230,20 @@ static int mount_root(const struct plan *plan, struct error *err) {
     if (operation->kind == OP_FILE) result = make_file(root, operation, err);
     if (result < 0) return -1;
   }
-  return root >= 0 ? 0 : fail(err, EINVAL, "plan: no root");
+  return root >= 0 ? check_system_directories(root, err) : fail(err, EINVAL, "plan: no root");
+}
+
+/* Checks where the runtime has put the mounts, before the program starts. Runtimes differ in the links they refuse. */
+static int check_mounts(const struct plan *plan, pid_t pid, struct error *err) {
+  char path[40];
+  snprintf(path, sizeof path, "/proc/%d/root", pid);
+  autoclose int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+  if (root < 0) return fail(err, errno, "open %s", path);
+  for (uint32_t i = 0; i < plan->count; i++) {
+    const struct operation *operation = &plan->operations[i];
+    if (operation->kind == OP_EXTERNAL_MOUNT && check_mounted(root, operation->path.path, err) < 0) return -1;
+  }
+  return 0;
 }
 
 /* Configures the container's ends of its veths, from a child process that enters its network namespace. */
@@ -281,7 +295,7 @@ int start_external(const struct plan *plan, struct process *process, struct erro
   arguments[count++] = "--bundle";
   arguments[count++] = external->bundle;
   bool ready = make_process(external, stdio, arguments, count, "pid", process, &ends, err) == 0 &&
-               configure_interfaces(plan, process, err) == 0;
+               check_mounts(plan, process->pid, err) == 0 && configure_interfaces(plan, process, err) == 0;
   if (ready) {
     /* Use /dev/null as a dummy channel, because other code recognizes a held process by its open channel. */
     process->channel = open("/dev/null", O_RDONLY | O_CLOEXEC);

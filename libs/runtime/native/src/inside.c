@@ -259,9 +259,9 @@ static int build_root(struct setup *setup, const struct operation *operation, st
     case OP_CONSOLE:
       return bind_console(setup, err);
     case OP_MASK:
-      return mask_path(root, setup->null_device, operation->path.path, err);
+      return mask_path(setup->plan, root, setup->null_device, operation->path.path, err);
     case OP_READ_ONLY_PATH:
-      return make_path_read_only(root, operation->path.path, err);
+      return make_path_read_only(setup->plan, root, operation->path.path, err);
     case OP_PIVOT_ROOT:
       return pivot(setup, operation, err);
     default:

@@ -3,6 +3,7 @@
 #include "cleanup.h"
 #include "copy_up.h"
 #include "kernel.h"
+#include "mount_points.h"
 #include "paths.h"
 
 #include <errno.h>
@@ -70,7 +71,7 @@ int open_null_device(int flags, struct error *err) {
 
 int mount_filesystem(int root, const struct operation *operation, struct error *err) {
   const char *target_path = operation->mount.target;
-  autoclose int target = make_target_in_root(root, target_path, true, err);
+  autoclose int target = make_filesystem_mount_point(root, target_path, operation->mount.type, err);
   if (target < 0) return -1;
   autoclose int mount = make_filesystem(operation->mount.type, operation->mount.source, &operation->mount.options,
                                         (uint64_t)operation->mount.attributes, err);
@@ -146,7 +147,7 @@ int mount_bind(int root, const struct operation *operation, int taken, struct er
   struct stat status;
   if (mount < 0) return -1;
   if (fstat(mount, &status) < 0) return fail(err, errno, "bind source path %s", source_path);
-  autoclose int target = make_target_in_root(root, operation->bind.target, S_ISDIR(status.st_mode), err);
+  autoclose int target = make_mount_point(root, operation->bind.target, S_ISDIR(status.st_mode), err);
   if (target < 0) return -1;
   if (operation->bind.attributes &&
       change_mount(mount, (uint64_t)operation->bind.attributes, 0, operation->bind.attributes_recursive != 0) < 0) {
@@ -166,9 +167,10 @@ static int mask_directory(int target, const char *path, struct error *err) {
   return attach_mount(mount, target, path, err);
 }
 
-int mask_path(int root, int null_device, const char *path, struct error *err) {
-  autoclose int target = resolve_in_root(root, path);
-  if (target < 0) return errno == ENOENT || errno == ENOTDIR ? 0 : fail(err, errno, "mask %s", path);
+int mask_path(const struct plan *plan, int root, int null_device, const char *path, struct error *err) {
+  autoclose int target = -1;
+  if (open_protected_path(plan, root, path, &target, err) < 0) return -1;
+  if (target < 0) return 0;
   struct stat status;
   if (fstat(target, &status) < 0) return fail(err, errno, "mask %s", path);
   if (S_ISDIR(status.st_mode)) return mask_directory(target, path, err);
@@ -177,9 +179,10 @@ int mask_path(int root, int null_device, const char *path, struct error *err) {
   return attach_mount(mount, target, path, err);
 }
 
-int make_path_read_only(int root, const char *path, struct error *err) {
-  autoclose int target = resolve_in_root(root, path);
-  if (target < 0) return errno == ENOENT || errno == ENOTDIR ? 0 : fail(err, errno, "make %s read-only", path);
+int make_path_read_only(const struct plan *plan, int root, const char *path, struct error *err) {
+  autoclose int target = -1;
+  if (open_protected_path(plan, root, path, &target, err) < 0) return -1;
+  if (target < 0) return 0;
   autoclose int mount = clone_mount(target, true);
   if (mount < 0) return fail(err, errno, "make %s read-only", path);
   if (change_mount(mount, MOUNT_ATTR_RDONLY, 0, true) < 0) return fail(err, errno, "make %s read-only", path);
@@ -187,7 +190,7 @@ int make_path_read_only(int root, const char *path, struct error *err) {
 }
 
 int bind_descriptor(int root, int source, const char *path, struct error *err) {
-  autoclose int target = make_target_in_root(root, path, false, err);
+  autoclose int target = make_mount_point(root, path, false, err);
   if (target < 0) return -1;
   autoclose int mount = clone_mount(source, false);
   if (mount < 0) return fail(err, errno, "bind %s", path);
@@ -267,7 +270,7 @@ int mount_memory_file(int root, const struct operation *operation, struct error 
   static const char name[] = "file";
   const char *path = operation->file.path;
   const uint64_t attributes = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC;
-  autoclose int target = make_target_in_root(root, path, false, err);
+  autoclose int target = make_mount_point(root, path, false, err);
   if (target < 0) return -1;
   autoclose int filesystem = make_filesystem("tmpfs", "tmpfs", NULL, attributes, err);
   if (filesystem < 0) return -1;

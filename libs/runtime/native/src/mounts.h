@@ -23,8 +23,8 @@ int clone_bind_source(const struct operation *operation, struct error *err);
 int show_with_ids(int mount, int user_namespace, bool recursive);
 /* `taken` is the bind's source if it has already been cloned, and otherwise -1. */
 int mount_bind(int root, const struct operation *operation, int taken, struct error *err);
-int mask_path(int root, int null_device, const char *path, struct error *err);
-int make_path_read_only(int root, const char *path, struct error *err);
+int mask_path(const struct plan *plan, int root, int null_device, const char *path, struct error *err);
+int make_path_read_only(const struct plan *plan, int root, const char *path, struct error *err);
 /* Binds an open file over `path`, which is created if it is missing. */
 int bind_descriptor(int root, int source, const char *path, struct error *err);
 

@@ -32,6 +32,10 @@ int resolve_beneath(int root, const char *path) {
   return open_retrying(root, path, O_PATH, RESOLVE_BENEATH);
 }
 
+int resolve_without_links(int root, const char *path) {
+  return open_retrying(root, path, O_PATH, RESOLVE_IN_ROOT | RESOLVE_NO_SYMLINKS);
+}
+
 int open_in_root(int root, const char *path, uint64_t flags) {
   return resolve_retrying(root, path, flags);
 }

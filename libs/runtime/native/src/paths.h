@@ -18,6 +18,8 @@ int resolve_in_root(int root, const char *path);
  * Like resolve_in_root, but a link that leads out of `root` is an error (EXDEV) instead of being confined to `root`.
  */
 int resolve_beneath(int root, const char *path);
+/* Like resolve_in_root, but any link is an error (ELOOP). */
+int resolve_without_links(int root, const char *path);
 /* Opens the path with `flags`. Returns the descriptor, or -1 with errno. */
 int open_in_root(int root, const char *path, uint64_t flags);
 
@@ -28,7 +30,7 @@ int make_directory_in_root(int root, const char *path, mode_t mode, uid_t uid, g
  * component.
  */
 int make_parent_in_root(int root, const char *path, char name[256], struct error *err);
-/* Finds or creates a mount point: a directory or an empty file. */
+/* Finds or creates a directory or an empty file. Mounts in a container use make_mount_point, which also checks it. */
 int make_target_in_root(int root, const char *path, bool directory, struct error *err);
 
 /* mkdir -p on the node. */

@@ -89,6 +89,7 @@ static const struct field operation_fields[OP_KIND_END][FIELDS_MAX] = {
     [OP_EXTERNAL_RUNTIME] = {FIELD(STRING, external_runtime.program), FIELD(STRING, external_runtime.root),
                              FIELD(STRING, external_runtime.bundle)},
     [OP_EXTERNAL_PROCESS] = {FIELD(STRING, path.path)},
+    [OP_EXTERNAL_MOUNT] = {FIELD(STRING, path.path)},
     [OP_APP_ARMOR] = {FIELD(STRING, path.path)},
     [OP_TIME_NAMESPACE] = {FIELD(STRING, time_namespace.offsets)},
     [OP_IMAGE_MOUNT] = {FIELD(STRINGS, image_mount.lower), FIELD(STRING, image_mount.upper),

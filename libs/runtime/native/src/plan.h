@@ -59,6 +59,7 @@ enum operation_kind {
   OP_TIME_NAMESPACE,
   OP_RESOLVER,
   OP_IMAGE_MOUNT,
+  OP_EXTERNAL_MOUNT,
   OP_KIND_END,
 };
 

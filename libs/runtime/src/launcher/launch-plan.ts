@@ -84,7 +84,8 @@ export type LaunchOperation =
   | AppArmor
   | TimeNamespace
   | Resolver
-  | ImageMount;
+  | ImageMount
+  | ExternalMount;
 
 /** `mkdir -p` on the node, 0755. */
 export interface CgroupDirectory {
@@ -310,13 +311,16 @@ export interface Console {
   kind: 'console';
 }
 
-/** Covers a file with /dev/null, a folder with an empty read-only tmpfs. A path that does not exist is no error. */
+/**
+ * Covers a file with /dev/null, a folder with an empty read-only tmpfs. A path that does not exist is no error, but it
+ * is one if the plan's proc or sysfs above it has been covered or moved.
+ */
 export interface MaskPath {
   kind: 'mask';
   path: string;
 }
 
-/** A path that does not exist is no error. */
+/** Treats a missing path as `MaskPath` does. */
 export interface ReadOnlyPath {
   kind: 'read-only-path';
   path: string;
@@ -507,6 +511,12 @@ export interface ExternalRuntime {
   /** The runtime's state directory. */
   root: string;
   bundle: string;
+}
+
+/** The target of a mount that the external runtime makes. The shim checks where it leads before the program starts. */
+export interface ExternalMount {
+  kind: 'external-mount';
+  path: string;
 }
 
 /** For an exec plan: the file that `exec --process` reads. It is removed afterwards. */

@@ -272,6 +272,33 @@ describe('launcher', () => {
     expect(output).to.equal('0\n0\nnull works\n');
   });
 
+  it('does not skip a mask because its file system is covered', async () => {
+    const plan = await fixture.plan({
+      argv: ['true'],
+      inside: [
+        { kind: 'mount', type: 'tmpfs', source: 'tmpfs', target: '/sys', flags: [], options: [] },
+        { kind: 'mask', path: '/sys/firmware' },
+      ],
+    });
+    expect(await fixture.client.launch(plan)).to.include({
+      ok: false,
+      step: 'cannot protect the files in /sys: its sysfs mount was covered or moved',
+    });
+  });
+
+  it('mounts no file system of the kernel through a link', async () => {
+    await symlink('tmp', join(fixture.layer, 'linked'));
+    const plan = await fixture.plan({
+      argv: ['true'],
+      inside: [
+        { kind: 'mount', type: 'proc', source: 'proc', target: '/linked/proc', flags: [], options: [] },
+      ],
+    });
+    expect(await fixture.client.launch(plan))
+      .to.have.property('message')
+      .that.contains('cannot mount on /linked/proc: /linked is a symbolic link');
+  });
+
   it('never leaves the root, whatever links the image holds', async () => {
     const outside = join(fixture.folder, 'outside');
     await mkdir(outside);

@@ -94,6 +94,7 @@ const samples: { [K in LaunchOperation['kind']]: Extract<LaunchOperation, { kind
   'no-keyring': { kind: 'no-keyring' },
   'external-runtime': { kind: 'external-runtime', program: '/p', root: '/r', bundle: '/b' },
   'external-process': { kind: 'external-process', path: '/f' },
+  'external-mount': { kind: 'external-mount', path: '/t' },
   'app-armor': { kind: 'app-armor', profile: 'docker-default' },
   'time-namespace': { kind: 'time-namespace', offsets: 'boottime 60 0' },
   resolver: { kind: 'resolver', path: '/s', asker: '{}' },

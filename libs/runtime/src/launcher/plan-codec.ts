@@ -221,6 +221,7 @@ const table: Table = {
       flagBits(o.flags),
     ],
   },
+  'external-mount': { opcode: 51, fields: (o) => [o.path] },
 };
 
 function encodeText(value: string, kind: string): Buffer {

@@ -15,6 +15,7 @@ import { environmentOf } from './environment.js';
 import {
   overlayOptions,
   planMounts,
+  refuseMountsInProc,
   rootPropagationOf,
   type NameFilePaths,
   type SharedPlaces,
@@ -101,6 +102,11 @@ function planRoot({ config, paths, cgroup, thermalPaths, shared, files = [] }: P
   const { privileged, maskedPaths: masked, readOnlyPaths: readOnlyAsked } = config.security;
   const hidden = masked ?? (privileged ? [] : [...maskedPaths, ...thermalPaths]);
   const readOnly = readOnlyAsked ?? (privileged ? [] : readOnlyPaths);
+  const mounts = [
+    ...planMounts(config, cgroup, { nameFiles: paths.nameFiles, own: paths, ...shared }),
+    ...files.map((file) => ({ kind: 'memory-file', ...file }) as const),
+  ];
+  refuseMountsInProc(mounts);
   return [
     { kind: 'root-propagation', propagation: rootPropagationOf(config.mounts) },
     config.isPlugin === true
@@ -114,8 +120,7 @@ function planRoot({ config, paths, cgroup, thermalPaths, shared, files = [] }: P
           options: overlayOptions,
         },
     containerMark,
-    ...planMounts(config, cgroup, { nameFiles: paths.nameFiles, own: paths, ...shared }),
-    ...files.map((file) => ({ kind: 'memory-file', ...file }) as const),
+    ...mounts,
     ...hidden.map((path) => ({ kind: 'mask', path }) as const),
     ...readOnly.map((path) => ({ kind: 'read-only-path', path }) as const),
     { kind: 'pivot-root', readOnly: config.readOnlyRootfs },

@@ -78,10 +78,14 @@ export function planExternal(
   const maps = find('id-maps');
   const own = plan.operations.filter(({ kind }) => kept.has(kind));
   const { paths, operations } = externalMountsFor(plan.operations, own, maps);
+  const mounts = plan.operations
+    .flatMap((one) => bundleMountOf(one, paths))
+    .concat(cgroupMount(plan.operations));
+  const checks = mounts.map(({ destination }) => ({ kind: 'external-mount', path: destination }) as const);
   return {
     plan: {
       ...plan,
-      operations: [{ kind: 'external-runtime', ...place }, ...operations],
+      operations: [{ kind: 'external-runtime', ...place }, ...operations, ...checks],
     },
     config: {
       ociVersion: '1.0.2',
@@ -91,9 +95,7 @@ export function planExternal(
       },
       ...(find('hostname') === undefined ? {} : { hostname: find('hostname')?.name }),
       process: externalProcess(plan.operations),
-      mounts: plan.operations
-        .flatMap((one) => bundleMountOf(one, paths))
-        .concat(cgroupMount(plan.operations)),
+      mounts,
       linux: {
         namespaces: namespacesOf(plan.operations),
         ...(maps === undefined
@@ -225,11 +227,18 @@ function namespacesOf(operations: readonly LaunchOperation[]): unknown[] {
   ];
 }
 
+interface BundleMount {
+  destination: string;
+  type: string;
+  source: string | undefined;
+  options: string[];
+}
+
 function isCgroupMount(mount: FilesystemMount): boolean {
   return mount.target === cgroupRoot || mount.target.startsWith(`${cgroupRoot}/`);
 }
 
-function bundleMountOf(operation: LaunchOperation, paths: Places['paths']): unknown[] {
+function bundleMountOf(operation: LaunchOperation, paths: Places['paths']): BundleMount[] {
   if (operation.kind === 'mount' && !isCgroupMount(operation)) {
     const { type, source, target, flags, options } = operation;
     return [{ destination: target, type, source, options: [...flags.map(optionOf), ...options] }];
@@ -242,7 +251,7 @@ function bundleMountOf(operation: LaunchOperation, paths: Places['paths']): unkn
   return operation.kind === 'bind' ? [bindOf(operation, paths.get(operation))] : [];
 }
 
-function bindOf(bind: BindMount, source = bind.source): unknown {
+function bindOf(bind: BindMount, source = bind.source): BundleMount {
   const options = [bind.recursive ? 'rbind' : 'bind', ...bind.flags.map(optionOf)];
   return {
     destination: bind.target,
@@ -253,7 +262,7 @@ function bindOf(bind: BindMount, source = bind.source): unknown {
 }
 
 /** A single `cgroup` mount in place of the plan's mount for each hierarchy. */
-function cgroupMount(operations: readonly LaunchOperation[]): unknown[] {
+function cgroupMount(operations: readonly LaunchOperation[]): BundleMount[] {
   const mounts = all(operations, 'mount').filter((mount) => mount.type.startsWith('cgroup'));
   if (mounts.length === 0) return [];
   const readOnly = mounts.some(({ flags }) => flags.includes('read-only'));

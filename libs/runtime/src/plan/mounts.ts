@@ -34,7 +34,6 @@ export function planMounts(
   places: SharedPlaces & { nameFiles: NameFilePaths; own: Pick<OverlayFolders, 'upperDir'> },
 ): LaunchOperation[] {
   const { nameFiles, own, shm, devices = [] } = places;
-  for (const mount of config.mounts) refuseInProc(mount);
   const { privileged } = config.security;
   const asked = new Set(config.mounts.map((mount) => trimmed(mount.target)));
   // A process in a user namespace may not mount the node's message queues.
@@ -94,16 +93,27 @@ const replaceableInProc = new Set([
 ]);
 
 /**
- * Rejects mounts in /proc, except `replaceableInProc` and a bind of /proc itself. They could fake its content or
- * override the mounts that hide kernel files. Even an image can request one, with `VOLUME`.
+ * Rejects mounts in /proc, except `replaceableInProc` and a proc on /proc itself. They could fake its content or
+ * override the mounts that hide kernel files. Even an image can request one, with `VOLUME`. This checks targets as they
+ * are written; the launcher rejects those that only a link leads there (`mount_points.h`).
  */
-function refuseInProc(mount: ContainerMount): void {
-  const path = trimmed(mount.target).replace(/\/+/g, '/');
-  if (path === '/proc' && !(mount.type === 'bind' && mount.source === '/proc')) {
-    throw new EnxameError('invalid-argument', `"${path}" cannot be mounted because it is not of type proc`);
+export function refuseMountsInProc(operations: readonly LaunchOperation[]): void {
+  for (const operation of operations) {
+    const path = trimmed(mountTargetOf(operation)?.replace(/\/+/g, '/') ?? '');
+    const isProc =
+      (operation.kind === 'mount' && operation.type === 'proc') ||
+      (operation.kind === 'bind' && operation.source === '/proc');
+    if (path === '/proc' && !isProc)
+      throw new EnxameError('invalid-argument', `"${path}" cannot be mounted because it is not of type proc`);
+    if (path.startsWith('/proc/') && !replaceableInProc.has(path))
+      throw new EnxameError('invalid-argument', `"${path}" cannot be mounted because it is inside /proc`);
   }
-  if (!path.startsWith('/proc/') || replaceableInProc.has(path)) return;
-  throw new EnxameError('invalid-argument', `"${path}" cannot be mounted because it is inside /proc`);
+}
+
+function mountTargetOf(operation: LaunchOperation): string | undefined {
+  if (operation.kind === 'memory-file') return operation.path;
+  const isMount = operation.kind === 'mount' || operation.kind === 'bind' || operation.kind === 'image-mount';
+  return isMount ? operation.target : undefined;
 }
 
 /** Drops the option `dev` of a tmpfs in a user namespace, where devices do not work. */

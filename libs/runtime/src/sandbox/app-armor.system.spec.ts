@@ -64,6 +64,27 @@ describe('AppArmor', function () {
     expect(await outputOf(secured(current, { privileged: true }))).to.equal('unconfined\nunconfined\n');
   });
 
+  it('allows writes only to the listed parts of /proc and /sys', async () => {
+    const allowed = ['/proc/1/oom_score_adj', '/proc/sys/kernel/shmmax', '/sys/fs/cgroup/a'];
+    const denied = [
+      '/proc/pressure/io',
+      '/proc/sys/kernel/panic',
+      '/proc/sys/vm/swappiness',
+      '/sys/new/a',
+      '/sys/fs/a',
+    ];
+    // A tmpfs stands in for sysfs, to have names that no kernel has yet. Opening a file changes no setting.
+    const mounts = ['/sys', '/sys/new', '/sys/fs/cgroup'].map(
+      (target) => ({ type: 'tmpfs', target, readOnly: false }) as const,
+    );
+    const script = `for f in ${[...allowed, ...denied].join(' ')}; do (: >> $f) 2>/dev/null && echo $f; done`;
+    const open = { maskedPaths: [], readOnlyPaths: [] };
+    const writable = async (appArmorProfile: string): Promise<string[]> =>
+      (await outputOf(secured(script, { ...open, appArmorProfile }, { mounts }))).trim().split('\n');
+    expect(await writable('unconfined')).to.deep.equal([...allowed, ...denied]);
+    expect(await writable('docker-default')).to.deep.equal(allowed);
+  });
+
   it('uses a custom profile of the node, and reports an unknown one', async () => {
     const profile = 'profile enxame-test { file, deny /etc/passwd r, }';
     execFileSync('apparmor_parser', ['--replace', '--skip-cache'], { input: profile });

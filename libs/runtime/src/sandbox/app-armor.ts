@@ -37,8 +37,17 @@ export function withAppArmor(config: ContainerConfig, isThere: boolean): Contain
 }
 
 /**
- * Second line of defence behind capabilities, seccomp and mounts: denies writes to files of /proc and /sys that change the
- * node, and lets containers trace and signal only processes with the same profile.
+ * The families that the default seccomp profile leaves out, except DECnet, for which AppArmor has no name. Seccomp cannot
+ * stop a program from asking for them through the 32-bit `socketcall`.
+ */
+const deniedFamilies = 'alg appletalk atmsvc ax25 caif econet ipx irda isdn netrom rose vsock wanpipe'.split(
+  ' ',
+);
+
+/**
+ * Second line of defence behind capabilities, seccomp and mounts. In /proc and /sys, containers may write only to the
+ * directories of processes, to /proc/sys/kernel/shm* and to /sys/fs/cgroup. A denial can have no exceptions, so the
+ * patterns match every other name. Containers may trace and signal only processes with the same profile.
  *
  * `abstractions/base` uses variables that `tunables/global` declares. From AppArmor 4 on (Ubuntu 24.04, Debian 13), runc and
  * crun run under profiles of these names, and must still be able to stop their containers. So must the dockerd
@@ -69,14 +78,15 @@ profile ${defaultAppArmorProfile} flags=(attach_disconnected,mediate_deleted) {
   ptrace (trace, read, tracedby, readby) peer="${defaultAppArmorProfile}//&unconfined",
 
   deny mount,
+  ${deniedFamilies.map((family) => `deny network ${family},`).join('\n  ')}
 
   deny /proc/* w,
-  deny /proc/{acpi,asound,bus,driver,dynamic_debug,fs,irq,scsi,tty}/** w,
-  deny /proc/sys/{abi,crypto,debug,dev,fs,net,sunrpc,user,vm}/** w,
+  deny /proc/{[^1-9s/],s[^y],sy[^s],sys[^/]}** w,
+  deny /proc/sys/{[^k],k[^e]}** w,
   deny /proc/sys/kernel/{[^s],s[^h],sh[^m]}** w,
   deny /proc/{sysrq-trigger,kcore} rwklx,
 
-  deny /sys/{block,bus,class,dev,devices,hypervisor,kernel,module,power}/** wklx,
+  deny /sys/{[^f/],f[^s],fs[^/]}** wklx,
   deny /sys/fs/{[^c],c[^g]}** wklx,
   deny /sys/{firmware,kernel/security,devices/virtual/powercap}/** rwklx,
 }

@@ -1,6 +1,9 @@
 /**
  * Docker's default profile (github.com/moby/profiles, `seccomp/default.json`), as data. Calls that are not listed fail
- * with EPERM. io_uring is not listed, and AF_ALG (38) and AF_VSOCK (40) sockets are excluded.
+ * with EPERM. io_uring is not listed.
+ *
+ * A rule about an argument must name the values that it allows. The filter compares 64 bits where the kernel often reads
+ * only 32, so "greater than" and "not equal" would let any value through with a high bit set.
  */
 import type { SeccompCondition, SeccompOperator, SeccompProfile, SeccompRule } from './seccomp-profile.js';
 
@@ -36,13 +39,52 @@ semop semtimedop semtimedop_time64 send sendfile sendfile64 sendmmsg sendmsg sen
 setfsuid setfsuid32 setgid setgid32 setgroups setgroups32 setitimer setpgid setpriority setregid setregid32
 setresgid setresgid32 setresuid setresuid32 setreuid setreuid32 setrlimit set_robust_list setsid setsockopt
 set_thread_area set_tid_address setuid setuid32 setxattr setxattrat shmat shmctl shmdt shmget shutdown
-sigaltstack signalfd signalfd4 sigprocmask sigreturn socketcall socketpair splice stat stat64 statfs
+sigaltstack signalfd signalfd4 sigprocmask sigreturn socketcall splice stat stat64 statfs
 statfs64 statmount statx symlink symlinkat sync sync_file_range syncfs sysinfo tee tgkill time timer_create
 timer_delete timer_getoverrun timer_gettime timer_gettime64 timer_settime timer_settime64 timerfd_create
 timerfd_gettime timerfd_gettime64 timerfd_settime timerfd_settime64 times tkill truncate truncate64
 ugetrlimit umask uname unlink unlinkat uretprobe utime utimensat utimensat_time64 utimes vfork vmsplice
 wait4 waitid waitpid write writev
 `;
+
+/**
+ * The socket families that a container may use, with their numbers in `linux/socket.h`. Left out are AF_ALG (the kernel's
+ * cryptography), AF_VSOCK (which reaches beyond the network namespace), and obsolete ones, for which the kernel may load
+ * unmaintained modules. The 32-bit `socketcall` passes the family in memory, where only AppArmor can check it.
+ */
+const socketFamilies = {
+  unix: 1n,
+  inet: 2n,
+  bridge: 7n,
+  atmpvc: 8n,
+  x25: 9n,
+  inet6: 10n,
+  netbeui: 13n,
+  security: 14n,
+  key: 15n,
+  netlink: 16n,
+  packet: 17n,
+  ash: 18n,
+  rds: 21n,
+  sna: 22n,
+  pppox: 24n,
+  llc: 26n,
+  ib: 27n,
+  mpls: 28n,
+  can: 29n,
+  tipc: 30n,
+  bluetooth: 31n,
+  iucv: 32n,
+  rxrpc: 33n,
+  phonet: 35n,
+  ieee802154: 36n,
+  nfc: 39n,
+  kcm: 41n,
+  qipcrtr: 42n,
+  smc: 43n,
+  xdp: 44n,
+  mctp: 45n,
+};
 
 const always: SeccompCondition = { caps: [], arches: [] };
 const namespaceFlags = 0x7e02_0000n;
@@ -77,6 +119,9 @@ const whenArgument = (
   more: Partial<Pick<SeccompRule, 'includes' | 'excludes'>> = {},
 ): SeccompRule => allow(names, { args: [{ index, op, value, valueTwo }], ...more });
 
+const whenFirstArgumentIn = (name: string, values: readonly bigint[]): SeccompRule[] =>
+  values.map((value) => whenArgument(name, 0, 'SCMP_CMP_EQ', value));
+
 export const defaultSeccompProfile: SeccompProfile = {
   defaultAction: 'SCMP_ACT_ERRNO',
   defaultErrno: 1,
@@ -85,12 +130,10 @@ export const defaultSeccompProfile: SeccompProfile = {
     allow('process_vm_readv process_vm_writev ptrace', {
       includes: { caps: [], arches: [], minKernel: '4.8' },
     }),
-    whenArgument('socket', 0, 'SCMP_CMP_LT', 38n),
-    whenArgument('socket', 0, 'SCMP_CMP_EQ', 39n),
-    whenArgument('socket', 0, 'SCMP_CMP_GT', 40n),
-    ...[0n, 8n, 0x20000n, 0x20008n, 0xffff_ffffn].map((persona) =>
-      whenArgument('personality', 0, 'SCMP_CMP_EQ', persona),
-    ),
+    ...whenFirstArgumentIn('socket', Object.values(socketFamilies)),
+    // No other family has pairs, but the kernel would load its module before it finds that out.
+    ...whenFirstArgumentIn('socketpair', [socketFamilies.unix, socketFamilies.tipc]),
+    ...whenFirstArgumentIn('personality', [0n, 8n, 0x20000n, 0x20008n, 0xffff_ffffn]),
     onArches(['ppc64le'], 'sync_file_range2 swapcontext'),
     onArches(
       ['arm', 'arm64'],

@@ -133,7 +133,7 @@ function treeOf(
   };
   for (let number = 0; number <= newest; number++) {
     const plan = plans.get(number);
-    if (plan !== undefined && plan.conditional.length > 0) add(number, conditionalBlock(plan));
+    if (plan !== undefined && plan.conditional.length > 0) add(number, conditionalBlock(plan, arch));
     else {
       const plain = plan?.otherwise ?? fallback;
       add(number, [giveBack(plain)], plain);
@@ -191,10 +191,10 @@ function alternatives(args: readonly SeccompArgument[]): (readonly SeccompArgume
   return indexes.size === args.length ? [args] : args.map((argument) => [argument]);
 }
 
-function conditionalBlock(plan: CallPlan): Instruction[] {
+function conditionalBlock(plan: CallPlan, arch: SyscallArch): Instruction[] {
   const block: Instruction[] = [];
   for (const rule of plan.conditional) {
-    const steps = rule.args.map((argument) => comparison(argument));
+    const steps = rule.args.map((argument) => comparison(argument, arch));
     // A step that passes falls through to the next. One that fails jumps to the instruction after this rule's return.
     let after = 1;
     const placed: Instruction[][] = [];
@@ -211,12 +211,14 @@ function conditionalBlock(plan: CallPlan): Instruction[] {
  * A 64-bit comparison in two 32-bit halves. The returned function takes the distance to the failure target, and returns
  * instructions that fall through if the argument passes.
  */
-function comparison(argument: SeccompArgument): (toFail: number) => Instruction[] {
+function comparison(argument: SeccompArgument, arch: SyscallArch): (toFail: number) => Instruction[] {
   const { op, index } = argument;
   const compared = op === 'SCMP_CMP_MASKED_EQ' ? argument.valueTwo : argument.value;
-  const high = Number(compared >> 32n);
+  // A 64-bit process can make a 32-bit call with anything in the upper halves. The call ignores them, so they count as 0.
+  const isNarrow = arch === 'x86';
+  const high = isNarrow ? 0 : Number(compared >> 32n);
   const low = Number(compared & 0xffff_ffffn);
-  const loadHigh = load(seccompData.argumentHigh(index));
+  const loadHigh = isNarrow ? and(0) : load(seccompData.argumentHigh(index));
   const loadLow = load(seccompData.argumentLow(index));
   const { jumpEqual, jumpGreater, jumpGreaterOrEqual } = opcode;
   switch (op) {

@@ -19,6 +19,8 @@ const allow = 0x7fff_0000;
 const errno = (code: number): number => 0x0005_0000 | code;
 const killProcess = 0x8000_0000;
 const x32Bit = 0x4000_0000;
+/** The kernel ignores it in a 32-bit argument. */
+const highBit = 1n << 32n;
 
 /** Interprets a filter as the kernel would, for the instructions that these filters use. */
 function judge(filter: Buffer, arch: number, number: number, args: readonly bigint[] = []): number {
@@ -74,7 +76,7 @@ describe('seccomp filters', () => {
   const filter = compileSeccomp(defaultSeccompProfile, amd64);
 
   it('allows or denies every call of every architecture as the default profile says', () => {
-    const conditional = new Set(['socket', 'personality', 'clone', 'clone3']);
+    const conditional = new Set(['socket', 'socketpair', 'personality', 'clone', 'clone3']);
     const allowedBySomeRule = (name: string): boolean =>
       defaultSeccompProfile.rules.some(
         ({ names, includes, args, action }) =>
@@ -97,17 +99,14 @@ describe('seccomp filters', () => {
 
   const table: [string, string, bigint[], number][] = [
     ['a stream socket', 'socket', [2n, 1n], allow],
-    ['an AF_ALG socket', 'socket', [38n], errno(1)],
-    ['the family between', 'socket', [39n], allow],
-    ['an AF_VSOCK socket', 'socket', [40n], errno(1)],
-    ['a family beyond', 'socket', [41n], allow],
-    ['a family with high bits', 'socket', [0x1_0000_0026n], allow],
     ['the usual personality', 'personality', [0n], allow],
     ['asking for the personality', 'personality', [0xffff_ffffn], allow],
     ['another personality', 'personality', [1n], errno(1)],
+    ['another personality with a high bit', 'personality', [highBit | 1n], errno(1)],
     ['a fork', 'clone', [0x1200011n], allow],
     ['a thread', 'clone', [0x3d0f00n], allow],
     ['a user namespace', 'clone', [0x1000_0011n], errno(1)],
+    ['a user namespace with a high bit', 'clone', [highBit | 0x1000_0011n], errno(1)],
     ['a mount namespace', 'clone', [0x0002_0011n], errno(1)],
     ['clone3, which a filter cannot look into', 'clone3', [0n], errno(38)],
     ['mount', 'mount', [], errno(1)],
@@ -119,6 +118,39 @@ describe('seccomp filters', () => {
   for (const [what, name, args, expected] of table) {
     it(`returns the expected action for ${what}`, () => expect(call(filter, name, args)).to.equal(expected));
   }
+
+  it('allows only the listed socket families, whatever the upper half of the argument holds', () => {
+    const families = Array.from({ length: 64 }, (_, family) => family);
+    const denied = [0, 3, 4, 5, 6, 11, 12, 19, 20, 23, 25, 34, 37, 38, 40];
+    const listed = {
+      socket: families.filter((family) => family <= 45 && !denied.includes(family)),
+      socketpair: [1, 30],
+    };
+    for (const [name, expected] of Object.entries(listed)) {
+      for (const arch of ['x86_64', 'x86'] as const) {
+        const allowed = families.filter((family) =>
+          [0n, highBit].some((high) => call(filter, name, [high | BigInt(family)], arch) === allow),
+        );
+        expect(allowed, `${arch} ${name}`).to.deep.equal(expected);
+      }
+    }
+  });
+
+  it('ignores the upper half of the arguments of a 32-bit call', () => {
+    const rule = {
+      names: ['socket'],
+      action: 'SCMP_ACT_ERRNO',
+      args: [{ index: 0, value: 38, op: 'SCMP_CMP_EQ' }],
+    };
+    const profile = parseSeccompProfile(
+      JSON.stringify({ defaultAction: 'SCMP_ACT_ALLOW', syscalls: [rule] }),
+    );
+    const compiled = compileSeccomp(profile, amd64);
+    const verdicts = [38n, highBit | 38n, highBit | 2n].map((family) =>
+      call(compiled, 'socket', [family], 'x86'),
+    );
+    expect(verdicts).to.deep.equal([errno(1), errno(1), allow]);
+  });
 
   it('returns ENOSYS for calls newer than its table', () => {
     expect(judge(filter, auditArch.x86_64, 5_000)).to.equal(errno(38));
@@ -221,10 +253,10 @@ describe('seccomp filters', () => {
         syscall(317, 1, 0, $program) == 0 or die "seccomp $!";
         sub try { my ($n, @a) = @_; my $r = syscall($n, @a); print $r < 0 ? $!+0 : 'ok', ' '; }
         try(39); try(165, 0, 0, 0, 0, 0); try(41, 38, 5, 0); try(41, 1, 1, 0); try(272, 0x10000000); try(435, 0, 0);
-        try(425, 0, 0); try(135, 0xffffffff); try(5000);
+        try(425, 0, 0); try(135, 0xffffffff); try(5000); try(41, 38 + (1 << 32), 5, 0);
       `;
       const output = execFileSync('perl', ['-e', script, file], { encoding: 'utf8' });
-      expect(output.trim()).to.equal('ok 1 1 ok 1 38 1 ok 38');
+      expect(output.trim()).to.equal('ok 1 1 ok 1 38 1 ok 38 1');
     } finally {
       rmSync(folder, { recursive: true });
     }
