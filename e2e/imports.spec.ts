@@ -85,6 +85,7 @@ const managerSubjects = [
   'data/',
   'releases/',
   'problems/',
+  'migrations/',
   '',
 ];
 

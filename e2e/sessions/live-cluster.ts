@@ -2,6 +2,7 @@
  * A test cluster of managers and agents that use real gRPC and mutual TLS on loopback. It implements only what concerns
  * certificates. All managers share one store, and the test controls the clock.
  */
+import { supportedFeatures } from '#libs/model';
 import { eventually } from '#libs/concurrency/testing';
 import type { ClusterEvent, NodeConfig, NodeId } from '#libs/model';
 import {
@@ -62,6 +63,7 @@ export class LiveAgent {
         platform: { os: 'linux', architecture: 'x86_64' },
         resources: { nanoCpus: 1, memoryBytes: 1 },
         engine: { version: '1', labels: {} },
+        features: [...supportedFeatures],
       }),
       appliedGeneration: () => 0,
       statuses: () => [],

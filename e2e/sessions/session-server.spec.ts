@@ -4,6 +4,7 @@
  */
 import { eventually } from '#libs/concurrency/testing';
 import {
+  supportedFeatures,
   EnxameError,
   nanosecondsPerMillisecond,
   type Change,
@@ -310,6 +311,7 @@ describe('sessions', () => {
       hostname: 'worker',
       address: '10.9.9.9',
       availability: '',
+      features: supportedFeatures,
     });
     expect(again.nodeId).to.equal(identity.identity.nodeId);
     expect(store.view().nodes.size).to.equal(2);
@@ -321,6 +323,7 @@ describe('sessions', () => {
         hostname: 'x',
         address: '10.9.9.9',
         availability: '',
+        features: supportedFeatures,
       })
       .catch((error: unknown) => error);
     expect(refused).to.be.instanceOf(EnxameError).with.property('code', 'unauthorized');

@@ -1,4 +1,5 @@
 /** For specs: the agent's end of a session, with the real client. */
+import { supportedFeatures } from '#libs/model';
 import type { AssignmentDelta, AttachmentClaim, TaskId, TaskState } from '#libs/model';
 import type { NodeIdentity } from '#libs/pki';
 import type { session } from '#libs/rpc';
@@ -46,6 +47,7 @@ export class TestAgent {
         platform: { os: 'linux', architecture: 'x86_64' },
         resources: { nanoCpus: 1, memoryBytes: 1 },
         engine: { version: '1', labels: {} },
+        features: [...supportedFeatures],
       }),
       appliedGeneration: () => this.set.generation,
       statuses: () => [...this.statuses].map(([taskId, state]) => this.reportOf(taskId, state)),

@@ -2,8 +2,7 @@
  * Assembles the manager process: the replicated store, the leader's duties, and the API. The API is started last and
  * stopped first.
  */
-import type { Reconciler } from '#libs/concurrency';
-import { engineVersion } from '#libs/configuration';
+import { Reconciler } from '#libs/concurrency';
 import { connectTo } from '#libs/docker-api';
 import { throttled, type Log } from '#libs/log';
 import {
@@ -65,6 +64,7 @@ import { LeaderDuties } from './cluster/leader-duties.js';
 import { LeaderLoops } from './cluster/leader/index.js';
 import { RaftSettingsReconciler, unlockKeysOf, type OpenedKeys } from './cluster/lock/index.js';
 import { certificateService, Membership } from './cluster/membership/index.js';
+import { migrate } from './migrations/index.js';
 import { wallClock } from './timing/clock.js';
 import { Latencies } from './timing/latencies.js';
 import { idSource, type Random } from './cluster/random.js';
@@ -117,6 +117,7 @@ export class Manager {
   readonly #sessions: SessionServer;
   readonly #duties: LeaderDuties;
   readonly #reconcilers: Reconciler[];
+  readonly #migration: Reconciler;
   readonly #stopping = new AbortController();
   #rpc: RpcServer | undefined;
   #listener: ApiListener | undefined;
@@ -168,7 +169,7 @@ export class Manager {
     );
     const raft = this.#latencies.ofLog(this.#raft);
     const replicated = this.#latencies.ofStore(createClusterStore({ raft, machine, clock }));
-    const store = shared(new FeatureGate(replicated, engineVersion));
+    const store = shared(new FeatureGate(replicated));
     this.#store = store;
     const leaderStore = new LeaderStore(store);
     this.#leaderStore = leaderStore;
@@ -290,6 +291,7 @@ export class Manager {
         new EventPublisher(store, this.#telemetry),
       ],
       self: { raftId: this.#raftId, address, alone: config.forceNewCluster === true },
+      migrate: () => migrate(store),
       raft: this.#raft,
       store,
       leaderStore,
@@ -299,6 +301,14 @@ export class Manager {
       clock,
       log,
       fail,
+    });
+    // A leader of the previous release converts nothing, and this manager's API reads the rows too.
+    this.#migration = new Reconciler({
+      name: 'migrations',
+      run: () => store.currentView().then(() => migrate(store)),
+      retryMs: { first: 100, max: 2_000 },
+      failed: (error) => log('debug', 'cannot convert the stored state yet', { error }),
+      nowMs: clock.nowMs,
     });
     store.watch((event) => this.#duties.leads && this.#latencies.scheduled(event, clock.nowMs()));
     this.#duties.follow();
@@ -338,6 +348,7 @@ export class Manager {
       await this.#duties.settled();
       await this.#openClusterPort();
     }
+    this.#migration.start();
     await this.#openApi();
   }
 
@@ -349,7 +360,7 @@ export class Manager {
     await this.#rpc?.close();
     this.#membership.stop();
     this.#keys.stop();
-    await this.#raft.stop();
+    await Promise.all([this.#migration.stop(), this.#raft.stop()]);
     this.#transport.close();
     await this.#history.stop();
     await this.#telemetry.close();

@@ -4,7 +4,7 @@
  */
 import { isWanted, type Task } from '#libs/model';
 import { end } from './rollouts/failure.js';
-import { latestOf } from './rollouts/record.js';
+import { latestRollout } from './rollouts/record.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { mayBeRunning } from './task-predicates.js';
 import { mustFollowVolume } from './volumes/task-volumes.js';
@@ -29,7 +29,7 @@ export function haltIfCutShort(board: ServiceBoard): void {
       board.desire(task, 'shutdown');
       if (board.service.haltedRevisionId !== revisionId) board.patchService({ haltedRevisionId: revisionId });
       const reason = `it was cut short, because ${why}. Check what it has changed before you deploy again`;
-      if (latestOf(board.service).state === 'running') end(board, { state: 'failed', reason });
+      if (latestRollout(board.service).state === 'running') end(board, { state: 'failed', reason });
     }
 }
 

@@ -1,7 +1,7 @@
 /** Plans a service that a deployment has stopped. Its tasks stay in the history, with their logs. */
 import { isWanted } from '#libs/model';
 import { end, endSplit } from './rollouts/failure.js';
-import { latestOf } from './rollouts/record.js';
+import { latestRollout } from './rollouts/record.js';
 import type { ServiceBoard } from './service-board.js';
 
 export function planHaltedService(board: ServiceBoard): void {
@@ -9,7 +9,7 @@ export function planHaltedService(board: ServiceBoard): void {
     if (!task.isHalted)
       board.patchTask(task, { isHalted: true, ...(isWanted(task) && { desiredState: 'shutdown' }) });
   }
-  if (latestOf(board.service).state === 'running')
+  if (latestRollout(board.service).state === 'running')
     end(board, { state: 'failed', stage: 'watching', reason: 'its deployment stopped it' });
   endSplit(board);
 }

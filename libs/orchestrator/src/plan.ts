@@ -18,7 +18,6 @@ import { planRestarts } from './restart.js';
 import { leaveUntried, planRollout } from './rollouts/lifecycle.js';
 import { wakeForUpdate } from './rollouts/wake.js';
 import { planPromoted, planTrial } from './rollouts/trial.js';
-import { withRollouts } from './rollouts/unrecorded.js';
 import { ServiceBoard } from './service-board.js';
 import { findDepartures, type Departure } from './single-writer.js';
 import { planStartGates } from './start-gates.js';
@@ -76,7 +75,7 @@ function planTasks(input: PlanningInput, id: ServiceId): ServiceBoard | undefine
   if (service === undefined) return undefined;
   const tasks = input.view.tasksOfService(id);
   const own = tasks.filter(({ run }) => run === undefined);
-  const board = new ServiceBoard(input, withRollouts(input.view, service), own);
+  const board = new ServiceBoard(input, service, own);
   if (planCron(board, tasks)) {
     leaveUntried(board);
     return board;

@@ -14,7 +14,7 @@ import type { Plan, PlanningInput } from './planning.js';
 import { restartRules } from './policy.js';
 import { pastSpecs } from './rollouts/history.js';
 import { crashLoop, isOfRollout } from './rollouts/proof.js';
-import { latestOf } from './rollouts/record.js';
+import { latestRollout } from './rollouts/record.js';
 import { requestCounts } from './rollouts/request-counts.js';
 import { startedAtMsOf } from './rollouts/uptime.js';
 import type { ServiceBoard, Slot } from './service-board.js';
@@ -107,7 +107,7 @@ function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): b
   if (slot.tasks.some((other) => other.startGate?.afterTask === task.id && other.desiredState === 'ready'))
     return true;
   // The failures of a rollout are counted from its tasks.
-  return endedByItself(task) && isOfRollout(board, task) && latestOf(board.service).state === 'running';
+  return endedByItself(task) && isOfRollout(board, task) && latestRollout(board.service).state === 'running';
 }
 
 /** Stops and deletes the tasks of a deleted service, and deletes its templates and history. */

@@ -23,7 +23,7 @@ import {
 import { dependenciesOf, jobsBefore } from './dependencies/label.js';
 import type { PlanningInput } from './planning.js';
 import { nodeAvailability } from './node-availability.js';
-import { isProven, latestOf, rolloutRules } from './rollouts/record.js';
+import { isProven, latestRollout, rolloutRules } from './rollouts/record.js';
 import { isOnTrial } from './rollouts/status.js';
 import { isWriter, mayHaveData } from './task-data.js';
 import { hasEnded, holdsAnonymousVolumes, isAssigned, isLive, isLost } from './task-predicates.js';
@@ -367,7 +367,7 @@ export class ServiceBoard {
    * Sets a new task's rollout fields at creation, so that `rollouts/uptime.ts` need not write the task a second time.
    */
   #watchOf({ revisionId, cause }: NewTask): Pick<Task, 'rolloutId' | 'reportAfterMs'> {
-    const { id, state, stage, to } = latestOf(this.#service);
+    const { id, state, stage, to } = latestRollout(this.#service);
     const isOpen = state === 'running';
     if (revisionId !== to.revisionId || (!isOpen && isProven(this.#service))) return {};
     const { delayMs, monitorMs } = rolloutRules(this.#service);

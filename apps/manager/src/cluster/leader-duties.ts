@@ -24,6 +24,8 @@ export interface LeaderDutiesOptions {
   duties: readonly Duty[];
   /** This manager's entry for the store. `alone` is set after --force-new-cluster, and removes the other managers. */
   self: Parameters<typeof takeOver>[1];
+  /** Converts the rows of earlier formats. */
+  migrate(): Promise<void>;
   raft: RaftNode;
   store: ReplicatedStore;
   leaderStore: LeaderStore;
@@ -141,7 +143,7 @@ export class LeaderDuties {
 
   /**
    * Waits until the store contains all writes of earlier leaders, which must happen before any decision. Also corrects
-   * this manager's address in the store before it is sent to any node. Returns false if leadership was lost.
+   * this manager's address in the store before it is sent to any node, and converts old rows. Returns false if leadership was lost.
    */
   async #caughtUp(): Promise<boolean> {
     const { raft, store, self, stopping, log } = this.#options;
@@ -152,6 +154,7 @@ export class LeaderDuties {
         const corrections = takeOver({ nodes: nodes.all(), cluster }, self, this.#options.clock.nowMs());
         const { role, term } = raft.status();
         if (corrections.length > 0) await store.propose(corrections, { ifTerm: term });
+        await this.#options.migrate();
         return role === 'leader';
       } catch (error) {
         log('info', "cannot start the leader's control loops yet", { error });

@@ -61,8 +61,7 @@ export class PortAdviser {
     ]);
     const named = this.#options.calledPortsOf?.(task) ?? [];
     // A renamed site has no caller, but must open the ports on which it is greeted.
-    const isHeir =
-      named.length === 0 && task.cause !== 'update' && stableVersion(view, service) === undefined;
+    const isHeir = named.length === 0 && task.cause !== 'update' && stableVersion(service) === undefined;
     const called = isHeir ? [...new Set(more.map((greeting) => Number(greeting.split(':')[1])))] : named;
     const limitMs = called.length === 0 ? 0 : this.#listenLimitMs(view, service, task);
     return { ...withCalledPorts(ports, called, limitMs), greetings: [...ports.greetings, ...more] };
@@ -70,7 +69,7 @@ export class PortAdviser {
 
   /** How long a back end may listen nowhere before it fails. 0 unless it is new, or its earlier version listened. */
   #listenLimitMs(view: ClusterView, service: Readonly<Service>, task: Readonly<Task>): number {
-    const mustListen = stableVersion(view, service) === undefined || this.#options.oldVersionOf(service);
+    const mustListen = stableVersion(service) === undefined || this.#options.oldVersionOf(service);
     if (!mustListen || isRescue(service)) return 0;
     return failsAfterMs[isWriter(view, task) ? 'writer' : 'backEnd'];
   }

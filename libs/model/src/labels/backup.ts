@@ -40,7 +40,6 @@ const unlessOff = (text: string): string | undefined =>
 export const backup = {
   title: 'Volume backups',
   page: '../operate/volume-backups.md',
-  feature: 'volume-backups',
   labels: {
     schedule: label({
       name: 'enxame.backup',
@@ -80,7 +79,6 @@ export const backup = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.backup',
-      feature: 'volume-protection',
     }),
     maxPauseMs: label({
       name: 'enxame.backup.max-pause',

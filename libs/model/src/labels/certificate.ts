@@ -5,7 +5,6 @@ import { names } from './values.js';
 export const certificate = {
   title: 'Certificates',
   page: '../deploy/https.md',
-  feature: 'certificates',
   labels: {
     secrets: label({
       name: 'enxame.http.certificate',

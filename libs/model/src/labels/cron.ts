@@ -7,7 +7,6 @@ export const overlapPolicies = ['skip', 'allow', 'replace'] as const;
 export const cron = {
   title: 'Cron',
   page: '../deploy/cron.md',
-  feature: 'cron',
   labels: {
     schedule: label({
       name: 'enxame.cron',
@@ -36,7 +35,6 @@ export const cron = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.cron',
-      feature: 'cron-control',
     }),
     overlap: label({
       name: 'enxame.cron.overlap',

@@ -25,7 +25,6 @@ export interface HttpSite {
 export const http = {
   title: 'HTTPS gateway',
   page: '../deploy/gateway.md',
-  feature: 'gateway',
   labels: {
     sites: label({
       name: 'enxame.http',
@@ -96,7 +95,6 @@ export const http = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',
-      feature: 'sites',
     }),
     auth: label({
       name: 'enxame.http.auth',
@@ -110,7 +108,6 @@ export const http = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',
-      feature: 'sites',
     }),
     allow: label({
       name: 'enxame.http.allow',
@@ -121,7 +118,6 @@ export const http = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',
-      feature: 'sites',
     }),
     compresses: label({
       name: 'enxame.http.compress',
@@ -132,7 +128,6 @@ export const http = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',
-      feature: 'sites',
     }),
     hasHsts: label({
       name: 'enxame.http.hsts',
@@ -143,7 +138,6 @@ export const http = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',
-      feature: 'sites',
     }),
     limitedMiddlewares: label({
       name: 'enxame.http.limited-middlewares',
@@ -153,7 +147,6 @@ export const http = {
       samples: ['login'],
       scope: 'service',
       role: 'deployer',
-      feature: 'sites',
     }),
   },
 } satisfies LabelGroup;

@@ -1,6 +1,5 @@
 /** How a service label is declared. The declaration feeds the typed settings, admission, the manual and the simulations. */
 import { invalidArgument, type EnxameError } from '../errors.js';
-import type { FeatureName } from '../features.js';
 
 /** A service spec, or `{ Labels: revision.serviceLabels }`. */
 export interface Labelled {
@@ -34,8 +33,6 @@ interface Declaration<Value> {
   onRollback?: 'keep' | 'keep-new' | 'keep-limit';
   /** The name of another label, without which this one has no effect. */
   needs?: string;
-  /** For a label that is newer than its group's `feature`. */
-  feature?: FeatureName;
   /** Messages leave the value out, because people may put a key or password there. */
   isSensitive?: boolean;
 }
@@ -54,8 +51,6 @@ export interface LabelGroup {
   title: string;
   /** The guide's path, relative to `docs/reference/`: `../deploy/scaling.md`. */
   page: string;
-  /** A service cannot get one of these labels until all managers support the feature, because an older leader would ignore it. */
-  feature?: FeatureName;
   /** Keyed by the name of the setting. */
   labels: Readonly<Record<string, Label>>;
 }

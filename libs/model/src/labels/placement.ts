@@ -7,7 +7,6 @@ const serviceNames = names('service names', serviceNamePattern, 20);
 export const placement = {
   title: 'Placement',
   page: '../deploy/placement.md',
-  feature: 'placement',
   labels: {
     strategy: label({
       name: 'enxame.placement',

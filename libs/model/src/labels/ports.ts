@@ -18,7 +18,6 @@ export const ports = {
       scope: 'service',
       role: 'deployer',
       onRollback: 'keep-limit',
-      feature: 'private-ports',
     }),
     bindings: label({
       name: 'enxame.ports.bind',
@@ -29,7 +28,6 @@ export const ports = {
       scope: 'service',
       role: 'deployer',
       onRollback: 'keep-limit',
-      feature: 'private-ports',
     }),
   },
 } satisfies LabelGroup;

@@ -6,7 +6,6 @@ const stepsMax = 20;
 export const rollout = {
   title: 'Rollouts',
   page: '../deploy/rollouts.md',
-  feature: 'rollouts',
   labels: {
     strategy: label({
       name: 'enxame.rollout',

@@ -12,7 +12,6 @@ const pathLengthMax = 1_000;
 export const scale = {
   title: 'Autoscaling',
   page: '../deploy/scaling.md',
-  feature: 'autoscaling',
   labels: {
     range: label({
       name: 'enxame.scale',

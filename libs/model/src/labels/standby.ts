@@ -6,7 +6,6 @@ const interval = duration({ min: '1s', max: '24h' });
 export const standby = {
   title: 'Standby copies',
   page: '../deploy/standby.md',
-  feature: 'volume-standbys',
   labels: {
     intervalMs: label({
       name: 'enxame.standby',
@@ -26,7 +25,6 @@ export const standby = {
       samples: ['auto', 'manual'],
       scope: 'service',
       role: 'deployer',
-      feature: 'volume-failover',
     }),
     maxLossMs: label({
       name: 'enxame.failover.max-loss',
@@ -37,7 +35,6 @@ export const standby = {
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.failover',
-      feature: 'volume-failover',
     }),
   },
 } satisfies LabelGroup;

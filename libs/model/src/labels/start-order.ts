@@ -14,7 +14,6 @@ const dependenciesMax = 100;
 export const startOrder = {
   title: 'Start order',
   page: '../deploy/start-order.md',
-  feature: 'depends-on',
   labels: {
     dependencies: label({
       name: 'enxame.depends-on',

@@ -3,13 +3,13 @@
  * is no success while all of them fail, or none has been answered yet.
  */
 import type { Change, Rollout, Service } from '#libs/model';
-import { latestOf, rolloutRules } from './record.js';
+import { latestRollout, rolloutRules } from './record.js';
 
 export type RequestVerdict = 'failing' | 'awaited' | undefined;
 
 /** A success also clears the mark of a rollout that has ended, so that its retry does not inherit it. */
 export function markRequests(service: Readonly<Service>, verdict: RequestVerdict): Change[] {
-  const latest = latestOf(service);
+  const latest = latestRollout(service);
   const failsRequests = verdict === 'failing' || undefined;
   const awaitsAnswers = verdict === 'awaited' || undefined;
   if (failsRequests === latest.failsRequests && awaitsAnswers === latest.awaitsAnswers) return [];
@@ -19,7 +19,7 @@ export function markRequests(service: Readonly<Service>, verdict: RequestVerdict
 
 /** The outcome of a rollout whose tasks and ports are proven. */
 export const provenOutcome = (service: Readonly<Service>): Pick<Rollout, 'state' | 'reason'> =>
-  latestOf(service).failsRequests && rolloutRules(service).failureAction !== 'continue'
+  latestRollout(service).failsRequests && rolloutRules(service).failureAction !== 'continue'
     ? {
         state: 'failed',
         reason: 'an error or no answer for every request to the new version, which keeps running',

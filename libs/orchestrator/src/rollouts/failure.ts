@@ -7,7 +7,7 @@ import {
   amended,
   holdsEarlierPorts,
   isPausedRescue,
-  latestOf,
+  latestRollout,
   leavesProven,
   rolloutRules,
   type Failure,
@@ -20,7 +20,8 @@ export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
   const { service, input } = board;
   board.patchService(amended(service, { ...ending, endedAtMs: input.nowMs }));
   if (ending.state !== 'succeeded') return;
-  const mayOverrule = latestOf(service).kind === 'rollback' || input.isBeingDeployed?.(input.view, service);
+  const mayOverrule =
+    latestRollout(service).kind === 'rollback' || input.isBeingDeployed?.(input.view, service);
   if (mayOverrule || refutationOf(input.view, service) === undefined)
     board.patchService({ stableRevisionId: service.revisionId });
 }
@@ -40,7 +41,7 @@ export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = f
   // nothing to go back to. What began as a canary or blue-green rollout goes back even if it has lost its label.
   const goesBack =
     service.previousSpec !== undefined &&
-    (latestOf(service).kind === 'rollback'
+    (latestRollout(service).kind === 'rollback'
       ? givesUpUndo(board) || (mustGoBack && (leavesProven(service) || holdsEarlierPorts(service)))
       : mustGoBack || service.rollout !== undefined || rolloutRules(service).failureAction === 'rollback');
   const rollback = goesBack ? input.planRollback(service, failure) : undefined;
@@ -66,7 +67,7 @@ export function pausedRollout(service: Readonly<Service>, reason: string, nowMs:
  */
 export function withdrawUnproven(board: ServiceBoard): void {
   // A rollout that is only held would give a slot without a running task its next successor at once.
-  const isPaused = latestOf(board.service).stage === 'paused';
+  const isPaused = latestRollout(board.service).stage === 'paused';
   const retries = isPausedRescue(board.service);
   for (const slot of board.sortedSlots()) {
     const wanted = slot.tasks.filter(isWanted);
@@ -90,11 +91,12 @@ export function endSplit(board: ServiceBoard): void {
   const { rollout } = service;
   if (rollout === undefined) return;
   board.patchService({ rollout: undefined, traffic: undefined });
-  const isStillWanted = rollout.revisionId === service.revisionId && latestOf(service).stage !== 'paused';
+  const isStillWanted =
+    rollout.revisionId === service.revisionId && latestRollout(service).stage !== 'paused';
   if (!isOnTrial(service) || isStillWanted) return;
   const wanted = board.tasks().filter(isWanted);
   const isTried = (task: Readonly<Task>): boolean => task.revisionId === rollout.revisionId;
-  const hasFailed = latestOf(service).author === 'enxame';
+  const hasFailed = latestRollout(service).author === 'enxame';
   const otherRuns = wanted.some(
     (task) => !isTried(task) && board.isRunning(task) && (hasFailed || !isJustRestarted(board, task)),
   );

@@ -11,7 +11,7 @@ import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { rolloutsAround } from './lookup.js';
 import { isOfRollout } from './proof.js';
-import { isProven, latestOf, leavesProven, rolloutRules, undoesProven } from './record.js';
+import { isProven, latestRollout, leavesProven, rolloutRules, undoesProven } from './record.js';
 import { hasRunFor, proofMsOf } from './uptime.js';
 
 /** For this long after a crash, a proven version counts as failing. */
@@ -41,7 +41,7 @@ export function isOnFirstTrial(board: ServiceBoard): boolean {
 
 /** The slots whose tasks a running update is trying. Removing them would put an old task on trial in their place. */
 export function slotsOnTrial(board: ServiceBoard): Slot[] {
-  if (latestOf(board.service).state !== 'running' || hasJustCrashed(board)) return [];
+  if (latestRollout(board.service).state !== 'running' || hasJustCrashed(board)) return [];
   const rules = rolloutRules(board.service);
   const tried = new Set(
     tasksOnTrial(board, rules)
@@ -91,7 +91,7 @@ function roomInUndo(board: ServiceBoard, rules: UpdateRules, wanted: readonly Re
 function risksVisitors(board: ServiceBoard, { failureAction }: UpdateRules): boolean {
   const { service, input } = board;
   return (
-    (latestOf(service).kind !== 'rollback' || returnsToFailure(board)) &&
+    (latestRollout(service).kind !== 'rollback' || returnsToFailure(board)) &&
     failureAction !== 'continue' &&
     // A canary or blue-green rollout has had its trial.
     service.rollout === undefined &&
@@ -104,7 +104,7 @@ function risksVisitors(board: ServiceBoard, { failureAction }: UpdateRules): boo
 /** As in Swarm, a second `docker service rollback` returns to the version that the first one left. */
 function returnsToFailure({ input, service }: ServiceBoard): boolean {
   if (!leavesProven(service)) return false;
-  const earlier = rolloutsAround(input.view, latestOf(service).id)?.rollouts ?? [];
+  const earlier = rolloutsAround(input.view, latestRollout(service).id)?.rollouts ?? [];
   const last = earlier.findLast(
     ({ to, state }) => to.revisionId === service.revisionId && state !== 'running',
   );

@@ -4,7 +4,6 @@
  */
 import {
   FeatureTable,
-  managersWithout,
   shownServiceSpec,
   shownTaskSpec,
   type Change,
@@ -20,10 +19,8 @@ import {
 } from '#libs/model';
 import { canonical, TemplateComparison, withDigest } from '../template.js';
 import { refutationOf } from './lookup.js';
-import { hasUntriedPorts, isProven, latestOf } from './record.js';
+import { hasUntriedPorts, isProven, latestRollout } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
-import { rolloutsFeature } from './settings.js';
-import { withRollouts } from './unrecorded.js';
 
 export const outcomes = [
   'in-progress',
@@ -55,10 +52,6 @@ export const pastSpecs = new FeatureTable<PastSpec, never, 'service'>({
 
 const pastSpecsMax = 9;
 
-export function keepsHistory(view: ClusterView): boolean {
-  return managersWithout(view, rolloutsFeature).length === 0;
-}
-
 /** Oldest first. The last entry is the current spec. */
 export function specHistory(view: ClusterView, service: Readonly<Service>): HistoryEntry[] {
   return [...pastSpecsOf(view, service.id), currentEntry(view, service)];
@@ -68,17 +61,16 @@ export function pastSpecsOf(view: ClusterView, id: ServiceId): Readonly<PastSpec
   return pastSpecs.where(view, 'service', id).toSorted((a, b) => a.number - b.number);
 }
 
-function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntry {
-  const service = withRollouts(view, stored);
+function currentEntry(view: ClusterView, service: Readonly<Service>): HistoryEntry {
   const { release, spec, revisionId, createdAtMs, updateStatus } = service;
   // Skip the `untried` records that scaling this version to 0 adds. They would hide its failure, and an undo may choose
   // an untried version.
-  const tried = service.rollouts!.findLast(
+  const tried = service.rollouts?.findLast(
     (each) => each.state !== 'untried' || each.to.revisionId !== revisionId,
   );
   const hasFailed = tried?.state === 'failed' && tried.to.revisionId === revisionId;
   const refuted = failedChangeOf(service) ?? (isProven(service) ? undefined : refutationOf(view, service));
-  const { state, stage, reason } = refuted ?? (hasFailed ? tried : latestOf(service));
+  const { state, stage, reason } = refuted ?? (hasFailed ? tried : latestRollout(service));
   // Scaling a proven version, or checking it again, does not revoke its success.
   const isInDoubt = refuted !== undefined || hasUntriedPorts(service) || (hasFailed && tried.failsRequests);
   const hasSucceeded = isProven(service) && !isInDoubt && (stage === 'watching' || stage === 'replaced');
@@ -95,8 +87,8 @@ function currentEntry(view: ClusterView, stored: Readonly<Service>): HistoryEntr
  * A change that keeps proven tasks can still fail, as with a route to a closed port. Returns its rollout, until a
  * later check of the same spec succeeds.
  */
-function failedChangeOf({ rollouts, release }: Readonly<Service>): Readonly<Rollout> | undefined {
-  const own = rollouts!.filter(({ to }) => to.number === release?.number);
+function failedChangeOf({ rollouts = [], release }: Readonly<Service>): Readonly<Rollout> | undefined {
+  const own = rollouts.filter(({ to }) => to.number === release?.number);
   const change = own.find(({ kind, from, to }) => kind === 'check' && from?.number !== to.number);
   const hasFailed = change?.state === 'failed' && change.failedTask === undefined;
   return hasFailed && !own.some(({ state }) => state === 'succeeded') ? change : undefined;
@@ -111,16 +103,14 @@ interface SpecChange {
 }
 
 /**
- * The service's next `release`, and the rows to write in the same transaction. Scaling changes neither, and nothing is recorded while a
- * manager is too old to keep the history.
+ * The service's next `release`, and the rows to write in the same transaction. Scaling changes neither.
  */
 export function recordSpecChange(
   view: ClusterView,
   service: Readonly<Service>,
   { spec, author, atMs, rollbackReason }: SpecChange,
 ): { release: Release | undefined; rows: Change[] } {
-  if (!keepsHistory(view) || essenceOf(spec) === essenceOf(service.spec))
-    return { release: service.release, rows: [] };
+  if (essenceOf(spec) === essenceOf(service.spec)) return { release: service.release, rows: [] };
   const past = pastSpecsOf(view, service.id);
   const replaced = currentEntry(view, service);
   if (rollbackReason !== undefined)

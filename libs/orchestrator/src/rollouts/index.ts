@@ -1,5 +1,4 @@
 export {
-  keepsHistory,
   lastGoodEntry,
   outcomes,
   pastSpecs,
@@ -14,7 +13,6 @@ export {
   archiveAll,
   archivedRollouts,
   findRollout,
-  latestRollout,
   planArchiveTrim,
   refutationOf,
   rolloutsAround,
@@ -28,7 +26,9 @@ export { phaseText } from './progress-message.js';
 export {
   crashCause,
   keepsTasks,
-  recordsFeature,
+  amended,
+  appended,
+  latestRollout,
   rolloutRules,
   serviceOfRollout,
   type Failure,
@@ -36,7 +36,7 @@ export {
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
 export { isRescue, rollbackAction, undoAction, undoesProven } from './record.js';
 export { restoredSpec, withNewFields, withNewGuards } from './restored-spec.js';
-export { rolloutRule, rolloutSettings, rolloutsFeature } from './settings.js';
+export { rolloutRule, rolloutSettings } from './settings.js';
 export {
   inheritsStartFirst,
   leavesSoleWriter,
@@ -46,7 +46,8 @@ export {
   specUpdate,
   type SpecChange,
 } from './spec-update.js';
-export { isOnTrial, isRolloutActive } from './status.js';
+export { isAsleepWithUpdate } from './sleeping.js';
+export { dockerStatusOf, isOnTrial, isRolloutActive } from './status.js';
 export { judge, mayMissByChance } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';
 export {

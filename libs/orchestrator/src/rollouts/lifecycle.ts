@@ -31,7 +31,7 @@ import {
   appended,
   holdsEarlierPorts,
   isProven,
-  latestOf,
+  latestRollout,
   rolloutRules,
   type Failure,
 } from './record.js';
@@ -39,15 +39,13 @@ import { dirtySlots, replaceSlots } from './replace.js';
 import { rolloutSettings } from './settings.js';
 import { isScheduled } from '../cron/labels.js';
 import { isAsleepWithUpdate } from './sleeping.js';
-import { isRecorded } from './unrecorded.js';
 import { proofMsOf, startedAtMsOf } from './uptime.js';
 
 export function planRollout(board: ServiceBoard): void {
   if (!board.isJob) beginReplacing(board);
-  const { state, stage } = latestOf(board.service);
+  const { state, stage } = latestRollout(board.service);
   if (state === 'running' && stage === 'replacing') return planReplacing(board);
   const { view } = board.input;
-  if (!isRecorded(view, view.services.get(board.service.id)!)) return;
   if (state === 'running') planWatching(board);
   else if (!isProven(board.service) && refutationOf(view, board.service) === undefined) noteLateProof(board);
 }
@@ -55,8 +53,8 @@ export function planRollout(board: ServiceBoard): void {
 /** A scheduled service has tasks only during its runs, so nothing proves its version. */
 export function leaveUntried(board: ServiceBoard): void {
   const { view } = board.input;
-  const { id, updateStatus, rollout, traffic } = board.service;
-  if (latestOf(board.service).state === 'running' && isRecorded(view, view.services.get(id)!)) {
+  const { updateStatus, rollout, traffic } = board.service;
+  if (latestRollout(board.service).state === 'running') {
     const reason = isScheduled(view, board.service)
       ? 'the service runs only on a schedule'
       : 'the service has lost its schedule, and stays stopped';
@@ -69,7 +67,7 @@ export function leaveUntried(board: ServiceBoard): void {
 
 function beginReplacing(board: ServiceBoard): void {
   const { service, input } = board;
-  const { state, stage, kind, to } = latestOf(service);
+  const { state, stage, kind, to } = latestRollout(service);
   // Unless it is a rescue, a paused rollout waits for the user's next change of the spec.
   if (stage === 'paused') return resumeRescue(board);
   if (stage === 'replacing' || (stage === 'replaced' && !board.isGlobal)) return;
@@ -96,11 +94,12 @@ function beginReplacing(board: ServiceBoard): void {
 function repeatsFailedUpdate({ service }: ServiceBoard): boolean {
   const before = service.rollouts!.at(-2);
   const hadFailed = before?.state === 'failed' && before.replacingSinceMs !== undefined;
-  return hadFailed && latestOf(service).kind === 'retry' && wantedReplicas(service) !== 0;
+  return hadFailed && latestRollout(service).kind === 'retry' && wantedReplicas(service) !== 0;
 }
 
 function planReplacing(board: ServiceBoard): void {
-  if (wantedReplicas(board.service) === 0) return end(board, endingWithoutReplicas(latestOf(board.service)));
+  if (wantedReplicas(board.service) === 0)
+    return end(board, endingWithoutReplicas(latestRollout(board.service)));
   adoptTasks(board);
   const rules = rolloutRules(board.service);
   const evidence = gatherEvidence(board);
@@ -123,7 +122,7 @@ function planReplacing(board: ServiceBoard): void {
   if (failure !== undefined) {
     failUpdate(board, failure, closed?.action === 'rollback');
     // The rollback starts in this pass, before the restart planner brings the failed version back.
-    if (latestOf(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
+    if (latestRollout(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
     return;
   }
   if (hold === 'failing') withdrawUnproven(board);
@@ -144,7 +143,7 @@ function planReplacing(board: ServiceBoard): void {
   else if (!isComplete(evidence) && hasNoNode(board))
     end(board, {
       ...endingWithoutNode(board.service),
-      stage: latestOf(board.service).kind === 'rollback' ? 'replaced' : 'watching',
+      stage: latestRollout(board.service).kind === 'rollback' ? 'replaced' : 'watching',
     });
 }
 
@@ -196,7 +195,7 @@ function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
         servedPorts: ports.servedPorts,
       });
     else if (
-      !latestOf(board.service).arePortsChecked &&
+      !latestRollout(board.service).arePortsChecked &&
       board.tasks().some((task) => isWanted(task) && board.isRunning(task))
     )
       board.patchService(amended(board.service, { arePortsChecked: true }));
@@ -258,7 +257,7 @@ function checkDeadline(board: ServiceBoard): Failure | undefined {
 function waitBeganAtMs(board: ServiceBoard, awaited: Readonly<Task> | undefined): number {
   const { service, input } = board;
   if (service.rollout !== undefined) return ownTime(input, service, service.rollout.sinceMs);
-  const { stage, timedSinceMs } = latestOf(service);
+  const { stage, timedSinceMs } = latestRollout(service);
   if (stage === 'watching' && awaited !== undefined) return ownTime(input, awaited, awaited.createdAtMs);
   if (timedSinceMs !== undefined) return ownTime(input, service, timedSinceMs);
   board.patchService(amended(service, { timedSinceMs: input.nowMs }));

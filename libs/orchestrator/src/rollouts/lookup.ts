@@ -3,7 +3,6 @@ import {
   FeatureTable,
   isCommandRun,
   isWanted,
-  managersWithout,
   stackLabel,
   type Change,
   type ClusterView,
@@ -15,15 +14,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { TemplateComparison } from '../template.js';
-import {
-  holdsEarlierPorts,
-  amended,
-  latestOf,
-  recordsFeature,
-  refutedCause,
-  serviceOfRollout,
-} from './record.js';
-import { withRollouts } from './unrecorded.js';
+import { holdsEarlierPorts, amended, latestRollout, refutedCause, serviceOfRollout } from './record.js';
 
 type Owner = Pick<ServiceSpec, 'Name' | 'Labels'>;
 
@@ -47,14 +38,10 @@ const archiveAtCount = 8;
 const keptCount = 2;
 const archive = { ageMsMax: 7 * 24 * 3_600_000, rowsMax: 5_000 };
 
-export function latestRollout(view: ClusterView, service: Readonly<Service>): Readonly<Rollout> {
-  return latestOf(withRollouts(view, service));
-}
-
-/** As `holdsEarlierPorts`, for a stored service. Beside a manager that keeps no records, its record may never end. */
+/** As `holdsEarlierPorts`, but also before the leader has planned the change. */
 export function usesEarlierPorts(view: ClusterView, service: Readonly<Service>): boolean {
-  if (!holdsEarlierPorts(service) || latestRollout(view, service).state !== 'running') return false;
-  if (latestOf(service).kind !== 'update') return true;
+  if (!holdsEarlierPorts(service)) return false;
+  if (latestRollout(service).kind !== 'update') return true;
   // An update that will replace tasks looks the same until the leader has planned it. Its tasks keep their own ports.
   const templates = new TemplateComparison(view);
   return view
@@ -70,7 +57,7 @@ export function rolloutsAround(
   const service = view.services.get(serviceOfRollout(id));
   const rows = archivedRollouts.where(view, 'service', serviceOfRollout(id));
   const owner = service?.spec ?? rows[0]?.owner;
-  const latest = (service && withRollouts(view, service).rollouts) ?? [];
+  const latest = service?.rollouts ?? [];
   return owner && { owner, rollouts: [...rows.flatMap(({ rollouts }) => rollouts), ...latest] };
 }
 
@@ -83,13 +70,9 @@ export function findRollout(view: ClusterView, id: string): Readonly<Rollout> | 
  * spec.
  */
 export function stableVersion(
-  view: ClusterView,
   service: Readonly<Service>,
 ): { spec: ServiceSpec; revisionId: RevisionId } | undefined {
-  const { spec, revisionId, previousSpec, previousRevisionId, stableRevisionId } = withRollouts(
-    view,
-    service,
-  );
+  const { spec, revisionId, previousSpec, previousRevisionId, stableRevisionId } = service;
   if (stableRevisionId === revisionId) return { spec, revisionId };
   const isPrevious =
     previousSpec && stableRevisionId !== undefined && stableRevisionId === previousRevisionId;
@@ -101,7 +84,7 @@ export function stableVersion(
  * rules, so only another deployment makes that version stable again. A restart does not.
  */
 export function refutationOf(view: ClusterView, service: Readonly<Service>): Readonly<Rollout> | undefined {
-  const { rollouts = [] } = rolloutsAround(view, latestRollout(view, service).id) ?? {};
+  const { rollouts = [] } = rolloutsAround(view, latestRollout(service).id) ?? {};
   const { restarts } =
     rollouts.findLast((each) => each.restarts && each.to.revisionId === service.revisionId) ?? {};
   return rollouts.findLast(
@@ -111,23 +94,21 @@ export function refutationOf(view: ClusterView, service: Readonly<Service>): Rea
 
 /** Splits a long list of records into those that stay on the service and a row for the rest. Both must go into one transaction. */
 export function archiveOldest(
-  view: ClusterView,
   service: Readonly<Service>,
   rollouts: Rollout[],
 ): { rollouts: Rollout[]; rows: Change[] } {
-  const rows = rollouts.length < archiveAtCount ? [] : rowOf(view, service, rollouts.slice(0, -keptCount));
+  const rows = rollouts.length < archiveAtCount ? [] : rowOf(service, rollouts.slice(0, -keptCount));
   return { rollouts: rows.length === 0 ? rollouts : rollouts.slice(-keptCount), rows };
 }
 
 /** Must be written in the transaction that removes the service. */
-export function archiveAll(view: ClusterView, service: Readonly<Service>, nowMs: number): Change[] {
+export function archiveAll(service: Readonly<Service>, nowMs: number): Change[] {
   if (service.rollouts === undefined || isCommandRun(service.spec)) return [];
   const ending = { state: 'superseded', reason: 'the service was removed', endedAtMs: nowMs } as const;
-  return rowOf(view, service, amended(withRollouts(view, service), ending).rollouts!);
+  return rowOf(service, amended(service, ending).rollouts!);
 }
 
-function rowOf(view: ClusterView, { id: serviceId, spec }: Readonly<Service>, rollouts: Rollout[]): Change[] {
-  if (managersWithout(view, recordsFeature).length > 0) return [];
+function rowOf({ id: serviceId, spec }: Readonly<Service>, rollouts: Rollout[]): Change[] {
   const stack = spec.Labels?.[stackLabel];
   const owner = { Name: spec.Name, ...(stack !== undefined && { Labels: { [stackLabel]: stack } }) };
   return [archivedRollouts.put({ id: rollouts.at(-1)!.id, serviceId, owner, rollouts })];

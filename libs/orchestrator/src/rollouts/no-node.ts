@@ -1,6 +1,6 @@
 /** A global service or job may have no node to run on. Its rollout then ends without a task to judge. */
 import { satisfiesConstraints, type ClusterView, type Node, type Rollout, type Service } from '#libs/model';
-import { latestOf } from './record.js';
+import { latestRollout } from './record.js';
 
 /** Returns the nodes that are meant to run a global service or job, including those that are down, paused or drained. */
 export function nodesMeantFor(view: ClusterView, { spec, revisionId }: Readonly<Service>): Readonly<Node>[] {
@@ -18,7 +18,7 @@ export function nodesMeantFor(view: ClusterView, { spec, revisionId }: Readonly<
  * it has stopped a working service (usually by a mistyped constraint), so it counts as failed.
  */
 export function endingWithoutNode(service: Readonly<Service>): Partial<Rollout> {
-  const { kind, to } = latestOf(service);
+  const { kind, to } = latestRollout(service);
   const replacesStable = (service.stableRevisionId ?? to.revisionId) !== to.revisionId;
   return {
     state: kind !== 'rollback' && replacesStable ? 'failed' : 'untried',

@@ -4,13 +4,13 @@
  */
 import { isWanted } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
-import { appended, isPausedRescue, latestOf } from './record.js';
+import { appended, isPausedRescue, latestRollout } from './record.js';
 import { hasOutlivedMonitor } from './uptime.js';
 
 /** Finishes the rollback once the stable version lasts again, also in the slot where it failed. */
 export function resumeRescue(board: ServiceBoard): void {
   const { service, input } = board;
-  const { failedTask, from, to, order } = latestOf(service);
+  const { failedTask, from, to, order } = latestRollout(service);
   if (!isPausedRescue(service) || failedTask === undefined) return;
   const current = board.tasks().filter((task) => isWanted(task) && board.isCurrent(task));
   const failedSlot = board.sortedSlots().find(({ tasks }) => tasks.some(({ id }) => id === failedTask.id));

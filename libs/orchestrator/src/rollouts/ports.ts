@@ -20,7 +20,7 @@ import {
   isProven,
   isRescue,
   keepsTasks,
-  latestOf,
+  latestRollout,
   leavesProven,
   rolloutRules,
   type Failure,
@@ -84,7 +84,7 @@ const recordOf = ({ key, hasAnswered }: Entrance, by: ServedBy): [string, Served
 
 /** Shares a transaction with the first replacement, after which the old tasks can no longer be asked. */
 function recordServedPorts(board: ServiceBoard, entrances: readonly Entrance[]): void {
-  const { state, servedPorts: known } = latestOf(board.service);
+  const { state, servedPorts: known } = latestRollout(board.service);
   const added = entrances
     .filter(hasServed)
     .flatMap((entrance) => recordOf(entrance, entrance.servedBy))
@@ -144,7 +144,8 @@ export function judgePorts(board: ServiceBoard, moment: 'during' | 'end'): PortV
 }
 
 const isAnnounced = ({ service }: ServiceBoard): boolean =>
-  latestOf(service).state === 'running' && latestOf(service).message?.startsWith(waitingForPorts) === true;
+  latestRollout(service).state === 'running' &&
+  latestRollout(service).message?.startsWith(waitingForPorts) === true;
 
 /** A task that has exited cannot be asked, so a version that never listened would pass once it has outlived the monitor time. */
 function crashWhileAwaited(
@@ -152,7 +153,7 @@ function crashWhileAwaited(
   entrances: readonly Entrance[],
   moment: 'during' | 'end',
 ): PortVerdict | undefined {
-  const { id, stage } = latestOf(board.service);
+  const { id, stage } = latestRollout(board.service);
   const entrance = entrances.find(hasServed) ?? entrances.find(({ isPublished }) => !isPublished);
   if (stage !== 'replacing' || entrance === undefined) return undefined;
   if (!isAnnounced(board) && (moment === 'during' || judgedTasks(board).length > 0)) return undefined;
@@ -289,7 +290,7 @@ function judgeEntrance(board: ServiceBoard, entrance: Entrance, moment: 'during'
 
 /** True for a task that was running before the latest rollout, and that it does not replace. */
 function isKept({ service }: ServiceBoard, task: Readonly<Task>): boolean {
-  const { id, kind } = latestOf(service);
+  const { id, kind } = latestRollout(service);
   return (
     task.rolloutId !== id &&
     (keepsTasks(service) || (kind === 'update' && task.revisionId !== service.revisionId))
@@ -304,7 +305,7 @@ function isPast(board: ServiceBoard, atMs: number): boolean {
 function isSoleWriter(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (!isWriter(board.input.view, task) && !task.status.container?.hasAnonymousVolumes) return false;
   const startsFirst =
-    latestOf(board.service).stage === 'replacing' && rolloutRules(board.service).order === 'start-first';
+    latestRollout(board.service).stage === 'replacing' && rolloutRules(board.service).order === 'start-first';
   return !startsFirst || board.isSingleWriter(task);
 }
 
@@ -324,7 +325,7 @@ function limitMsOf(
     kind === 'running' &&
     entrance.knowsOldPorts &&
     hasServed(entrance) &&
-    (latestOf(board.service).kind === 'update' || leavesProven(board.service));
+    (latestRollout(board.service).kind === 'update' || leavesProven(board.service));
   return (mayBeSlow ? deadlineMs : undefined) ?? (hasMoved ? movedMsMax : closedMsMax[kind][is]);
 }
 
@@ -354,7 +355,7 @@ function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>
   const { stableRevisionId, revisionId } = board.service;
   // An update cannot continue past a task that waits for its ports, because that task never starts running.
   if (rolloutRules(board.service).failureAction === 'continue' && !isWaiting(task)) return 'record';
-  if (latestOf(board.service).stage === 'watching')
+  if (latestRollout(board.service).stage === 'watching')
     return hasServed(entrance) && keepsTasks(board.service) ? 'rollback' : 'record';
   const mayHaveServed = entrance.servedBy === 'unknown' && (stableRevisionId ?? revisionId) !== revisionId;
   if (!hasServed(entrance) && !mayHaveServed) return 'record';
@@ -364,7 +365,7 @@ function actionFor(board: ServiceBoard, entrance: Entrance, task: Readonly<Task>
 
 /** Shows the wait in the rollout's record. A rollback's message stays, because it has the cause. */
 function announce(board: ServiceBoard, { port, sinceMs }: ClosedPort & PortFinding): void {
-  const { state, kind, message } = latestOf(board.service);
+  const { state, kind, message } = latestRollout(board.service);
   if (state !== 'running' || kind === 'rollback' || message?.startsWith(waitingForPorts)) return;
   if (isPast(board, sinceMs + noticeMs))
     board.patchService(amended(board.service, { message: `${waitingForPorts} port ${port}` }));

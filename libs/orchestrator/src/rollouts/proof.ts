@@ -5,7 +5,7 @@ import type { ServiceBoard, Slot } from '../service-board.js';
 import { isWorker, takesRequests } from '../takes-requests.js';
 import { endedByItself, isDisplaced, isLive, isUnplaceable } from '../task-predicates.js';
 import { crashLoopLifeMsMax, loopLifeMsOf } from './earlier-crashes.js';
-import { crashCause, latestOf, rolloutRules } from './record.js';
+import { crashCause, latestRollout, rolloutRules } from './record.js';
 import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
 
 /**
@@ -35,10 +35,10 @@ export const crashLoop = { tasks: 3, proofMsMax: 2 * crashLoopLifeMsMax };
 
 export function gatherEvidence(board: ServiceBoard): Evidence {
   const rules = rolloutRules(board.service);
-  const isReplacing = latestOf(board.service).stage === 'replacing';
+  const isReplacing = latestRollout(board.service).stage === 'replacing';
   const judge = board.isJob ? judgeJobSlot : isReplacing ? judgeReplacedSlot : judgeWatchedSlot;
   const evidence: Evidence = { proven: 0, waiting: 0, restarted: 0, failed: [], hasFailed: false };
-  const followsCrash = latestOf(board.service).cause === crashCause;
+  const followsCrash = latestRollout(board.service).cause === crashCause;
   const earlierLifeMs = followsCrash ? loopLifeMsOf(board.input.view, board.service) : 0;
   for (const slot of board.sortedSlots()) {
     const verdict = judge(board, slot, proofMsOf(rules), earlierLifeMs);
@@ -54,7 +54,7 @@ export function gatherEvidence(board: ServiceBoard): Evidence {
 }
 
 export function isOfRollout({ service }: ServiceBoard, { rolloutId }: Readonly<Task>): boolean {
-  return rolloutId === latestOf(service).id;
+  return rolloutId === latestRollout(service).id;
 }
 
 /** True for a task of the rollout that ended before it had proven anything. */
@@ -105,7 +105,7 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
   if (hasProvenTask(board, wanted, proofMs)) return 'proven';
   // Ignore a task that cannot be placed if scaling added it, or if a rollback did not create it. Lack of room then says
   // nothing about the version.
-  const isRollback = latestOf(board.service).kind === 'rollback';
+  const isRollback = latestRollout(board.service).kind === 'rollback';
   const isSurplus = (task: Readonly<Task>): boolean =>
     isUnplaceable(task) && (task.cause === 'scale' || (isRollback && !isOfRollout(board, task)));
   return wanted.length > 0 && wanted.every(isSurplus) ? 'empty' : judgeUnproven(board, slot);
@@ -120,7 +120,7 @@ function lateCrashesIn(board: ServiceBoard, slot: Slot): Readonly<Task>[] {
   const hasCrashed = (task: Readonly<Task>): boolean =>
     endedByItself(task) && (task.status.state === 'failed' || takesRequests(input.view, service));
   const first = tasks.findIndex((task) => isOfRollout(board, task) && hasCrashed(task));
-  if (first < 0 || latestOf(service).kind === 'rollback') return [];
+  if (first < 0 || latestRollout(service).kind === 'rollback') return [];
   const isOld = (task: Readonly<Task>): boolean =>
     isWanted(task) && board.isRunning(task) && !board.isCurrent(task);
   if (input.isBeingDeployed?.(input.view, service) && !board.isFinished(slot) && !board.tasks().some(isOld))
@@ -149,12 +149,12 @@ function judgeWatchedSlot(
   if (exitsOnPurpose(board.template) && hasCompleted(board, last)) return 'proven';
   const hasWorked = last?.status.state === 'complete' && hasRunFor(board, last, proofMs);
   if (hasWorked && isWorker(board.input.view, board.service)) return 'proven';
-  const isLooping = ended.length >= (latestOf(board.service).cause === crashCause ? 1 : 2);
+  const isLooping = ended.length >= (latestRollout(board.service).cause === crashCause ? 1 : 2);
   const lifeMs = (isLooping && lifetimeMsOf(last!)) || earlierLifeMs;
   const wanted = wantedTasks(board, slot);
   if (hasProvenTask(board, wanted, proofAfter(lifeMs, proofMs))) return 'proven';
   // A check is of a version that is proven already, and a node's absence says nothing against it.
-  if (latestOf(board.service).kind === 'check' && wanted.length > 0 && wanted.every(isDisplaced))
+  if (latestRollout(board.service).kind === 'check' && wanted.length > 0 && wanted.every(isDisplaced))
     return 'empty';
   const tries = ended.filter((task) => isOfRollout(board, task));
   const isUrgent = tries.length > 0 && board.input.isRolloutUrgent?.(board.input.view, board.service);
@@ -194,7 +194,7 @@ function hasProvenTask(board: ServiceBoard, tasks: readonly Readonly<Task>[], ms
  * that it retries. A task that cannot be placed is skipped until it has a node, because it must not hold up a rollback.
  */
 export function adoptTasks(board: ServiceBoard): void {
-  const { id } = latestOf(board.service);
+  const { id } = latestRollout(board.service);
   const proofMs = proofMsOf(rolloutRules(board.service));
   for (const { tasks } of board.sortedSlots()) {
     if (tasks.some((task) => isOfRollout(board, task) && (isLive(task) || endedByItself(task)))) continue;

@@ -1,11 +1,12 @@
 /**
  * Operations on a service's rollout records. The latest records are stored in the service, so a spec and its rollout
- * are always written in one change. The functions here expect a service that has passed through `withRollouts`.
+ * are always written in one change.
  */
 import {
   canScaleToZero,
   isJob,
   shownTaskSpec,
+  type RevisionId,
   type Rollout,
   type Service,
   type ServiceId,
@@ -18,9 +19,7 @@ import { movesPorts } from './moved-ports.js';
 import { rolloutSettings } from './settings.js';
 import { dockerStatusOf } from './status.js';
 
-export const recordsFeature = 'rollout-records';
-
-/** The most records that a service's row holds. The limit is reached only while older records cannot be archived. */
+/** The most records that a service's row holds. Only automatic rollbacks, which archive nothing, can reach the limit. */
 const recordsMax = 30;
 
 export type RecordFields = Pick<Service, 'rollouts' | 'updateStatus' | 'stableRevisionId'>;
@@ -30,8 +29,19 @@ export type NewRollout = Omit<Rollout, 'id' | 'state' | 'stage'> & Partial<Pick<
 /** Why a rollout did not succeed. `reason` is worded to follow "due to". */
 export type Failure = Pick<Rollout, 'failedTask'> & { reason: string };
 
-export function latestOf({ rollouts }: Recorded): Readonly<Rollout> {
-  return rollouts!.at(-1)!;
+/** A service has no record only in the moment between loading an old state and converting it. */
+export function latestRollout({ id, rollouts }: Recorded): Readonly<Rollout> {
+  const to = { number: 1, revisionId: '' as RevisionId };
+  return (
+    rollouts?.at(-1) ?? {
+      id: `${id}.0`,
+      kind: 'create',
+      to,
+      state: 'untried',
+      stage: 'watching',
+      startedAtMs: 0,
+    }
+  );
 }
 
 export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): boolean {
@@ -56,7 +66,7 @@ export function leavesProven({ rollouts = [], revisionId, stableRevisionId }: Re
 
 /** As `leavesProven`, but not for `docker service rollback`, which keeps Swarm's pace and failure action. */
 export function undoesProven(service: Readonly<Service>): boolean {
-  return leavesProven(service) && latestOf(service).cause!.startsWith(undoAction);
+  return leavesProven(service) && latestRollout(service).cause!.startsWith(undoAction);
 }
 
 /** True if the latest rollout leaves a version that is not known to work. It must arrive, so its tasks are not held back. */
@@ -66,7 +76,7 @@ export function isRescue(service: Readonly<Service>): boolean {
 
 /** True if a rescue has paused because the stable version did not start, which may be for a passing reason. */
 export function isPausedRescue(service: Readonly<Service>): boolean {
-  return isRescue(service) && isProven(service) && latestOf(service).stage === 'paused';
+  return isRescue(service) && isProven(service) && latestRollout(service).stage === 'paused';
 }
 
 const programOf = ({ TaskTemplate }: ServiceSpec): string =>
@@ -101,7 +111,11 @@ function leavesWorkingPorts(rollouts: readonly Rollout[]): boolean {
 
 /** True until such a change's ports are checked. Meanwhile clients are sent to the ports of the previous spec. */
 export function holdsEarlierPorts(service: Readonly<Service>): boolean {
-  return keepsTasks(service) && latestOf(service).state === 'running' && !latestOf(service).arePortsChecked;
+  return (
+    keepsTasks(service) &&
+    latestRollout(service).state === 'running' &&
+    !latestRollout(service).arePortsChecked
+  );
 }
 
 /** True until the tasks are seen to serve the ports that a change has given them. */
@@ -124,9 +138,9 @@ export function serviceOfRollout(id: string): ServiceId {
 
 /** Changes the latest record, unless that rollout has already ended. */
 export function amended(service: Recorded, fields: Partial<Rollout>): RecordFields {
-  const latest = latestOf(service);
+  const latest = latestRollout(service);
   const next = latest.state === 'running' ? { ...latest, ...fields } : latest;
-  return fieldsOf(service, [...service.rollouts!.slice(0, -1), next]);
+  return fieldsOf(service, [...(service.rollouts ?? []).slice(0, -1), next]);
 }
 
 /** Adds a record. If the one before it is still open, it ends with `ending`. */
@@ -158,7 +172,7 @@ export const refutedCause = 'its deployment did not succeed';
 /** Returns the update or rollback settings that apply to the latest rollout. */
 export function rolloutRules(service: Readonly<Service>): UpdateRules {
   const { spec } = service;
-  const { kind, order, replacingSinceMs } = latestOf(service);
+  const { kind, order, replacingSinceMs } = latestRollout(service);
   if (kind === 'rollback') {
     const own = spec.RollbackConfig?.Monitor;
     const Monitor = own || !undoesProven(service) ? own : spec.UpdateConfig?.Monitor;

@@ -12,7 +12,7 @@ import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } fr
 import { allowsOverlap, holdsExclusiveVolumes } from '../volumes/pins.js';
 import { isStartingReplica, roomAmongServing } from './first-tasks.js';
 import { isOfRollout } from './proof.js';
-import { latestOf } from './record.js';
+import { latestRollout } from './record.js';
 import { mayHaveSlept } from './sleeping.js';
 import { isStandIn, mustFollow } from './stand-ins.js';
 import { hasRunFor, startedAtMsOf } from './uptime.js';
@@ -49,7 +49,7 @@ function takesTurn(board: ServiceBoard, task: Readonly<Task>): boolean {
   if (!isOfRollout(board, task)) return false;
   const { cause, slot } = task;
   if (cause === 'update' || cause === 'drain') return true;
-  if (cause === 'restart') return latestOf(board.service).kind === 'retry';
+  if (cause === 'restart') return latestRollout(board.service).kind === 'retry';
   return board.isGlobal || (slot === 1 && mayHaveSlept(board.service));
 }
 
@@ -88,7 +88,7 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
   }
   const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
   // A replica without a node must not keep the others on the version that a rollback leaves.
-  const goesBack = latestOf(board.service).kind === 'rollback';
+  const goesBack = latestRollout(board.service).kind === 'rollback';
   const counted = board
     .tasks()
     .filter((task) => !(goesBack && isUnplaceable(task) && !serves(board.slotFor(task))));
@@ -146,7 +146,7 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
     ...(awaited === undefined ? {} : { startGate: { afterTask: awaited.id } }),
   });
   // Before a rollback the data may have been set back, and the version that it leaves must not start on that.
-  const mayRestart = !mustFollow(board, successor) && latestOf(board.service).kind !== 'rollback';
+  const mayRestart = !mustFollow(board, successor) && latestRollout(board.service).kind !== 'rollback';
   const kept =
     serving ?? outgoing.findLast((task) => mayRestart && task.cause === 'restart' && isStandIn(board, task));
   for (const task of outgoing) if (task !== kept) board.desire(task, 'shutdown');

@@ -8,7 +8,6 @@ import {
   emptyTraffic,
   FeatureTable,
   isWanted,
-  managersWithout,
   type Change,
   type ClusterView,
   type ObjectMeta,
@@ -22,7 +21,7 @@ import { oldRequestsMin, type Comparison } from './verdict.js';
 
 interface RequestCounts extends ObjectMeta, Comparison {
   id: ServiceId;
-  /** The version on trial. Absent in rows from before 0.7.0. */
+  /** The version on trial. A row without it is counted afresh. */
   revisionId?: RevisionId;
   /** `windowMs` of the rollout when these were counted. */
   windowMs: number;
@@ -48,17 +47,15 @@ export function countRequests(
   const { id, rollout } = service;
   if (rollout === undefined) return [];
   const counts = countsOf(view, service);
-  const keepsUnanswered = managersWithout(view, 'unanswered-requests').length === 0;
   // A version that was rolled back may still fail the requests that it had when it began to drain.
   const judged = new Set<string | undefined>([rollout.revisionId, service.previousRevisionId]);
   for (const task of view.tasksOfService(id)) if (isWanted(task)) judged.add(task.revisionId);
   for (const [revisionId, traffic] of reports.flatMap((report) => Object.entries(report))) {
     if (!judged.has(revisionId)) continue;
     const side = revisionId === rollout.revisionId ? 'new' : 'old';
-    const { requests, errors, latency } = traffic;
     // Before the switch, only testers reach the new version, and they ask for missing pages on purpose.
     const counted = side === 'new' && service.traffic?.percent === 0 ? { ...traffic, missing: 0 } : traffic;
-    counts[side] = added(counts[side], keepsUnanswered ? counted : { requests, errors, latency });
+    counts[side] = added(counts[side], counted);
   }
   const fields = { ...counts, revisionId: rollout.revisionId, windowMs: rollout.windowMs };
   const row = requestCounts.rows(view).get(id);
@@ -78,9 +75,8 @@ function countsOf(view: ClusterView, service: Readonly<Service>): Comparison & {
   const { rollout } = service;
   const empty = { old: none, new: none, earlier: none };
   if (row === undefined || rollout === undefined) return empty;
-  if ((row.revisionId ?? rollout.revisionId) !== rollout.revisionId) return empty;
+  if (row.revisionId !== rollout.revisionId) return empty;
   if (row.windowMs === rollout.windowMs) return { old: row.old, new: row.new, earlier: row.earlier };
-  if (row.revisionId === undefined) return empty;
   return {
     old: none,
     new: none,

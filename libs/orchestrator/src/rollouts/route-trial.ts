@@ -2,7 +2,7 @@
 import type { Service, ServiceSpec } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { ownTime } from '../term.js';
-import { amended, latestOf } from './record.js';
+import { amended, latestRollout } from './record.js';
 
 const trialMs = 5_000;
 /** A little longer than the gateway's usual timeout, which turns a request that hangs into an error. */
@@ -13,7 +13,7 @@ const changesWay = /^(enxame|traefik)\.http\.(?!allow$)/;
 
 /** True if the latest rollout keeps the tasks and sites, but changes a route's port, timeout, middleware or the like. */
 export function changesRoute(service: Readonly<Service>): boolean {
-  const { kind, from, to, author } = latestOf(service);
+  const { kind, from, to, author } = latestRollout(service);
   if (kind !== 'check' && (kind !== 'rollback' || author === 'enxame')) return false;
   if (from?.revisionId !== to.revisionId || from.number === to.number) return false;
   const changed = changedLabels(service.previousSpec, service.spec);
@@ -32,7 +32,7 @@ function changedLabels(from: Readonly<ServiceSpec> | undefined, to: Readonly<Ser
 /** For a rollout that is otherwise proven. A deployment waits for the visitors itself. */
 export function awaitsRequests(board: ServiceBoard): boolean {
   const { input, service } = board;
-  const { timedSinceMs, awaitsAnswers } = latestOf(service);
+  const { timedSinceMs, awaitsAnswers } = latestRollout(service);
   if (!(awaitsAnswers || changesRoute(service)) || input.isBeingDeployed?.(input.view, service)) return false;
   if (timedSinceMs === undefined) board.patchService(amended(service, { timedSinceMs: input.nowMs }));
   const untilMs =

@@ -15,8 +15,6 @@ import { hasWritableData } from '../task-data.js';
 import { holdsAnonymousVolumes } from '../task-predicates.js';
 import { canonical } from '../template.js';
 
-export const rolloutsFeature = 'rollouts';
-
 export interface RolloutSettings {
   /** Undefined for a rolling update as in Swarm. */
   strategy?: RolloutProgress['strategy'];

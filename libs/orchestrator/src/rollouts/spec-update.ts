@@ -21,7 +21,7 @@ import { hasWritableData } from '../task-data.js';
 import { endedByItself } from '../task-predicates.js';
 import { canonical } from '../template.js';
 import { usesAnonymousVolumes } from '../volumes/anonymous-volumes.js';
-import { keepsHistory, recordSpecChange } from './history.js';
+import { recordSpecChange } from './history.js';
 import { archiveOldest, refutationOf } from './lookup.js';
 import { movesPorts } from './moved-ports.js';
 import {
@@ -30,7 +30,7 @@ import {
   crashCause,
   hasUntriedPorts,
   isProven,
-  latestOf,
+  latestRollout,
   refutedCause,
   type Failure,
   type RecordFields,
@@ -39,7 +39,6 @@ import { withNewFields, withNewGuards } from './restored-spec.js';
 import { mayRepairRoute } from './route-trial.js';
 import { rolloutSettings } from './settings.js';
 import { specBeforeMove } from './task-ports.js';
-import { withRollouts } from './unrecorded.js';
 
 export interface SpecChange {
   spec: ServiceSpec;
@@ -60,20 +59,17 @@ export interface RolloutWrite {
 }
 
 export function specCreation(
-  view: ClusterView,
   id: Service['id'],
   { spec, revisionId, author, atMs }: SpecChange,
 ): RolloutWrite {
   const to = { number: 1, revisionId };
   const { rollouts } = appended({ id }, { kind: 'create', to, author, startedAtMs: atMs });
-  const release = keepsHistory(view) && { release: { number: 1, atMs, author } };
-  const object = { id, spec, revisionId, rollouts, ...release };
-  return { changes: [{ op: 'put', table: 'services', object }], rolloutId: latestOf(object).id };
+  const object = { id, spec, revisionId, rollouts, release: { number: 1, atMs, author } };
+  return { changes: [{ op: 'put', table: 'services', object }], rolloutId: latestRollout(object).id };
 }
 
 /** The only function that replaces a stored spec. The caller must have admitted the spec. */
-export function specUpdate(view: ClusterView, stored: Readonly<Service>, change: SpecChange): RolloutWrite {
-  const service = withRollouts(view, stored);
+export function specUpdate(view: ClusterView, service: Readonly<Service>, change: SpecChange): RolloutWrite {
   const { spec, revisionId, rollback } = change;
   const history = recordSpecChange(view, service, { ...change, rollbackReason: rollback?.reason });
   const previous = previousFields(view, service, change);
@@ -83,7 +79,7 @@ export function specUpdate(view: ClusterView, stored: Readonly<Service>, change:
   const fields = { spec, revisionId, release: history.release, ...previous, ...records };
   // An automatic rollback archives no records. Archiving must be atomic, and the leader may split its plan into several
   // transactions.
-  const { changes, rolloutId } = patchOf(view, service, fields, { archives: !rollback?.isAutomatic });
+  const { changes, rolloutId } = patchOf(service, fields, { archives: !rollback?.isAutomatic });
   return { changes: [...changes, ...history.rows], rolloutId };
 }
 
@@ -92,16 +88,15 @@ export function specUpdate(view: ClusterView, stored: Readonly<Service>, change:
  */
 export function rolloutCheck(
   view: ClusterView,
-  stored: Readonly<Service>,
+  service: Readonly<Service>,
   by: Pick<SpecChange, 'author' | 'atMs' | 'followsCrash' | 'isOfDeployment'>,
 ): RolloutWrite {
-  const service = withRollouts(view, stored);
   const { spec, revisionId, release } = service;
   const fields =
-    latestOf(service).stage === 'paused'
+    latestRollout(service).stage === 'paused'
       ? amended(service, {})
       : recordFields(view, service, { ...by, spec, revisionId }, release?.number ?? 1);
-  return patchOf(view, service, fields, { archives: true });
+  return patchOf(service, fields, { archives: true });
 }
 
 /**
@@ -109,12 +104,10 @@ export function rolloutCheck(
  * stays as it is, so the verdict is a record of its own.
  */
 export function refutation(
-  view: ClusterView,
-  stored: Readonly<Service>,
+  service: Readonly<Service>,
   { reason, atMs }: { reason: string; atMs: number },
   stableRevisionId: RevisionId | undefined,
 ): Change[] {
-  const service = withRollouts(view, stored);
   const to = { number: service.release?.number ?? 1, revisionId: service.revisionId };
   const records = appended(service, {
     kind: 'check',
@@ -124,22 +117,21 @@ export function refutation(
     state: 'failed',
     cause: refutedCause,
     reason,
-    failedTask: latestOf(service).state === 'failed' ? latestOf(service).failedTask : undefined,
+    failedTask: latestRollout(service).state === 'failed' ? latestRollout(service).failedTask : undefined,
     startedAtMs: atMs,
     endedAtMs: atMs,
   });
-  return patchOf(view, service, { ...records, stableRevisionId }, { archives: true }).changes;
+  return patchOf(service, { ...records, stableRevisionId }, { archives: true }).changes;
 }
 
 function patchOf(
-  view: ClusterView,
   service: Readonly<Service>,
   fields: Partial<Service>,
   { archives }: { archives: boolean },
 ): RolloutWrite {
   const { id, version: ifVersion } = service;
   const all = fields.rollouts!;
-  const { rollouts, rows } = archives ? archiveOldest(view, service, all) : { rollouts: all, rows: [] };
+  const { rollouts, rows } = archives ? archiveOldest(service, all) : { rollouts: all, rows: [] };
   // A halted job runs again only with a new revision, and the record of a failure starts nothing.
   const mayResume = !isJob(service.spec) && all.at(-1)!.state !== 'failed';
   const resumed = service.haltedRevisionId && mayResume && { haltedRevisionId: undefined };
@@ -163,7 +155,7 @@ function recordFields(
   number: number,
 ): RecordFields {
   const { spec, revisionId, author, atMs, rollback } = change;
-  const latest = latestOf(service);
+  const latest = latestRollout(service);
   const from = { number: service.release?.number ?? 1, revisionId: service.revisionId };
   const start = { from, to: { number, revisionId }, author, startedAtMs: atMs };
   if (rollback === undefined) {
@@ -304,7 +296,7 @@ function servesWithNewMount(view: ClusterView, service: Readonly<Service>): bool
       Source && !ReadOnly ? JSON.stringify([Source, VolumeOptions?.Subpath ?? '', Target]) : [],
     );
   const earlier = placesOf(previousSpec);
-  if (latestOf(service).state !== 'running' || placesOf(spec).every((place) => earlier.includes(place)))
+  if (latestRollout(service).state !== 'running' || placesOf(spec).every((place) => earlier.includes(place)))
     return false;
   const running = view
     .tasksOfService(id)
@@ -322,7 +314,7 @@ function isPreviousBetter(
   if (nextRevisionId !== revisionId && servesWithNewMount(view, service)) return false;
   if (stableRevisionId !== undefined) return stableRevisionId === previousRevisionId;
   // No version was ever proven. Keep the spec that preceded an unfinished or failed update.
-  const { state, kind } = latestOf(service);
+  const { state, kind } = latestRollout(service);
   if (kind === 'rollback' || state === 'untried') return false;
   if (state === 'failed' || nextRevisionId === revisionId) return true;
   // The replaced version is unproven too. Keep the version before it if some of its tasks are still wanted, or if the

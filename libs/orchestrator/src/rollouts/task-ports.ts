@@ -4,8 +4,7 @@ import { TemplateComparison } from '../template.js';
 import { pastSpecsOf, specOfRevision } from './history.js';
 import { usesEarlierPorts } from './lookup.js';
 import { movesPorts } from './moved-ports.js';
-import { isProven, latestOf } from './record.js';
-import { withRollouts } from './unrecorded.js';
+import { isProven, latestRollout } from './record.js';
 
 /** A task keeps the ports that it has served until its program is known to serve the new ones. */
 export function portSpecOf(view: ClusterView, service: Readonly<Service>, task: Readonly<Task>): ServiceSpec {
@@ -22,10 +21,9 @@ export function portSpecOf(view: ClusterView, service: Readonly<Service>, task: 
 }
 
 /** True while tasks that already ran the new template, apart from its constraints, keep their earlier ports. */
-function holdsKeptTasks(view: ClusterView, stored: Readonly<Service>): boolean {
-  const service = withRollouts(view, stored);
-  const { kind, state, stage, arePortsChecked } = latestOf(service);
-  if (kind === 'rollback' || isProven(service)) return usesEarlierPorts(view, stored);
+function holdsKeptTasks(view: ClusterView, service: Readonly<Service>): boolean {
+  const { kind, state, stage, arePortsChecked } = latestRollout(service);
+  if (kind === 'rollback' || isProven(service)) return usesEarlierPorts(view, service);
   return stage !== 'watching' || (state === 'running' && !arePortsChecked);
 }
 

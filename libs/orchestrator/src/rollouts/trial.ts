@@ -17,10 +17,9 @@ import { TemplateComparison } from '../template.js';
 import { hasWaited, ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { endSplit, failUpdate, failureOf } from './failure.js';
-import { keepsHistory } from './history.js';
 import { awaitsOldPorts, judgePorts } from './ports.js';
 import { progressMessage } from './progress-message.js';
-import { amended, latestOf, type Failure } from './record.js';
+import { amended, latestRollout, type Failure } from './record.js';
 import { comparisonOf, requestCounts } from './request-counts.js';
 import { exclusiveRefusal, rolloutSettings, sideBySideRefusal } from './settings.js';
 import { planSides } from './sides.js';
@@ -93,12 +92,11 @@ export function planPromoted(board: ServiceBoard): void {
 /** A trial needs an old version to compare with and to roll back to. Without one, the ordinary rollout is used. */
 function begin(board: ServiceBoard): RolloutProgress | undefined {
   const { spec, revisionId, previousRevisionId } = board.service;
-  const { state, stage } = latestOf(board.service);
+  const { state, stage } = latestRollout(board.service);
   if (state !== 'running' || stage !== 'watching' || (previousRevisionId ?? revisionId) === revisionId)
     return undefined;
   const { strategy, steps } = rolloutSettings(spec);
   if (strategy === undefined || sideBySideRefusal(spec) !== undefined) return undefined;
-  if (!keepsHistory(board.input.view)) return undefined;
   const wanted = board.tasks().filter(isWanted);
   const hasNothingToTry =
     wantedReplicas(board.service) === 0 || (wanted.length === 0 && !hasOnlyOldTasks(board));

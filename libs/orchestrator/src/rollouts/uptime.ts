@@ -7,7 +7,7 @@ import type { UpdateRules } from '../policy.js';
 import type { ServiceBoard } from '../service-board.js';
 import { hasEnded } from '../task-predicates.js';
 import { ownTime } from '../term.js';
-import { recordsFeature, rolloutRules } from './record.js';
+import { rolloutRules } from './record.js';
 
 /** How long a new task must run to prove its version. */
 export function proofMsOf({ monitorMs, delayMs }: UpdateRules): number {
@@ -21,7 +21,7 @@ export function hasRunFor(board: ServiceBoard, { id, slot, nodeId }: Readonly<Ta
   if (hasEnded(task)) return (lifetimeMsOf(task) ?? -1) >= ms;
   if (task.status.state !== 'running') return false;
   if ((task.status.upMs ?? 0) >= ms) return true;
-  if (!isTimedByNode(board, task)) return hasRunByLeadersClock(board, task, ms);
+  if (board.template.ContainerSpec === undefined) return hasRunByLeadersClock(board, task, ms);
   const { reportAfterMs = [] } = task;
   if (!reportAfterMs.includes(ms)) board.patchTask(task, { reportAfterMs: [...reportAfterMs, ms] });
   return false;
@@ -51,12 +51,7 @@ export function startedAtMsOf({ input }: ServiceBoard, task: Readonly<Task>): nu
   return ownTime(input, task, updatedAtMs) - (status.upMs ?? 0);
 }
 
-function isTimedByNode(board: ServiceBoard, { nodeId }: Readonly<Task>): boolean {
-  const features = board.input.view.nodes.get(nodeId ?? '')?.description.features;
-  return features?.includes(recordsFeature) === true && board.template.ContainerSpec !== undefined;
-}
-
-/** For plugins, and for agents before 0.7.0. A new leader counts again from its own start. */
+/** For plugins, whose nodes report no uptime. A new leader counts again from its own start. */
 function hasRunByLeadersClock(board: ServiceBoard, task: Readonly<Task>, ms: number): boolean {
   const { nowMs } = board.input;
   if (task.runningAtMs === undefined) board.patchTask(task, { runningAtMs: nowMs });

@@ -9,7 +9,7 @@ import { hasWritableData } from '../task-data.js';
 import { isLive, isUnplaceable } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { hasPortsToTry } from './ports.js';
-import { holdsEarlierPorts, latestOf, retriesFailure, rolloutRules } from './record.js';
+import { holdsEarlierPorts, latestRollout, retriesFailure, rolloutRules } from './record.js';
 import { rolloutSettings } from './settings.js';
 import { isAsleepWithUpdate, mayHaveSlept } from './sleeping.js';
 
@@ -20,7 +20,7 @@ const wakingMsMax = 30_000;
 export function wakeForUpdate(board: ServiceBoard): void {
   const { service, input } = board;
   if (wantedReplicas(service) !== 0 || !canScaleToZero(service.spec)) return;
-  const { state, kind, stage, from, to } = latestOf(service);
+  const { state, kind, stage, from, to } = latestRollout(service);
   if (state !== 'running') return;
   const hasNewVersion =
     kind === 'rollback'
@@ -47,7 +47,7 @@ function wakeStableVersion(board: ServiceBoard): void {
   )
     return;
   const hasTrial =
-    latestOf(board.service).kind !== 'rollback' && rolloutSettings(spec).strategy !== undefined;
+    latestRollout(board.service).kind !== 'rollback' && rolloutSettings(spec).strategy !== undefined;
   if (hasTrial || rolloutRules(board.service).order !== 'start-first') return;
   if (hasWritableData(previousSpec.TaskTemplate) || board.tasks().some(isWanted)) return;
   board.create({ slot: 1, cause: 'scale', revisionId: stableRevisionId });

@@ -12,7 +12,7 @@ import {
 } from '#libs/model';
 import { isScheduled } from '../cron/labels.js';
 import { specOfRevision } from '../rollouts/history.js';
-import { latestRollout } from '../rollouts/lookup.js';
+import { latestRollout } from '../rollouts/record.js';
 import { movesPorts } from '../rollouts/moved-ports.js';
 import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasStandbyOrLease } from './standbys.js';
@@ -60,7 +60,7 @@ function earlierVersionOf(view: ClusterView, service: Readonly<Service>): Readon
   if (
     isJob(spec) ||
     !wantedReplicas(service) ||
-    latestRollout(view, service).state === 'succeeded' ||
+    latestRollout(service).state === 'succeeded' ||
     isScheduled(view, service)
   )
     return undefined;
@@ -106,7 +106,7 @@ export function servingVersionOf(
       taskStateOrder[status.state] <= taskStateOrder.preparing,
   );
   const hasOutlasted =
-    latestRollout(view, service).stage === 'paused' && runs(view, earlier) && !runs(view, service);
+    latestRollout(service).stage === 'paused' && runs(view, earlier) && !runs(view, service);
   return hasOutlasted || (tasks.length > 0 && isUnstarted) ? earlier : undefined;
 }
 

@@ -1,6 +1,7 @@
 /** Decides whether a task that runs on another node takes the record of its replica's data along. */
 import { isJob, type ClusterView, type Node, type Service, type Task } from '#libs/model';
-import { latestRollout, stableVersion } from '../rollouts/lookup.js';
+import { stableVersion } from '../rollouts/lookup.js';
+import { latestRollout } from '../rollouts/record.js';
 import { wasPrepared } from '../task-predicates.js';
 import { TemplateComparison } from '../template.js';
 
@@ -40,8 +41,8 @@ export function isMoveUnproven(
   if (service === undefined || isJob(service.spec) || task.run !== undefined) return false;
   if (awaitsVerdict(view, service, task)) return true;
   // A rollback by hand may end the deployment. A move that was final before then has been recorded already.
-  if (task.revisionId !== service.revisionId && latestRollout(view, service).kind === 'rollback') return true;
-  const stable = stableVersion(view, service)?.revisionId ?? task.revisionId;
+  if (task.revisionId !== service.revisionId && latestRollout(service).kind === 'rollback') return true;
+  const stable = stableVersion(service)?.revisionId ?? task.revisionId;
   // Dropping a constraint keeps the task, and proves it under another revision.
   const isKept =
     stable === service.revisionId && new TemplateComparison(view).runsButForConstraints(task, stable);

@@ -31,8 +31,6 @@ export interface Access {
   readonly role: Role;
   /** If absent, the caller has access to the whole cluster. */
   readonly stacks?: readonly string[];
-  /** The stack whose token created the service of this name before 0.7.0, when such services got no label. */
-  readonly creatorStackOf?: (service: string) => string | undefined;
   /** Absent: any valid spec is accepted. */
   readonly policy?: WritePolicy;
   /** Filled in while the request is handled: its object ("service web"), and the reason if it was refused. */
@@ -85,12 +83,12 @@ export function hasRole(access: Access, role: Role): boolean {
 
 /**
  * An object belongs to the stack in its label. Without the label, a secret, config, network or volume belongs to the
- * stack that its name starts with. A service without the label belongs only to its creator's stack, because the prefix
+ * stack that its name starts with. A service without the label belongs to no stack, because the prefix
  * may match by chance, and a shell in the service exposes all its data.
  */
-export function inScope({ stacks, creatorStackOf }: Access, { Name, Labels, TaskTemplate }: Named): boolean {
+export function inScope({ stacks }: Access, { Name, Labels, TaskTemplate }: Named): boolean {
   if (stacks === undefined) return true;
-  const stack = TaskTemplate ? (ownerStackOf(Labels) ?? creatorStackOf?.(Name)) : Labels?.[stackLabel];
+  const stack = TaskTemplate ? ownerStackOf(Labels) : Labels?.[stackLabel];
   if (stack !== undefined) return stacks.includes(stack);
   return !TaskTemplate && stacks.some((each) => Name.startsWith(`${each}_`));
 }

@@ -37,7 +37,7 @@ async function clusterOf(nodes: Change[], beforeEntry = (_entry: string): Change
   });
   await store.propose([{ op: 'put', table: 'clusters', object: { id: 'c', spec: {} } } as Change, ...nodes]);
   const hasRow = (): boolean => log.some((entry) => entry.includes('zoo/pet'));
-  return { store, hasRow, gate: new FeatureGate(store, 'new', { zoo: '0.3.0' }) };
+  return { store, hasRow, gate: new FeatureGate(store, { zoo: '0.3.0' }) };
 }
 
 const outcome = (promise: Promise<unknown>): Promise<string> => promise.then(() => 'ok', describeError);
@@ -53,16 +53,18 @@ describe('the feature gate', () => {
     expect(gate.view().cluster?.features).to.deep.equal({ zoo: '0.3.0' });
   });
 
-  it("records the feature of a service's label, so that no older manager joins and ignores it", async () => {
-    const gate = new FeatureGate((await clusterOf([node(1, 'new', ['sites'])])).store, 'new');
-    const spec = { Name: 'web', Labels: { 'enxame.http.auth': 'users' }, TaskTemplate: {} };
-    await gate.propose([{ op: 'put', table: 'services', object: { id: 'web', spec } as never }]);
-    expect(gate.view().cluster?.features).to.deep.equal({ sites: '0.5.0' });
+  it('writes a table that every release in the cluster has, whatever a manager last reported', async () => {
+    const gate = new FeatureGate((await clusterOf([node(1, 'old')])).store);
+    await gate.propose([{ op: 'put', table: 'cron/run', object: { id: 'a' } }]);
+    expect(gate.view().cluster?.features).to.deep.equal({ cron: '0.4.0' });
   });
 
   it('names the manager that lacks the feature, and writes nothing to the log', async () => {
-    // m1 is of this build; an old leader has dropped its list of features.
-    const { gate, hasRow } = await clusterOf([node(1, 'new'), node(2, 'old'), node(3, 'newer', ['zoo'])]);
+    const { gate, hasRow } = await clusterOf([
+      node(1, 'new', ['zoo']),
+      node(2, 'old'),
+      node(3, 'newer', ['zoo']),
+    ]);
     expect(await outcome(gate.propose(write))).to.equal(
       'zoo needs Enxame 0.3.0 or newer on every manager, and manager m2 does not support it yet. Run "enxame upgrade"',
     );

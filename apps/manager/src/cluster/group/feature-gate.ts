@@ -1,9 +1,8 @@
 /**
- * Keeps writes to a feature's tables out of the log until every manager supports the feature. A manager of 0.2.0 exits when it
- * applies an entry for an unknown table, and again at every restart, so the check has to happen before the entry exists.
+ * Keeps writes to a feature's tables out of the log until every manager supports the feature, and records that the cluster
+ * uses it. An older manager that became the leader would not keep those rows up to date.
  */
 import {
-  declaredLabels,
   EnxameError,
   featureOfTable,
   features as ownFeatures,
@@ -18,17 +17,10 @@ const attemptsMax = 8;
 
 export class FeatureGate implements ReplicatedStore {
   readonly #store: ReplicatedStore;
-  readonly #engineVersion: string;
   readonly #features: Readonly<Record<string, string>>;
 
-  /** `engineVersion` is the version that nodes of this build report. */
-  constructor(
-    store: ReplicatedStore,
-    engineVersion: string,
-    features: Readonly<Record<string, string>> = ownFeatures,
-  ) {
+  constructor(store: ReplicatedStore, features: Readonly<Record<string, string>> = ownFeatures) {
     this.#store = store;
-    this.#engineVersion = engineVersion;
     this.#features = features;
   }
 
@@ -49,24 +41,8 @@ export class FeatureGate implements ReplicatedStore {
     for (const change of changes) {
       const feature = featureOfTable(change.table);
       if (feature !== undefined) (used ??= new Set()).add(feature);
-      if (change.table === 'services')
-        for (const each of this.#labelFeatures(change)) (used ??= new Set()).add(each);
     }
     return used === undefined ? this.#store.propose(changes, options) : this.#gated(used, changes, options);
-  }
-
-  /**
-   * Returns the features that a service's labels start to use. A label such as a route's password also marks its
-   * feature as used, so that a manager that would ignore it cannot join. While some managers lack the feature,
-   * admission decides whether to accept the label.
-   */
-  #labelFeatures(change: Extract<Change, { table: 'services' }>): string[] {
-    const spec = change.op === 'put' ? change.object.spec : change.op === 'patch' && change.fields.spec;
-    if (!spec) return [];
-    const view = this.view();
-    return declaredLabels
-      .flatMap(({ feature, isSetOn }) => (feature && isSetOn(spec) ? feature : []))
-      .filter((feature) => !view.cluster?.features?.[feature] && managersWithout(view, feature).length === 0);
   }
 
   async #gated(
@@ -87,10 +63,7 @@ export class FeatureGate implements ReplicatedStore {
   #requireSupport(feature: string): void {
     const behind = managersWithout(this.view(), feature);
     if (behind.length === 0) return;
-    // Prefer to name the managers that run a different build. An old leader does not record the features of newer
-    // nodes, so those may only seem to lack the feature.
-    const older = behind.filter(({ description }) => description.engine.version !== this.#engineVersion);
-    const names = (older.length > 0 ? older : behind).map(({ description }) => description.hostname).sort();
+    const names = behind.map(({ description }) => description.hostname).sort();
     const subject = names.length === 1 ? `manager ${names[0]} does` : `managers ${names.join(', ')} do`;
     throw new EnxameError(
       'failed-precondition',

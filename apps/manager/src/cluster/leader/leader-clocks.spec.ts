@@ -83,7 +83,7 @@ describe('a new leader with another clock', () => {
   const withDeadline = (labels = {}): World =>
     worldWith({ Labels: { 'enxame.rollout.deadline': '60s', ...labels } });
   const hasEnded = (world: World, rolloutId: string) => (): boolean => {
-    const latest = latestRollout(world.view, world.service(id));
+    const latest = latestRollout(world.service(id));
     return latest.id !== rolloutId || latest.state !== 'running';
   };
   const stopNode = (world: World): void => {
@@ -96,7 +96,7 @@ describe('a new leader with another clock', () => {
         const world = withDeadline(labels);
         stopNode(world);
         update(world, 'demo:2');
-        const isOver = hasEnded(world, latestRollout(world.view, world.service(id)).id);
+        const isOver = hasEnded(world, latestRollout(world.service(id)).id);
         expect(secondsUntil(world, isOver, { 10: skewMs })).to.equal(70);
       });
 

@@ -235,7 +235,7 @@ function play(users: Users, random: SeededRandom, seed: number): void {
     outcomeOf(undo);
     world.runFor(10_000);
     const service = world.service(id);
-    expect(latestRollout(world.view, service)).to.include({ id: undo, state: 'succeeded' });
+    expect(latestRollout(service)).to.include({ id: undo, state: 'succeeded' });
     expect(service.spec.TaskTemplate.ContainerSpec?.Image).to.equal('demo:good');
     expect(serving(world.view, id)).to.equal(wantedReplicas(service) ?? 3);
   }

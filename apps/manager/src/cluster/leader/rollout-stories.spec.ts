@@ -1,14 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Mount, NetworkId, NodeId, ServiceId, ServiceSpec, Task, UpdateConfig } from '#libs/model';
-import {
-  dataWarningOf,
-  recordsFeature,
-  specHistory,
-  stableVersion,
-  volumeHomes,
-  volumeLocations,
-  volumesFeature,
-} from '#libs/orchestrator';
+import { dataWarningOf, specHistory, stableVersion, volumeHomes, volumeLocations } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { parseCommand, playStory } from '../../../../../libs/scheduler/src/testing/story-file.js';
 import { planForgetting } from '../../data/volumes/home-changes.js';
@@ -160,16 +152,6 @@ class Stage {
       case 'reboot':
       case 'poweroff':
         return world.patchNode(id, { status: { ...node.status, stopping: verb } });
-      case 'old-manager':
-      case 'new-manager': {
-        const description = {
-          ...node.description,
-          features: verb === 'new-manager' ? [volumesFeature, recordsFeature] : [],
-        };
-        const fields = { manager: { raftId: id, address: '' }, description };
-        world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
-        return world.settle();
-      }
       case 'gateway':
         return world.patchNode(id, { description: { ...node.description, gateway: { ports: [80] } } });
       case 'unknown':
@@ -246,7 +228,7 @@ class Stage {
     const lines = service.rollouts!.map(({ id, kind, state, reason }) =>
       this.#readable(`${id} ${kind} ${state}${reason ? `: ${reason.replace(/ \w{25}$/, '')}` : ''}`),
     );
-    const stable = stableVersion(this.world.view, service)?.spec.TaskTemplate.ContainerSpec?.Image;
+    const stable = stableVersion(service)?.spec.TaskTemplate.ContainerSpec?.Image;
     return [...lines, `stable: ${stable ?? 'none'}`].join('\n');
   }
 

@@ -1,4 +1,11 @@
-import { isEnxameError, type Cluster, type EnxameError, type NodeConfig, type NodeId } from '#libs/model';
+import {
+  supportedFeatures,
+  isEnxameError,
+  type Cluster,
+  type EnxameError,
+  type NodeConfig,
+  type NodeId,
+} from '#libs/model';
 import { createCertificateRequest, createRootCa, makeJoinToken, verifyNodeCertificate } from '#libs/pki';
 import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
@@ -49,9 +56,9 @@ describe('manager: admission of nodes', () => {
     return present;
   }
 
-  async function join(token: string) {
+  async function join(token: string, features = supportedFeatures) {
     const { requestPem } = await createCertificateRequest();
-    const facts = { hostname: 'node-2', address: '10.0.0.2', availability: '' };
+    const facts = { hostname: 'node-2', address: '10.0.0.2', availability: '', features };
     return membership.join({ requestPem, token, ...facts });
   }
 
@@ -67,6 +74,13 @@ describe('manager: admission of nodes', () => {
       expect(store.view().nodes.get(issued.nodeId)?.spec.Role).to.equal(role);
     });
   }
+
+  it('tells a node from before the previous release how to upgrade', async () => {
+    const features = supportedFeatures.filter((name) => name !== 'job-holds');
+    expect((await refusalOf(join(cluster().joinTokens.worker, features))).message).to.equal(
+      'node node-2 is older than the release of Enxame 0.9.0, and cannot work beside this version. Stop Enxame on all nodes, install the new version on each, and start them again',
+    );
+  });
 
   it('admits many nodes at once, each with its own index, through any manager', async () => {
     const options = { store, log: () => undefined };

@@ -7,6 +7,7 @@ import {
   EnxameError,
   historyOf,
   managerRefusal,
+  nodeRefusal,
   objectIdFromBytes,
   supportedFeatures,
   type Cluster,
@@ -196,8 +197,7 @@ export class Membership {
     address: string;
     /** An empty string means `active`. */
     availability: string;
-    /** If absent, the node supports no features. */
-    features?: readonly string[];
+    features: readonly string[];
     /** Absent if the node cannot use encrypted links. */
     link?: NewNodeFacts['link'];
     /** The router that the node is behind. */
@@ -221,9 +221,12 @@ export class Membership {
     if (!isAvailability(availability)) {
       throw new EnxameError('invalid-argument', 'availability: must be active, pause or drain');
     }
-    const features = supportedFeatures.filter((feature) => options.features?.includes(feature));
-    const refusal = managerRefusal(this.#options.store.view(), { hostname: options.hostname, features });
-    if (role === 'manager' && refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
+    const features = supportedFeatures.filter((feature) => options.features.includes(feature));
+    const node = { hostname: options.hostname, features };
+    const refusal =
+      nodeRefusal(node) ??
+      (role === 'manager' ? managerRefusal(this.#options.store.view(), node) : undefined);
+    if (refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
     const request = await checkCertificateRequest(options.requestPem);
     const nodeId = objectIdFromBytes<NodeId>(request.fingerprint);
     const { hostname, address, link, site, remote = address } = options;

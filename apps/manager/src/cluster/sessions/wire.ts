@@ -1,6 +1,7 @@
 /** Translates between the model's objects and the session's messages. Messages from nodes are validated before use. */
 import {
   EnxameError,
+  nodeRefusal,
   failureKinds,
   taskStateOrder,
   taskStateOwner,
@@ -112,6 +113,8 @@ export function decodeTls(tls: session.HeldTls | undefined): HeldTls | undefined
 export function decodeRegistration(register: session.Register): NodeRegistration {
   const { address, enginePort, dataPathAddress, dataPathMtu, linkKey, linksNodes, ipv4Address } = register;
   const description = decodeDescription(register.description);
+  const refusal = nodeRefusal(description);
+  if (refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
   const tls = decodeTls(register.tls);
   checkAddress('address', address);
   checkPort('engine_port', enginePort);

@@ -41,7 +41,7 @@ function completedOf(
   if (stackOf(job) === undefined || !isJob(job.spec) || isScheduled(view, job)) return [];
   // A task's own times are by its node's clock, and its record may change again long after its end.
   const { endedAtMs = Infinity } =
-    rolloutsAround(view, latestRollout(view, job).id)?.rollouts.find(
+    rolloutsAround(view, latestRollout(job).id)?.rollouts.find(
       ({ state, to }) => state === 'succeeded' && to.revisionId === job.revisionId,
     ) ?? {};
   return view

@@ -80,7 +80,7 @@ export function protectedVersionOf(view: ClusterView, service: Readonly<Service>
   const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => attempts.includes(revisionId));
   const homes = formerHomesOf(view, service);
   const isStalled =
-    latestRollout(view, service).stage === 'paused' ||
+    latestRollout(service).stage === 'paused' ||
     (homes.length > 0 && homesOf(view, service).some((id) => !homes.includes(id))) ||
     tasks.some(({ status }) => status.state === 'rejected') ||
     isStraddling(view, service) ||

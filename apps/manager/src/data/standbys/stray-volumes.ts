@@ -31,10 +31,7 @@ export const isStraddling = (view: ClusterView, service: Readonly<Service>): boo
 export const formerHomesOf = (view: ClusterView, service: Readonly<Service>): string[] =>
   nodesOf(
     view,
-    namesIn(
-      view,
-      (servingVersionOf(view, service) ?? stableVersion(view, service))?.spec ?? service.previousSpec,
-    ),
+    namesIn(view, (servingVersionOf(view, service) ?? stableVersion(service))?.spec ?? service.previousSpec),
   );
 
 /** The nodes of the group that `owner` asks for. */

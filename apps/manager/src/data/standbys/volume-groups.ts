@@ -79,7 +79,7 @@ export function mainServicesOf(
   view: ClusterView,
   { services, volumes }: Pick<VolumeGroup, 'services' | 'volumes'>,
 ): Readonly<Service>[] {
-  const proven = services.filter((service) => stableVersion(view, service) !== undefined);
+  const proven = services.filter((service) => stableVersion(service) !== undefined);
   const main = proven.filter(
     (service) =>
       !isJob(service.spec) &&

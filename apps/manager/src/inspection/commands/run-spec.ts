@@ -41,8 +41,7 @@ export function versionToRun(
 ): { service: Readonly<Service>; notice?: string } {
   // If no version is proven yet, fall back to the version that the unfinished update started from.
   const held = heldSpecOf(service);
-  const stable =
-    stableVersion(view, service) ?? (held && { spec: held, revisionId: service.previousRevisionId! });
+  const stable = stableVersion(service) ?? (held && { spec: held, revisionId: service.previousRevisionId! });
   if (latest || stable === undefined || stable.revisionId === service.revisionId) return { service };
   return {
     service: { ...service, ...stable },

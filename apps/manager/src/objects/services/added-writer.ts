@@ -31,7 +31,7 @@ export function addedWriterError(
     const owner = [...view.services.all()].find((other) => {
       if (other === live || isJob(other.spec) || !writes(other.spec, volume)) return false;
       const next = nextOf(other);
-      const isInUse = stableVersion(view, other) && !isHalted(other) && !isScheduled(view, other);
+      const isInUse = stableVersion(other) && !isHalted(other) && !isScheduled(view, other);
       const isRival = isInUse && next && writes(next, volume) && (declares || isExclusive(next));
       return isRival && !(live && mayHaveShared(view, live, other.spec, volume));
     });
@@ -57,7 +57,7 @@ function mayHaveShared(
   const { spec } = service;
   const wasWriter =
     replicasMaxOf(spec) === 0 &&
-    stableVersion(view, service) !== undefined &&
+    stableVersion(service) !== undefined &&
     writes({ ...spec, Mode: { Replicated: { Replicas: 1 } } }, volume);
   if (!wasWriter) return false;
   const stack = spec.Labels?.[stackLabel];

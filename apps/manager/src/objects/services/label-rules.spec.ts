@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { labelGroups, type ClusterView, type LabelGroup, type Service, type ServiceSpec } from '#libs/model';
+import { labelGroups, type ClusterView, type LabelGroup, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
-import { ignoredLabelRule, labelFeatureRule } from './admission/label-rules.js';
+import { ignoredLabelRule } from './admission/label-rules.js';
 
 function labelReference(groups: readonly LabelGroup[]): string {
   const code = (text: string | undefined): string => (text === undefined ? '' : `\`${text}\``);
@@ -50,14 +50,6 @@ describe('service labels', () => {
     const hook = { Name: 'shop_web-pre-start', Mode: { ReplicatedJob: {} } };
     const spec = { ...specWith({}, { 'enxame.http': 'shop.example.com' }), ...hook };
     expect([...ignoredLabelRule({ view, spec })]).to.deep.equal([]);
-  });
-
-  it('refuses a new label while a manager is too old for it, but not one that the service has already', () => {
-    const spec = specWith({ 'enxame.scale': '1' });
-    expect([...labelFeatureRule({ view, spec })].join()).to.match(
-      /: label enxame.scale needs Enxame 0.4.0 or newer on every manager, and manager m2/,
-    );
-    expect([...labelFeatureRule({ view, spec, before: { spec } as Service })]).to.deep.equal([]);
   });
 
   it('are all in the manual', () => {

@@ -108,7 +108,7 @@ export function planCreate(
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
   const { spec } = admission;
   const revision = revisionOf(context, { id }, spec, auth);
-  const write = specCreation(view, id, { spec, revisionId: revision.id, ...stampOf(context) });
+  const write = specCreation(id, { spec, revisionId: revision.id, ...stampOf(context) });
   write.changes.push(
     { op: 'put', table: 'revisions', object: revision },
     ...firstClaimChanges(view, id, spec, context.nowMs),
@@ -299,7 +299,7 @@ export function planRemoval({ view, access, nowMs }: WriteContext, service: Read
   const tasks = view.tasksOfService(service.id).filter((task) => task.desiredState !== 'remove');
   const changes: Change[] = [
     { op: 'delete', table: 'services', id: service.id, ifVersion: service.version },
-    ...archiveAll(view, service, nowMs),
+    ...archiveAll(service, nowMs),
   ];
   for (const task of tasks.slice(0, tasksPerTransactionMax)) {
     changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { desiredState: 'remove' } });

@@ -29,7 +29,7 @@ export function describeRollback(
     state !== 'rollback_started' &&
     after.release?.number === before.release?.number;
   if (!state?.startsWith('rollback') || !(isStart || isEnd)) return undefined;
-  const rollback = latestRollout(view, after);
+  const rollback = latestRollout(after);
   if (rollback.author !== 'enxame') return undefined;
   const { Name: name } = after.spec;
   const key = `rollback/service/${name}`;

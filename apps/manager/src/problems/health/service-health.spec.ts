@@ -1,6 +1,5 @@
 import {
   machineRestarted,
-  supportedFeatures,
   type ServiceHealth,
   type ServiceSpec,
   type Task,
@@ -144,14 +143,8 @@ describe('health of a service', () => {
       task('shutdown', 'shutdown', 30, { revisionId: 'bad2' }),
       task('starting', 'running', 10),
     ];
-    const replacingMsWith = (features: readonly string[]) => {
-      const nodes = cluster.nodes!.map((node) => ({
-        ...node,
-        description: { ...node.description, features: [...features] },
-      }));
-      return judge(tasks, {}, nodes, { updateStatus: { state: 'updating' } }).duringUpdate?.replacingMs;
-    };
-    expect([replacingMsWith(supportedFeatures), replacingMsWith([])]).to.deep.equal([50_000, 10_000]);
+    const { duringUpdate } = judge(tasks, {}, cluster.nodes, { updateStatus: { state: 'updating' } });
+    expect(duringUpdate?.replacingMs).to.equal(50_000);
   });
 
   it('says why each node refuses a task', () => {

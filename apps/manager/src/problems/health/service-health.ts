@@ -19,7 +19,6 @@ import {
   lastRunOf,
   localVolumesOf,
   nodesMeantFor,
-  recordsFeature,
   restsBetweenRuns,
   rolloutWaitOf,
   taskErrorOf,
@@ -89,7 +88,7 @@ export function assessService(
     abandoned: abandoned.length,
     isCrashLooping: looping.length > 0,
     ...(unsteady > 0 && { unsteady }),
-    ...(isUpdating && { duringUpdate: missingDuringUpdate(view, down, nowMs) }),
+    ...(isUpdating && { duringUpdate: missingDuringUpdate(down, nowMs) }),
     ...(onlyNode === undefined ? {} : { onlyNode }),
     ...(lostNode && { lostNode: lostNode.description.hostname }),
     ...(noNode && { noNode }),
@@ -168,28 +167,19 @@ function isOnlyJustUp(slot: Slot, nowMs: number): boolean {
 }
 
 /** A replica counts as being replaced, rather than lost, while its first task of a new revision is starting. */
-function missingDuringUpdate(
-  view: ClusterView,
-  down: readonly Slot[],
-  nowMs: number,
-): ServiceHealth['duringUpdate'] {
+function missingDuringUpdate(down: readonly Slot[], nowMs: number): ServiceHealth['duringUpdate'] {
   const agesMs = down.flatMap((slot) => {
     const [last, previous] = [slot.at(-1)!, slot.at(-2)];
     if (!isLive(last) || previous?.revisionId === last.revisionId) return [];
     // The time counts from the first attempt, so that a further update does not hide an outage that goes on.
-    const first = slot[slot.slice(0, -1).findLastIndex((task) => mayHaveServed(view, task)) + 1]!;
+    const first = slot[slot.slice(0, -1).findLastIndex((task) => mayHaveServed(task)) + 1]!;
     return Math.max(0, nowMs - first.createdAtMs);
   });
   return { lost: down.length - agesMs.length, replacingMs: agesMs.length === 0 ? 0 : Math.min(...agesMs) };
 }
 
-/** Nodes before 0.7.0 do not report whether a task that has ended was ever running. */
-function mayHaveServed(view: ClusterView, { nodeId, status }: Readonly<Task>): boolean {
-  if (nodeId === undefined) return false;
-  const isReported = view.nodes.get(nodeId)?.description.features?.includes(recordsFeature) === true;
-  return (
-    !isReported || status.upMs !== undefined || status.state === 'running' || status.state === 'orphaned'
-  );
+function mayHaveServed({ status }: Readonly<Task>): boolean {
+  return status.upMs !== undefined || status.state === 'running' || status.state === 'orphaned';
 }
 
 /** A task that was given up while it ran, as on a lost node, has no end on record. Earlier exits explain nothing. */

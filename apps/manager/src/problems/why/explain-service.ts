@@ -153,7 +153,7 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
           ]
         : [];
     case 'rollback_paused':
-      if ((stableVersion(view, service) ?? service).revisionId !== service.revisionId)
+      if ((stableVersion(service) ?? service).revisionId !== service.revisionId)
         return [
           cause('rollout', 'The rollback is paused, because the earlier version fails.', {
             details,

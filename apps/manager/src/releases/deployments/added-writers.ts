@@ -43,7 +43,7 @@ function requireOneReplica(view: ClusterView, spec: ServiceSpec): void {
       sharableDataOf(other.spec).some(({ name }) => data.some((each) => each.name === name)),
   );
   const [before, another] = owners;
-  if (before === undefined || another !== undefined || stableVersion(view, before) === undefined) return;
+  if (before === undefined || another !== undefined || stableVersion(before) === undefined) return;
   for (const refusal of secondReplicaRule({ view, spec, before })) throw refusal;
 }
 

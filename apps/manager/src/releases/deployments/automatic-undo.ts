@@ -84,7 +84,7 @@ const isAborted = (view: ClusterView, steps: readonly Step[]): boolean =>
   servicesOf(
     view,
     steps.filter(({ state }) => state === 'rolled-back'),
-  ).some((service) => /^(aborted|rolled back) by /.test(latestRollout(view, service).cause ?? ''));
+  ).some((service) => /^(aborted|rolled back) by /.test(latestRollout(service).cause ?? ''));
 
 /** True if an unsuccessful release has migrated the data, and brought a version live that may work. A cron job is no proof of that. */
 function hasGoneOnFromMigration(

@@ -149,12 +149,12 @@ export class BackEndChecks {
 /** A version to go back to may never have had a page. */
 const mustKeepPage = (view: ClusterView, service: Readonly<Service>): boolean =>
   deployments.find(view, 'open', service.spec.Labels?.[stackLabel] ?? '')?.kind === 'deploy' &&
-  latestRollout(view, service).kind === 'update' &&
+  latestRollout(service).kind === 'update' &&
   !isBackEnd(view, service) &&
   hadPage(view, service);
 
 function leavesCrashingVersion(view: ClusterView, service: Readonly<Service>): boolean {
-  const { kind, from, startedAtMs = 0 } = latestRollout(view, service);
+  const { kind, from, startedAtMs = 0 } = latestRollout(service);
   const hasCrashed = (task: Readonly<Task>): boolean =>
     task.revisionId === from?.revisionId && endedByItself(task);
   if (kind !== 'rollback' || !view.tasksOfService(service.id).some(hasCrashed)) return false;
@@ -166,9 +166,8 @@ function leavesCrashingVersion(view: ClusterView, service: Readonly<Service>): b
  * True while a rescue leaves running tasks that a user has cancelled, and that never failed. After a migration they may
  * be the only ones that work.
  */
-function wasWithdrawn(view: ClusterView, service: Readonly<Service>, [task]: Check['older']): boolean {
-  if (task === undefined || !isRescue(service) || latestRollout(view, service).state === 'succeeded')
-    return false;
+function wasWithdrawn(service: Readonly<Service>, [task]: Check['older']): boolean {
+  if (task === undefined || !isRescue(service) || latestRollout(service).state === 'succeeded') return false;
   const { rollouts = [] } = service;
   const update = rollouts.findLast(({ kind, to }) => kind === 'update' && to.revisionId === task.revisionId);
   return update?.state === 'rolled-back' && /^(cancelled|aborted) by /.test(update.reason ?? '');
@@ -201,7 +200,7 @@ export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.st
 function renamedTasksOf(view: ClusterView, service: Readonly<Service>): Readonly<Task>[] {
   const { spec } = service;
   const { steps = [], content } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
-  if (steps.length === 0 || stableVersion(view, service) !== undefined) return [];
+  if (steps.length === 0 || stableVersion(service) !== undefined) return [];
   const pruned = steps.flatMap(
     ({ stage, kind, objectId = '' }) =>
       (stage === 'prune' && kind === 'service' && view.services.get(objectId)) || [],
@@ -230,7 +229,7 @@ function checkOf(
   const { id, spec } = service;
   const deployment = historyOf(view, spec.Labels?.[stackLabel] ?? '').at(-1);
   const step = deployment?.steps.find(({ objectId, hasWritten }) => hasWritten && objectId === id);
-  const { id: rolloutId, state, undoes } = latestRollout(view, service);
+  const { id: rolloutId, state, undoes } = latestRollout(service);
   // Such an undo is checked whether or not a deployment has ever written the service.
   const isUndoneByHand = state === 'running' && undoesProven(service) && step?.rolloutId !== rolloutId;
   if (step === undefined && !isUndoneByHand) return undefined;
@@ -240,7 +239,7 @@ function checkOf(
   const sample = (isCurrent: boolean) =>
     running.filter((task) => isOfVersion(view, service, task) === isCurrent).slice(0, peersMax);
   const [current, older] = [sample(true), sample(false)];
-  const isWithdrawn = wasWithdrawn(view, service, older) && hasAnswered(view, service);
+  const isWithdrawn = wasWithdrawn(service, older) && hasAnswered(view, service);
   // A deployment that fails or is cancelled may end before its rollback does.
   const isGoingBack =
     isWithdrawn ||

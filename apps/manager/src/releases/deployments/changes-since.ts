@@ -130,7 +130,7 @@ function unfinishedRollbacks(view: ClusterView, row: Readonly<Deployment>): stri
   if (historyOf(view, row.stack).at(-1)?.number !== row.number) return [];
   return row.steps.flatMap(({ kind, name, hasWritten }) => {
     const live = kind === 'service' && hasWritten ? view.serviceByName(name) : undefined;
-    const rollout = live && latestRollout(view, live);
+    const rollout = live && latestRollout(live);
     if (live === undefined || rollout?.kind !== 'rollback') return [];
     if (rollout.state === 'running')
       return `Service ${name} is still being rolled back. To wait for that, run: enxame rollout status --watch ${name}`;

@@ -317,12 +317,8 @@ describe('the data of a deployment', () => {
     expect((await undo()).data!.stops).to.include('run');
   });
 
-  it('refuses at once if a node is down or older', async () => {
+  it('refuses at once if a node is down', async () => {
     await deploy();
-    await patchNode(workerId, ({ description }) => ({
-      description: { ...description, features: ['volume-backups'] },
-    }));
-    expect(() => submit(true)).to.throw('node node-2, which has volume shop_c, needs Enxame 0.7.0 or newer');
     await patchNode(workerId, ({ status }) => ({ status: { ...status, state: 'down' } }));
     expect(() => submit(true)).to.throw('is down. To deploy without one, use --no-snapshot');
     expect(startUndo).to.throw('node node-2, which has the snapshot of volume shop_c, is down');
@@ -486,7 +482,7 @@ describe('the data of a deployment', () => {
 
     it("lets a stack's token use only volumes that no other stack mounts", async () => {
       const token = { id: 'ci', name: 'ci', role: 'deployer' as const, stacks: ['shop'] };
-      const access = accessOfToken(token as Parameters<typeof accessOfToken>[0], () => store.view());
+      const access = accessOfToken(token as Parameters<typeof accessOfToken>[0]);
       const plan = () => planUndo(context(access), 'shop', { withData: true });
       expect(plan().record.data?.stops).to.deep.equal(['shop_db']);
       const Mounts = [{ Type: 'volume', Source: 'shop_c', Target: '/c' }];

@@ -366,9 +366,7 @@ export function awaitsVerdict(
 
 /** True while `enxame rollout undo` leaves a proven version. */
 export const isUndoneByHand = (view: ClusterView, service: Readonly<Service>): boolean =>
-  undoesProven(service) &&
-  latestRollout(view, service).state === 'running' &&
-  !isBeingDeployed(view, service);
+  undoesProven(service) && latestRollout(service).state === 'running' && !isBeingDeployed(view, service);
 
 /** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
 export function withheldSitesOf(view: ClusterView, service: Readonly<Service>): string[] {

@@ -1,6 +1,4 @@
-import { supportedFeatures, type Node } from '#libs/model';
 import { expect } from 'chai';
-import { managerId } from '../../api/testing/test-api.js';
 import { TokenApi } from '../../access/tokens/testing/token-api.js';
 import { deployments, historyOf } from './deployment-table.js';
 import type { DeploymentDto } from './deployments.dto.js';
@@ -21,15 +19,9 @@ describe('the deployments API', () => {
     const { status, text } = await api.call(token, line, body);
     return { status, text, ...(JSON.parse(text) as DeploymentDto) };
   };
-  const reportFeatures = (features: readonly string[]) => {
-    const { description } = api.local.store.view().nodes.get(managerId) as Node;
-    const fields = { description: { ...description, features: [...features] } };
-    return api.local.store.propose([{ op: 'patch', table: 'nodes', id: managerId, fields }]);
-  };
 
   beforeEach(async () => {
     api = await new TokenApi().start();
-    await reportFeatures(supportedFeatures);
     shop = await api.token('deployer', { name: 'ci', stacks: ['shop'] });
   });
   afterEach(() => api.close());
@@ -197,12 +189,5 @@ describe('the deployments API', () => {
     expect((await call(await api.token('viewer'), `GET ${path}`)).text)
       .to.include('env KEY')
       .and.not.match(/hunter2|verbose/);
-  });
-
-  it('names the managers to upgrade', async () => {
-    await reportFeatures(supportedFeatures.filter((name) => name !== 'deployments'));
-    expect((await call(shop, `POST ${path}`, { services: [web()] })).message).to.equal(
-      'deployments need Enxame 0.7.0 or newer on every manager. Upgrade node-1 with "enxame upgrade"',
-    );
   });
 });

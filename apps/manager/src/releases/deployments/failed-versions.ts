@@ -26,23 +26,21 @@ export function refuteVersions(
     const { view, context } = transaction;
     const service = view.services.get(step.objectId ?? '');
     if (service === undefined || step.stage !== 'services' || step.isJob || step.isOverridden) continue;
-    if (stableVersion(view, service)?.revisionId !== service.revisionId) continue;
-    const { stage } = latestRollout(view, service);
+    if (stableVersion(service)?.revisionId !== service.revisionId) continue;
+    const { stage } = latestRollout(service);
     if (stage === 'replacing' || stage === 'paused' || !isUnreleased(view, stack, service)) continue;
     const reason = faultOf(view, step, service) ?? trafficFault(step) ?? refutationOf(view, service)?.reason;
     if (reason === undefined) continue;
     // The earlier version is of no use on restored data, or if something that it needs was pruned or taken.
     const earlier = isDataRestored(view, stack) ? undefined : servedBefore(view, service);
     const canReturn = earlier && planAutomaticRollback(context, service, { reason }).refusals.length === 0;
-    transaction.add(
-      refutation(view, service, { reason, atMs: context.nowMs }, canReturn ? earlier : undefined),
-    );
+    transaction.add(refutation(service, { reason, atMs: context.nowMs }, canReturn ? earlier : undefined));
   }
 }
 
 /** A check that is still open when its step fails was waiting for a node or a dependency, which is not the version's fault. */
 function faultOf(view: ClusterView, step: Step, service: Readonly<Service>): string | undefined {
-  const { id, state } = latestRollout(view, service);
+  const { id, state } = latestRollout(service);
   if (step.state === 'failed' && id === step.rolloutId && state !== 'running') return step.text;
   const hasCrashed = doubtAbout(view, service, step.doneAtIndex ?? Infinity) === 'crashed';
   return step.state === 'cancelled' && hasCrashed ? 'a task has crashed' : undefined;

@@ -29,7 +29,7 @@ describe('an undo by hand, on a site with visitors', () => {
         for (const line of [`deploy web:${each},site,${settings}`, 'run 30']) stage.run(line);
       stage.visitors = new Visitors(60, answer);
       for (const line of ['run 10', 'undo-service web']) stage.run(line);
-      const { id } = latestRollout(stage.world.view, web());
+      const { id } = latestRollout(web());
       stage.run('run 60');
       expect(findRollout(stage.world.view, id)?.state).to.equal(outcome);
       expect(new Set(stage.run('show').match(/(?<=demo:)\w+(?= running)/g))).to.deep.equal(new Set(tag));

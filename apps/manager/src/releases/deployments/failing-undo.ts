@@ -36,6 +36,6 @@ export function planFailingUndo(
   if (back?.refusals.length === 0) return back.changes;
   const obstacle =
     back?.refusals[0]!.message ??
-    `its image may have changed the data. To return anyway, run "enxame rollout undo ${service.spec.Name} --to ${latestRollout(view, service).from!.number}"`;
+    `its image may have changed the data. To return anyway, run "enxame rollout undo ${service.spec.Name} --to ${latestRollout(service).from!.number}"`;
   return [pausedRollout(service, `${reason}. Cannot roll back: ${obstacle}`, nowMs)];
 }

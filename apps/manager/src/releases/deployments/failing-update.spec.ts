@@ -12,7 +12,7 @@ describe('an update by hand whose requests fail', () => {
     for (const line of lines) stage.run(line);
     const { view } = stage.world;
     const web = view.serviceByName('shop_web')!;
-    return [latestRollout(view, web).state, specHistory(view, web).at(-1)!.outcome];
+    return [latestRollout(web).state, specHistory(view, web).at(-1)!.outcome];
   }
 
   beforeEach(() => {

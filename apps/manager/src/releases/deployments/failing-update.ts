@@ -28,7 +28,7 @@ export function planFailingUpdate(
 ): Change[] {
   const service = view.services.get(id);
   if (service?.rollouts === undefined) return [];
-  const { state, kind, failsRequests, startedAtMs = 0 } = latestRollout(view, service);
+  const { state, kind, failsRequests, startedAtMs = 0 } = latestRollout(service);
   const counted = requests.of(view, service, nowMs);
   const hasNewTasks = kind === 'update' || kind === 'retry';
   const mark = (verdict: RequestVerdict): Change[] =>

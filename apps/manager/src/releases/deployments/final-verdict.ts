@@ -55,8 +55,7 @@ export function doubtAbout(
   if (isScheduled(view, service)) return undefined;
   if (hasCrashedSince(view, service, index)) return 'crashed';
   // A service that has lost its schedule stays stopped, whatever its number of replicas.
-  if (latestRollout(view, service).state === 'untried' && !tasksOf(view, service).some(isWanted))
-    return undefined;
+  if (latestRollout(service).state === 'untried' && !tasksOf(view, service).some(isWanted)) return undefined;
   const { wanted, running, resting, failed, displaced } = replicasOf(view, service);
   // What the autoscaler adds follows the load, and may be starting at any moment.
   const needed = Math.min(wanted, Math.max(1, scaleRangeOf(service.spec)?.min ?? wanted));
@@ -70,7 +69,7 @@ export function doubtAbout(
 export function failedIfStopped(view: ClusterView, { content }: Readonly<Deployment>, step: Step): Step {
   const service = view.services.get(step.objectId ?? '');
   if (step.stage !== 'services' || step.state !== 'done' || step.isJob || service === undefined) return step;
-  if (replicasMaxOf(service.spec) > 0 || stableVersion(view, service)?.revisionId === service.revisionId)
+  if (replicasMaxOf(service.spec) > 0 || stableVersion(service)?.revisionId === service.revisionId)
     return step;
   const { spec } = content.services.find((each) => each.spec.Name === step.name)!;
   return replicasMaxOf(spec) === 0

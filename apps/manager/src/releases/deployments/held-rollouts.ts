@@ -114,7 +114,7 @@ export function holdOf(
   const { view, nowMs, requests, isUndo } = given;
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   if (service === undefined || requests === undefined) return { step };
-  const { id, state, stage } = latestRollout(view, service);
+  const { id, state, stage } = latestRollout(service);
   // A rollout that has failed by the hold keeps the warning, as its explanation.
   if (id !== step.rolloutId) return { step };
   const { warnings = [] } = step;

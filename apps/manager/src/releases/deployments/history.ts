@@ -1,12 +1,5 @@
 /** Adds a deployment to a stack's history, and chooses the target of an undo. Pure. */
-import {
-  EnxameError,
-  features,
-  managersWithout,
-  type Change,
-  type ClusterView,
-  type Service,
-} from '#libs/model';
+import { EnxameError, type Change, type ClusterView, type Service } from '#libs/model';
 import { keptSnapshots, latestRollout, stackSnapshots } from '#libs/orchestrator';
 import { authorOf } from '../../api/routing/index.js';
 import { dataFields } from './data-history.js';
@@ -46,12 +39,6 @@ export interface Origin {
 
 /** Throws unless a new deployment may start. The code is `conflict` if another deployment is in the way. */
 export function requireTurn(view: ClusterView, stack: string, { basedOn }: Origin): void {
-  const older = managersWithout(view, 'deployments').map(({ description }) => description.hostname);
-  if (older.length > 0)
-    throw new EnxameError(
-      'failed-precondition',
-      `deployments need Enxame ${features.deployments} or newer on every manager. Upgrade ${older.join(', ')} with "enxame upgrade"`,
-    );
   const latest = historyOf(view, stack).at(-1);
   if (latest?.state === 'running')
     throw new EnxameError(
@@ -233,7 +220,7 @@ function isBrokenSince(view: ClusterView, row: Readonly<Deployment>): boolean {
   const changed = changedServices(view, row);
   // Requests may have failed before the change too, which only `failsAfterChange` knows.
   const isDown = (live: Readonly<Service>): boolean =>
-    !isUp(view, live) && !latestRollout(view, live).failsRequests;
+    !isUp(view, live) && !latestRollout(live).failsRequests;
   return changed.some(isDown) || (changed.length > 0 && failsAfterChange(view, row));
 }
 

@@ -1,6 +1,6 @@
 /** Stops a service while a job that it waits for, such as its hook, writes to its exclusive volume. Pure. */
 import { contestedVolumeOf, exclusiveVolumeIn } from '#libs/compose/changes';
-import { isTerminal, managersWithout, type ClusterView, type Service } from '#libs/model';
+import { isTerminal, type ClusterView, type Service } from '#libs/model';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import type { Deployment, Step } from './deployment-table.js';
 import { reachedFrom, successorsOf } from './handover-order.js';
@@ -17,7 +17,7 @@ export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, 
   const live = view.serviceByName(job.name);
   const runs = job.hasWritten || job.action !== 'keep' || (live && needsAnotherTry(view, live));
   // An earlier leader would never end the hold.
-  if (spec === undefined || !runs || managersWithout(view, 'job-holds').length > 0) return [];
+  if (spec === undefined || !runs) return [];
   const own = steps.filter(({ stage }) => stage === 'services');
   return [...own, ...steps.filter(({ stage }) => stage === 'make-way')].flatMap(
     (step): { step: Step; service: Readonly<Service> }[] => {

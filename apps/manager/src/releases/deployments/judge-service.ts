@@ -73,7 +73,7 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
     };
   // A paused rollout stays `failed` when it is rolled back, so check whether the latest rollout undoes it.
   const isTakenBack =
-    rollout?.state === 'failed' && !step.isJob && latestRollout(view, service).undoes === rollout.id;
+    rollout?.state === 'failed' && !step.isJob && latestRollout(service).undoes === rollout.id;
   if (rollout?.state === 'rolled-back' || isTakenBack) return judgeRollback(view, service, rollout);
   switch (rollout?.state) {
     case 'running': {
@@ -113,7 +113,7 @@ export function judgeService(view: ClusterView, step: Step): Verdict {
 }
 
 function judgeRollback(view: ClusterView, service: Readonly<Service>, rollout: Rollout): Verdict {
-  const back = latestRollout(view, service);
+  const back = latestRollout(service);
   const cause = causeOf(rollout);
   if (back.undoes !== rollout.id || back.state === 'succeeded' || back.state === 'untried')
     return { state: 'rolled-back', text: `rolled back: ${cause}` };
@@ -171,7 +171,7 @@ function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Roll
     return { state: 'running', text: running > 0 ? `running${drainWaitOf(view, service)}` : 'starting' };
   const wait = portWaitOf(view, service, rollout) || crashWaitOf(view, service);
   // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
-  if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(view, service) !== undefined))
+  if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(service) !== undefined))
     return { state: 'running', text: `updating: ${running}/${wanted} tasks${wait}` };
   return { state: isComplete && running > 0 ? 'ready' : 'running', text: text + wait };
 }
@@ -296,7 +296,7 @@ function isUnfinished(view: ClusterView, service: Readonly<Service>): boolean {
   const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
   const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
   const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));
-  const isCutShort = isHalted(service) && latestRollout(view, service).state === 'failed';
+  const isCutShort = isHalted(service) && latestRollout(service).state === 'failed';
   if (isCutShort && completed.size < (service.spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1)) return true;
   return (
     liveTasks(view, service).length === 0 &&
@@ -306,7 +306,7 @@ function isUnfinished(view: ClusterView, service: Readonly<Service>): boolean {
 
 /** True if the service's latest rollout succeeded and all its tasks are running, or if it has nothing to run. */
 export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
-  const { state } = latestRollout(view, service);
+  const { state } = latestRollout(service);
   if (state !== 'succeeded') return state === 'untried';
   return (
     isProven(view, service) && liveTasks(view, service).every(({ status }) => status.state === 'running')
@@ -315,5 +315,5 @@ export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
 
 /** True if the service's latest rollout succeeded, and no later failure has refuted its version. */
 export const isProven = (view: ClusterView, service: Readonly<Service>): boolean =>
-  latestRollout(view, service).state === 'succeeded' &&
-  (stableVersion(view, service)?.revisionId === service.revisionId || !refutationOf(view, service));
+  latestRollout(service).state === 'succeeded' &&
+  (stableVersion(service)?.revisionId === service.revisionId || !refutationOf(view, service));

@@ -62,7 +62,7 @@ export function servingContent(
   );
   // The latest deployment's own version is not among the proven ones, so its failure says nothing against them.
   const isReplaced = ({ service }: (typeof sites)[number]): boolean => {
-    const stable = stableVersion(view, service)?.spec;
+    const stable = stableVersion(service)?.spec;
     const others = [service.spec, ...target.services.map(({ spec }) => spec)].filter(
       ({ Name }) => Name === service.spec.Name,
     );
@@ -75,12 +75,12 @@ export function servingContent(
   const content = contentOf(view, stack);
   // A cron job or a stopped service has nothing to prove, and follows the versions that serve.
   const isIdle = (live: Readonly<Service>): boolean =>
-    isScheduled(view, live) || latestRollout(view, live).state === 'untried';
+    isScheduled(view, live) || latestRollout(live).state === 'untried';
   const services = content.services.flatMap((each) => {
     const { after = [] } = latest.content.services.find(({ spec }) => spec.Name === each.spec.Name) ?? {};
     if (runsOnce(view, each.spec)) return each;
     const live = view.serviceByName(each.spec.Name)!;
-    const stable = isIdle(live) ? live : stableVersion(view, live);
+    const stable = isIdle(live) ? live : stableVersion(live);
     return stable
       ? { spec: stable.spec, after, auth: view.revisions.get(stable.revisionId)?.registryAuth }
       : { ...each, isUnproven: true as const };

@@ -131,7 +131,7 @@ function crashSince(
 export function judgeBothVersions({ view, nowMs, requests }: RequestInput, step: Step): Verdict | undefined {
   const [service] = step.state !== 'waiting' ? servicesOf(view, [step]) : [];
   if (service?.rollout === undefined || requests === undefined) return undefined;
-  const { id, state } = latestRollout(view, service);
+  const { id, state } = latestRollout(service);
   const awaits = rolloutWaitOf(view, service)?.awaits;
   if (id !== step.rolloutId || state !== 'running' || awaits === 'promotion') return undefined;
   const counted = requests.of(view, service, nowMs);

@@ -51,7 +51,7 @@ function isBeingUpdated(view: ClusterView, { id, spec }: Readonly<Service>, nowM
   return latest.content.services.some(({ spec: released }) => {
     const live = view.serviceByName(released.Name);
     if (live === undefined || isJob(released)) return false;
-    const { kind, endedAtMs = nowMs } = latestRollout(view, live);
+    const { kind, endedAtMs = nowMs } = latestRollout(live);
     return (
       kind !== 'check' &&
       nowMs - endedAtMs < pauseMsMax &&

@@ -43,7 +43,7 @@ export function hasReturned({ action, objectId, rolloutId }: Step): boolean {
 /** Judges a step for which `hasReturned` is true. */
 export function judgeReturn(view: ClusterView, step: Step): Verdict {
   const service = view.services.get(step.objectId ?? '');
-  const verdict = judgeService(view, { ...step, rolloutId: service && latestRollout(view, service).id });
+  const verdict = judgeService(view, { ...step, rolloutId: service && latestRollout(service).id });
   const cause = step.text.replace(rollingBack, '');
   if (verdict.state === 'done') return { state: 'rolled-back', text: `rolled back: ${cause}` };
   if (verdict.state === 'running') return { ...verdict, text: step.text };
@@ -138,7 +138,7 @@ function dataRisk(
 ): string | undefined {
   const hasServed =
     failed.createdAtMs < (deployment.begunAtMs ?? deployment.createdAtMs) ||
-    stableVersion(view, failed) !== undefined;
+    stableVersion(failed) !== undefined;
   if (hasServed && usesAnonymousVolumes(view, failed.id)) return 'its anonymous volumes would be lost';
   const tasks = view.tasksOfService(failed.id);
   const ran = tasks.flatMap(({ status }) => status.container?.image ?? []);

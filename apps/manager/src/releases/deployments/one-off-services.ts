@@ -56,7 +56,7 @@ export function completionOf(
 ): Pick<Step, 'completedProgram' | 'runningProgram'> {
   const live = view.serviceByName(name);
   if (live === undefined || !mayRunOnce(view, live.spec)) return {};
-  if (stableVersion(view, live)?.revisionId !== live.revisionId) return {};
+  if (stableVersion(live)?.revisionId !== live.revisionId) return {};
   const { resting, running } = replicasOf(view, live);
   if (running > 0) return { runningProgram: programOf(live.spec) };
   return resting > 0 ? { completedProgram: programOf(live.spec) } : {};
@@ -96,7 +96,7 @@ export function withLateCompletions(view: ClusterView, content: StackContent): S
       live &&
       !isJob(live.spec) &&
       !(neverRestarts(view, spec) && mayBeMigrating(view, live)) &&
-      stableVersion(view, live)?.revisionId === live.revisionId &&
+      stableVersion(live)?.revisionId === live.revisionId &&
       replicasOf(view, live).running > 0
     )
       return false;

@@ -88,7 +88,7 @@ export function formerService(view: ClusterView, spec: ServiceSpec): Readonly<Se
 
 /** True if an undo parks this service aside, to bring back the one that a failed change of mode has parked. */
 export const swapsWithFormer = (view: ClusterView, live: Readonly<Service>, wanted: ServiceSpec): boolean =>
-  formerService(view, wanted) !== undefined && stableVersion(view, live) !== undefined;
+  formerService(view, wanted) !== undefined && stableVersion(live) !== undefined;
 
 /** Parks a service under another name, because its successor in another mode needs this one, and its addresses. */
 export function planParkingAside(context: WriteContext, service: Readonly<Service>): Change[] {

@@ -37,13 +37,13 @@ export function endPausedUpdate(
   const service = view.services.get(step.objectId ?? '');
   if (step.state !== 'failed' || !step.hasWritten || step.isOverridden) return undefined;
   if (service === undefined || isHalted(service)) return undefined;
-  const { id, stage, reason = step.text, failedTask } = latestRollout(view, service);
+  const { id, stage, reason = step.text, failedTask } = latestRollout(service);
   const isUndo = deployment.kind === 'undo';
   const isPaused = stage === 'paused';
   const continues = service.spec.RollbackConfig?.FailureAction === 'continue';
   if (id !== step.rolloutId || !(isPaused || (isUndo && !step.isNew && !continues))) return undefined;
   if (isUndo && !isPaused && lacksOnlyRoom(view, service)) return undefined;
-  const proven = isUndo ? servedBefore(view, service) : stableVersion(view, service)?.revisionId;
+  const proven = isUndo ? servedBefore(view, service) : stableVersion(service)?.revisionId;
   if (isUndo && (proven === undefined || isDataRestored(view, deployment.stack))) return undefined;
   // After a rollback that paused, the version that failed here is the last one that worked.
   if (proven === service.revisionId) return undefined;

@@ -139,9 +139,7 @@ export function planDeployment(
   const begun = withEarlierAnswers(input, deployment, input.nowMs - askedAtMs >= answersMsMax);
   if (begun === undefined) return { changes: [], watches: new Map([...earlier, [answersKey, askedAtMs]]) };
   const { token, role, stacks } = deployment.caller;
-  const access = token
-    ? accessOfToken({ ...token, role, stacks: stacks?.slice() }, () => input.view)
-    : rootAccess();
+  const access = token ? accessOfToken({ ...token, role, stacks: stacks?.slice() }) : rootAccess();
   const transaction = new Transaction({ ...input, access, author: deployment.author });
   const watches = new Map<string, number>();
   const watched = begun.map((stored) => {

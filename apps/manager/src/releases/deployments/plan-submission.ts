@@ -204,7 +204,7 @@ function inheritedChanges(view: ClusterView, stack: string, service: string): Se
  */
 function lastProven(view: ClusterView, stack: string, present: DeployedService): DeployedService {
   const service = view.serviceByName(present.spec.Name)!;
-  if (runsOnce(view, service.spec) || latestRollout(view, service).state === 'untried') return present;
+  if (runsOnce(view, service.spec) || latestRollout(service).state === 'untried') return present;
   // A back end stays stable even if it is why its deployment failed.
   const { content } = historyOf(view, stack).findLast(({ state }) => state === 'succeeded') ?? {};
   const released = content?.services.find(({ spec }) => spec.Name === present.spec.Name);
@@ -216,7 +216,7 @@ function lastProven(view: ClusterView, stack: string, present: DeployedService):
       ? last.content.services.find(({ spec }) => spec.Name === present.spec.Name)
       : undefined;
   if (released && failed && isSameSpec(view, service.spec, failed.spec)) return released;
-  const stable = stableVersion(view, service);
+  const stable = stableVersion(service);
   if (stable === undefined) return { ...present, isUnproven: true };
   return { ...present, spec: stable.spec, auth: view.revisions.get(stable.revisionId)?.registryAuth };
 }
@@ -253,9 +253,7 @@ function recordExisting(
   if (!isFirst && changed.length === 0) return [];
   // Beside a canary, the proven version still serves.
   const isSettled = isFirst || history.at(-1)!.state === 'succeeded';
-  const tested = restored.filter(
-    (service) => isSettled && isOnTrial(service) && stableVersion(view, service),
-  );
+  const tested = restored.filter((service) => isSettled && isOnTrial(service) && stableVersion(service));
   if (
     isHalfReleased(view, stack) ||
     (!isFirst && failsAfterChange(view, history.at(-1)!)) ||

@@ -285,7 +285,7 @@ function requireKeptVolumes(
   for (const { name, action } of steps) {
     const live = action === 'recreate' ? view.serviceByName(name) : undefined;
     if (!live || swapsWithFormer(view, live, services.find(({ spec }) => spec.Name === name)!.spec)) continue;
-    if (usesAnonymousVolumes(view, live.id) && stableVersion(view, live) !== undefined)
+    if (usesAnonymousVolumes(view, live.id) && stableVersion(live) !== undefined)
       throw refusal(
         `service ${name} would be created again in another mode, and lose its anonymous volumes. If you do not need their data, first run "docker service rm ${name}"`,
       );
@@ -521,8 +521,8 @@ function releasedFromJobs(
     const live = view.serviceByName(Name);
     if (live === undefined || runsOnce(view, live.spec)) return [];
     // Writing the spec of an unfinished or failed update would spread that version to all replicas.
-    const isProven = stableVersion(view, live)?.revisionId === live.revisionId;
-    if (!isProven && latestRollout(view, live).state !== 'untried') return [];
+    const isProven = stableVersion(live)?.revisionId === live.revisionId;
+    if (!isProven && latestRollout(live).state !== 'untried') return [];
     if (restored.some(({ spec }) => spec.Name === Name)) return [];
     const spec = withoutUnmetJobs(view, live.spec, jobs);
     return spec === live.spec ? [] : { spec, after, auth: loginOf(view, live) };

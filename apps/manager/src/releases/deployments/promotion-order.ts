@@ -43,7 +43,7 @@ export function awaitsPromotedVersion(
   const service = kind === 'deploy' && action === 'update' ? view.serviceByName(name) : undefined;
   if (service?.rollout === undefined) return false;
   const { promotedBy, phase } = service.rollout;
-  const { id, state } = latestRollout(view, service);
+  const { id, state } = latestRollout(service);
   return (
     state === 'running' &&
     (promotedBy !== undefined || phase !== 'waiting') &&

@@ -10,7 +10,7 @@ export function servedBefore(view: ClusterView, service: Readonly<Service>): Rev
   const { revisionId, previousRevisionId = revisionId, stableRevisionId } = service;
   if (previousRevisionId === revisionId) return undefined;
   if (previousRevisionId === stableRevisionId) return previousRevisionId;
-  const last = rolloutsAround(view, latestRollout(view, service).id)?.rollouts.findLast(
+  const last = rolloutsAround(view, latestRollout(service).id)?.rollouts.findLast(
     ({ to, state, kind }) =>
       to.revisionId === previousRevisionId &&
       // A check that the undo cut short has no verdict.

@@ -89,7 +89,7 @@ export function sitesToWithhold(
     );
   const sites = [...view.services.all()].flatMap((other) => {
     const overlapping = overlappingSites(change, other.spec);
-    const hasServed = overlapping.length > 0 && stableVersion(view, other) !== undefined;
+    const hasServed = overlapping.length > 0 && stableVersion(other) !== undefined;
     if (!hasServed || replicasOf(view, other).running === 0) return [];
     // A route that this deployment has only just given it does not count.
     const isWritten = steps.some(({ objectId, hasWritten }) => hasWritten && objectId === other.id);
@@ -113,7 +113,7 @@ export function withOldSites(
     if (action !== 'keep' || service === undefined) return false;
     // After a rollback, its latest rollout is no success.
     return (
-      stableVersion(view, service) !== undefined &&
+      stableVersion(service) !== undefined &&
       replicasOf(view, service).running > 0 &&
       service.rollout === undefined
     );

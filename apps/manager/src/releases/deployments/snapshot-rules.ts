@@ -1,9 +1,7 @@
 /** Decides what a deployment's snapshot covers, which snapshot an undo restores, and which ones are kept. Pure. */
 import {
   EnxameError,
-  features,
   isEnxameError,
-  managersWithout,
   serviceLabels,
   settingsOf,
   type Change,
@@ -20,7 +18,6 @@ import {
   referenceTo,
   resolveNode,
   servicesMounting,
-  snapshotsFeature,
   stackSnapshots,
   volumeHomes,
   type NodeReference,
@@ -49,15 +46,11 @@ export function usableNode(view: ClusterView, reference: NodeReference, role: st
   const subject = `node ${reference.hostname}, ${role},`;
   if (node === undefined) throw refusal(`${subject} has left the cluster`);
   if (node.status.state === 'down') throw refusal(`${subject} is down`);
-  if (!node.description.features?.includes(snapshotsFeature))
-    throw refusal(`${subject} needs Enxame ${features[snapshotsFeature]} or newer`);
   return referenceTo(node);
 }
 
 /** A token may copy and replace exactly those volumes that it could mount. */
 export function requireVolumes({ view, access }: WriteContext, volumes: readonly string[]): void {
-  const [old] = managersWithout(view, snapshotsFeature);
-  if (old !== undefined) usableNode(view, referenceTo(old), 'a manager');
   if (access.role !== 'admin')
     for (const volume of volumes) new Ownership(view, access).requireVolumeUse(volume, '');
 }

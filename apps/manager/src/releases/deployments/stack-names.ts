@@ -113,5 +113,5 @@ export const stackNames = (
     const [before, after] = [change.before, change.after] as (Readonly<Deployment> | undefined)[];
     if (before?.state !== after?.state) rebuild((after ?? before)!.stack);
   },
-  audience: ({ description }) => description.features?.includes('stack-names') === true,
+  audience: () => true,
 });

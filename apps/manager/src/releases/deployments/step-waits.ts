@@ -124,12 +124,9 @@ function risksOutage(
   other: Step,
 ): boolean {
   const [live, needed] = [view.serviceByName(step.name), view.serviceByName(other.name)];
-  if (kind !== 'deploy' || step.action !== 'update' || !live || !needed || !stableVersion(view, live))
-    return false;
+  if (kind !== 'deploy' || step.action !== 'update' || !live || !needed || !stableVersion(live)) return false;
   const next = content.services.find(({ spec }) => spec.Name === step.name)?.spec;
-  return (
-    !stableVersion(view, needed) || (calls(view, next, needed.spec) && !calls(view, live.spec, needed.spec))
-  );
+  return !stableVersion(needed) || (calls(view, next, needed.spec) && !calls(view, live.spec, needed.spec));
 }
 
 /**

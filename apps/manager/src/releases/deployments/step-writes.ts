@@ -313,7 +313,7 @@ export function reopened(
   if (service === undefined) return { ...step, state: 'running', text: 'checking' };
   const rollout = findRollout(view, step.rolloutId ?? '');
   if (rollout?.to.revisionId !== service.revisionId) {
-    const { id: rolloutId } = latestRollout(view, service);
+    const { id: rolloutId } = latestRollout(service);
     // `dropOldSites` refuses a changed service.
     if (step.keepsSites || rolloutId === step.rolloutId) return undefined;
     return step.hasWritten && isTakenBack(view, deployment, service.spec)
@@ -375,9 +375,7 @@ export function stopIfGivenUp(
       (task) =>
         isWanted(task) &&
         task.status.state === 'running' &&
-        (task.cause !== 'restart' ||
-          step.state === 'cancelled' ||
-          stableVersion(view, service) !== undefined),
+        (task.cause !== 'restart' || step.state === 'cancelled' || stableVersion(service) !== undefined),
     );
   if (step.state === 'cancelled' && hasMadeWay(steps))
     return { ...step, text: `${step.text}; it stays, because a service was removed to make way for it` };
@@ -388,7 +386,7 @@ export function stopIfGivenUp(
     view,
     steps.filter(({ hasWritten, isJob, action }) => hasWritten && !isJob && action === 'update'),
   ).find(({ spec }) => calls(view, spec, service.spec));
-  if (caller && !isServing && stableVersion(view, service))
+  if (caller && !isServing && stableVersion(service))
     return { ...step, text: `${step.text}; it keeps restarting, because ${caller.spec.Name} calls it now` };
   if (mayBeNeeded && isServing)
     return {
@@ -574,7 +572,7 @@ function withdrawUndo(
   step: Step,
 ): Step {
   const { view, context } = transaction;
-  const { id, state, code } = latestRollout(view, service);
+  const { id, state, code } = latestRollout(service);
   const isOpen = id === step.rolloutId && (code === 'no-node' || state === 'running');
   const proven = servedBefore(view, service);
   if (!step.hasWritten || !isOpen || proven === undefined || isDataRestored(view, deployment.stack))

@@ -147,7 +147,7 @@ export function unclaimedPorts(view: ClusterView, handovers: readonly Handover[]
     if (service === undefined || replicasMaxOf(service.spec) === 0) return [];
     if (giver.step.isOverridden) return [];
     // Any update would start a failed version again.
-    if (isHalted(service) || latestRollout(view, service).stage === 'paused') return [];
+    if (isHalted(service) || latestRollout(service).stage === 'paused') return [];
     // A private port must come back private, and its limits must not replace those of the service's other ports.
     const limits = portLimitsOf(giver.before);
     if (service.spec.EndpointSpec?.Ports?.length && !isDeepStrictEqual(limits, portLimitsOf(service.spec)))

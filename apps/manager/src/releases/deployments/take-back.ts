@@ -27,7 +27,7 @@ export function takeBack(
   if (kind !== 'deploy' || step.action !== 'update' || !step.hasWritten) return undefined;
   if (step.isJob || step.isNew || step.isOverridden || service?.previousSpec === undefined) return undefined;
   const rollout = findRollout(view, step.rolloutId ?? '');
-  if (rollout?.id !== latestRollout(view, service).id) return undefined;
+  if (rollout?.id !== latestRollout(service).id) return undefined;
   const isUnproven =
     step.state === 'done'
       ? doubtAbout(view, service, step.doneAtIndex ?? Infinity) === 'crashed' ||

@@ -101,7 +101,7 @@ export function withInheritedPorts(view: ClusterView, step: Step, spec: ServiceS
 export function expectInheritedPorts(view: ClusterView, { name, inheritedPorts }: Step): Change[] {
   if (inheritedPorts === undefined) return [];
   const service = view.serviceByName(name)!;
-  const latest = latestRollout(view, service);
+  const latest = latestRollout(service);
   const servedPorts = {
     ...Object.fromEntries(inheritedPorts.map((port) => [port, 'one' as const])),
     ...latest.servedPorts,

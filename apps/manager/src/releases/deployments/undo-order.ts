@@ -157,9 +157,7 @@ export function withUndoOrder(
     isForward ? needsOther(second, first) : needsOther(first, second) && !goesBeside(first, second);
   // If an unproven dependent fails to go back, its dependency's new version may be the cause, so that still follows.
   const isUnproven = (step: Step): boolean =>
-    !isForward &&
-    !missing.has(step) &&
-    latestRollout(view, view.serviceByName(step.name)!).state !== 'succeeded';
+    !isForward && !missing.has(step) && latestRollout(view.serviceByName(step.name)!).state !== 'succeeded';
   order((first, second) => isBefore(first, second) && isUnproven(first), false);
   order(isBefore, true);
   return steps.map((step) => ({ ...step, after: after.get(step.name) }));
@@ -201,7 +199,7 @@ function works(
 function isReplacing(view: ClusterView, service: Readonly<Service> | undefined): boolean {
   return (
     service !== undefined &&
-    latestRollout(view, service).state === 'running' &&
+    latestRollout(service).state === 'running' &&
     view
       .tasksOfService(service.id)
       .some(

@@ -26,7 +26,7 @@ export function tryUndoAgain(
   const [service] =
     state === 'failed' && hasWritten && !isJob && !isOverridden ? servicesOf(view, [step]) : [];
   if (service === undefined) return undefined;
-  const { id, stage, failedTask } = latestRollout(view, service);
+  const { id, stage, failedTask } = latestRollout(service);
   const restarted = steps.filter(
     (other) => other !== step && (other.hasWritten || data?.stops.includes(other.name)),
   );

@@ -1,17 +1,11 @@
-import {
-  stackLabel,
-  supportedFeatures,
-  type SecretId,
-  type ServiceId,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
+import { stackLabel, type SecretId, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
 import { findRollout, latestRollout, planArchiveTrim, specHistory, stableVersion } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { rootAccess } from '../../api/routing/access.js';
 import { versionToRun } from '../../inspection/commands/run-spec.js';
 import { routesIn } from '../../traffic/gateway/cluster-routes.js';
 import { promote } from '../../cluster/leader/testing/rollout-actions.js';
+import { addRolloutRecords } from '../../migrations/rollout-records.js';
 import { World } from '../../cluster/leader/testing/world.js';
 import { requireNotHeld } from '../../objects/services/payload-references.js';
 import {
@@ -55,7 +49,7 @@ describe('rollout records', () => {
   }
   const refusalOf = (spec: ServiceSpec): string | undefined => send(spec).refusals[0]?.message;
   const image = (): string | undefined => world.service(web).spec.TaskTemplate.ContainerSpec?.Image;
-  const latest = () => latestRollout(world.view, world.service(web));
+  const latest = () => latestRollout(world.service(web));
   const port = (PublishedPort: number) => ({ EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort }] } });
   const site = (host: string) => ({ Labels: { 'enxame.http': host, 'enxame.http.port': '80' } });
 
@@ -91,8 +85,8 @@ describe('rollout records', () => {
   it('refuse a promotion that names a rollout which was replaced', () => {
     send(specOf('demo:1'), 30);
     const [tested, pushed] = ['demo:2', 'demo:3'].map((each) => send(specOf(each)).rolloutId);
-    expect(() => requireLatest(world.view, world.service(web), tested)).to.throw('is not the latest rollout');
-    requireLatest(world.view, world.service(web), pushed);
+    expect(() => requireLatest(world.service(web), tested)).to.throw('is not the latest rollout');
+    requireLatest(world.service(web), pushed);
   });
 
   describe('of an open update', () => {
@@ -266,24 +260,7 @@ describe('rollout records', () => {
     });
   });
 
-  it('report the true outcome of a job while an older manager is in the cluster', () => {
-    const { id, description } = world.view.nodes.get('n1')!;
-    const fields = { manager: { raftId: id, address: '' }, description: { ...description, features: [] } };
-    world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
-    const states = ['demo:crash', 'demo:done'].flatMap((Image) => {
-      const { rolloutId } = send({
-        Name: 'web',
-        Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 2 } },
-        TaskTemplate: { ContainerSpec: { Image }, RestartPolicy: { Condition: 'none' } },
-      });
-      const first = findRollout(world.view, rolloutId!)?.state;
-      world.runFor(30_000);
-      return [first, findRollout(world.view, rolloutId!)?.state];
-    });
-    expect(states).to.deep.equal(['running', 'failed', 'running', 'succeeded']);
-  });
-
-  describe('that an earlier version did not write', () => {
+  describe('that a migration has added', () => {
     const canary = {
       Labels: {
         'enxame.rollout': 'canary',
@@ -302,44 +279,30 @@ describe('rollout records', () => {
       world.commit([{ op: 'patch', table: 'services', id: web, fields: ofService }]);
       for (const { id } of world.view.tasks.all())
         world.commit([{ op: 'patch', table: 'tasks', id, fields: ofTask }]);
+      world.commit(addRolloutRecords(world.view));
+      expect(addRolloutRecords(world.view)).to.deep.equal([]);
       world.changeLeader(0);
     });
 
-    for (const features of [[], supportedFeatures]) {
-      const node = (): void => {
-        const { id, description } = world.view.nodes.get('n1')!;
-        const fields = {
-          manager: { raftId: id, address: '' },
-          description: { ...description, features: [...features] },
-        };
-        world.commit([{ op: 'patch', table: 'nodes', id, fields }]);
-      };
-      const others = features.length === 0 ? 'beside an old manager and agent' : 'after the upgrade';
+    it('let a waiting canary be promoted', () => {
+      const { id } = latest();
+      promote(world, web);
+      world.runFor(60_000);
+      expect(latest()).to.include({ id, state: 'succeeded' });
+      expect(stableVersion(world.service(web))?.revisionId).to.equal(world.service(web).revisionId);
+    });
 
-      it(`let a waiting canary be promoted ${others}`, () => {
-        node();
-        const { id } = latest();
-        promote(world, web);
-        world.runFor(60_000);
-        expect(latest()).to.include({ id, state: 'succeeded' });
-        expect(stableVersion(world.view, world.service(web))?.revisionId).to.equal(
-          world.service(web).revisionId,
-        );
-      });
-
-      it(`let a waiting canary be aborted ${others}`, () => {
-        node();
-        const { id } = latest();
-        const service = world.service(web);
-        world.commit(planRestore(context(), service, abortTarget(world.view, service)).changes);
-        world.settle();
-        world.runFor(60_000);
-        expect([findRollout(world.view, id)?.state, latest().state, image()]).to.deep.equal([
-          'rolled-back',
-          'succeeded',
-          'demo:1',
-        ]);
-      });
-    }
+    it('let a waiting canary be aborted', () => {
+      const { id } = latest();
+      const service = world.service(web);
+      world.commit(planRestore(context(), service, abortTarget(world.view, service)).changes);
+      world.settle();
+      world.runFor(60_000);
+      expect([findRollout(world.view, id)?.state, latest().state, image()]).to.deep.equal([
+        'rolled-back',
+        'succeeded',
+        'demo:1',
+      ]);
+    });
   });
 });

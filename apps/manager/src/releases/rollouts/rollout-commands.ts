@@ -30,8 +30,8 @@ import { historyOf, isOpen } from '../deployments/deployment-table.js';
  * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop
  * another.
  */
-export function requireLatest(view: ClusterView, service: Readonly<Service>, id: string | undefined): void {
-  const latest = latestRollout(view, service);
+export function requireLatest(service: Readonly<Service>, id: string | undefined): void {
+  const latest = latestRollout(service);
   if (id === undefined || id === latest.id) return;
   throw new EnxameError(
     'conflict',
@@ -49,8 +49,8 @@ export function promotion(service: Readonly<Service>, promotedBy: string): Chang
 
 export function abortTarget(view: ClusterView, service: Readonly<Service>): Restoration {
   const { spec, previousSpec, previousRevisionId, revisionId } = service;
-  const { id, kind, state, stage } = latestRollout(view, service);
-  const isUnproven = stableVersion(view, service)?.revisionId !== revisionId && state !== 'untried';
+  const { id, kind, state, stage } = latestRollout(service);
+  const isUnproven = stableVersion(service)?.revisionId !== revisionId && state !== 'untried';
   if (kind === 'rollback' || !(isUnproven || stage === 'replacing' || stage === 'paused')) {
     throw refusal(
       `service ${spec.Name} has no update to abort. To go back to an earlier revision, run "enxame rollout undo ${spec.Name}"`,
@@ -91,9 +91,9 @@ function goingBack(
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
   const name = service.spec.Name;
   const undoTo = (earlier: ServiceSpec): Restoration => goingBack(view, service, earlier, undoAction);
-  const stable = stableVersion(view, service);
+  const stable = stableVersion(service);
   // An undo that follows an undo goes further back, even before the first has succeeded, but not if it has failed.
-  const { kind, state } = latestRollout(view, service);
+  const { kind, state } = latestRollout(service);
   const isUnproven = stable?.revisionId !== service.revisionId && (kind !== 'rollback' || state === 'failed');
   if (to === undefined && stable !== undefined && isUnproven) return undoTo(stable.spec);
   const history = specHistory(view, service);

@@ -50,7 +50,7 @@ export class RolloutsController {
     @Query() { id }: NamedRolloutDto,
   ): UpdatePlanDto {
     const service = this.#find(access, reference);
-    requireLatest(this.store.view(), service, id);
+    requireLatest(service, id);
     return describePromotion(access, this.store.view(), service);
   }
 
@@ -68,7 +68,7 @@ export class RolloutsController {
   ): Promise<RolloutDto> {
     await proposeInSequence(this.store, () => {
       const service = this.#find(access, reference);
-      requireLatest(this.store.view(), service, id);
+      requireLatest(service, id);
       return [promotion(service, authorOf(access))];
     });
     return this.getRollout(access, reference);
@@ -83,7 +83,7 @@ export class RolloutsController {
     @Query() { id }: NamedRolloutDto,
   ): UpdatePlanDto {
     return this.writer.describeRestore(access, reference, (view, service) => {
-      requireLatest(view, service, id);
+      requireLatest(service, id);
       return abortTarget(view, service);
     });
   }
@@ -99,7 +99,7 @@ export class RolloutsController {
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<RolloutDto> {
     const written = await this.writer.restore(access, reference, (view, service) => {
-      requireLatest(view, service, id);
+      requireLatest(service, id);
       return abortTarget(view, service);
     });
     void reply.header(rolloutHeader, written.rolloutId);

@@ -36,7 +36,7 @@ export function presentRollout(view: ClusterView, service: Readonly<Service>): R
   const { spec, updateStatus, revisionId } = service;
   const history = specHistory(view, service);
   const current = history.at(-1)!;
-  const latest = latestRollout(view, service);
+  const latest = latestRollout(service);
   const { state, message } = stateOf(service, latest);
   const failed = state === 'rolling-back' || state === 'rolled-back' ? history.at(-2) : undefined;
   const templates = new TemplateComparison(view);

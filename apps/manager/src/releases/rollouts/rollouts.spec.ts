@@ -1,5 +1,6 @@
+import { amended } from '#libs/orchestrator';
 import { eventually } from '#libs/concurrency/testing';
-import { emptyTraffic, supportedFeatures, type Service, type ServiceSpec } from '#libs/model';
+import { emptyTraffic, type Service, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { managerId } from '../../api/testing/test-api.js';
 import { TokenApi } from '../../access/tokens/testing/token-api.js';
@@ -13,23 +14,15 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
 
   before(async () => void (api = await new TokenApi().start()));
   beforeEach(async () => {
-    await setFeatures(supportedFeatures);
     name = `shop_web${++count}`;
     await api.local.call('POST', '/services/create', specOf('web:1'));
-    await patch({ updateStatus: { state: 'completed', startedAtMs: 0, message: '' } });
+    await endRollout('completed');
   });
   after(() => api.close());
 
   const stored = (): Readonly<Service> => api.local.store.view().serviceByName(name)!;
   const patch = (fields: Partial<Service>) =>
     api.local.store.propose([{ op: 'patch', table: 'services', id: stored().id, fields }]);
-  const setFeatures = (features: readonly string[]) => {
-    const description = {
-      ...api.local.store.view().nodes.get(managerId)!.description,
-      features: [...features],
-    };
-    return api.local.store.propose([{ op: 'patch', table: 'nodes', id: managerId, fields: { description } }]);
-  };
   const specOf = (Image: string, Replicas = 1, Env: string[] = []): ServiceSpec => ({
     Name: name,
     Mode: { Replicated: { Replicas } },
@@ -43,7 +36,16 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
       spec,
     );
     expect(status).to.equal(200);
-    await patch({ updateStatus: { state, startedAtMs: 0, message: state } });
+    await endRollout(state);
+  }
+  function endRollout(state: 'completed' | 'paused' | 'updating') {
+    const progress = {
+      completed: { state: 'succeeded', stage: 'replaced' },
+      paused: { state: 'failed', stage: 'paused', reason: 'a crash' },
+      updating: { stage: 'replacing' },
+    } as const;
+    const proof = state === 'completed' && { stableRevisionId: stored().revisionId };
+    return patch({ ...amended(stored(), progress[state]), ...proof });
   }
   const path = (rest: string): string => `/enxame/v1/services/${name}/${rest}`;
   const history = async () => ((await api.local.call('GET', path('history'))).body as HistoryDto).entries;
@@ -55,13 +57,6 @@ describe('/enxame/v1/services/:service/rollout and history', function () {
     expect(await history()).to.have.length(1);
     for (let version = 2; version <= 13; version++) await deploy(specOf(`web:${version}`), 'paused');
     expect((await history()).map(({ number }) => number)).to.deep.equal([1, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
-  });
-
-  it('records nothing while a manager is too old, and updates as before', async () => {
-    await setFeatures([]);
-    await deploy(specOf('web:2'));
-    expect(await history()).to.have.length(1);
-    expect(stored().previousSpec?.TaskTemplate.ContainerSpec?.Image).to.equal('web:1');
   });
 
   it('shows viewers which variables changed, but not their values', async () => {

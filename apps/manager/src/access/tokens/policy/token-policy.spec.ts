@@ -10,6 +10,7 @@ import {
 import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stackLabel } from '../../../api/routing/index.js';
+import { migrate } from '../../../migrations/index.js';
 import { auditTable } from '../audit/audit-table.js';
 import { TokenApi, type Reply } from '../testing/token-api.js';
 
@@ -132,8 +133,11 @@ describe('what a token may write', function () {
       );
   });
 
-  describe('a service that was created before 0.7.0, without a label', () => {
-    const read = async (): Promise<number> => (await api.call(ofShop, 'GET /services/shop_web')).status;
+  describe('a stored service without an owner label', () => {
+    const read = async (): Promise<number> => {
+      await migrate(api.local.store);
+      return (await api.call(ofShop, 'GET /services/shop_web')).status;
+    };
     /** Sets who created the service. Without `author`, simulates a history that has lost the first spec. */
     async function setCreator(author?: string): Promise<void> {
       const { id, createdAtMs: atMs } = api.local.store.view().serviceByName('shop_web')!;
@@ -141,10 +145,6 @@ describe('what a token may write', function () {
       await api.local.store.propose([{ op: 'patch', table: 'services', id, fields: { release } }]);
     }
     beforeEach(async () => {
-      // Only managers with these features keep a history.
-      const { id, description } = api.local.store.view().managers()[0]!;
-      const fields = { description: { ...description, features: [...supportedFeatures] } };
-      await api.local.store.propose([{ op: 'patch', table: 'nodes', id, fields }]);
       await api.token('deployer', { name: 'ci', stacks: ['shop'] });
       await api.token('deployer', { name: 'all' });
       await asRoot('/services/create', spec());
@@ -156,6 +156,7 @@ describe('what a token may write', function () {
         expect(await read(), author).to.equal(403);
       }
       await setCreator('token ci');
+      expect(await read()).to.equal(200);
       const operator = await api.token('operator', { stacks: ['shop'] });
       const scaled = spec({}, {}, { Mode: { Replicated: { Replicas: 2 } } });
       expect((await update(operator, scaled)).status).to.equal(200);

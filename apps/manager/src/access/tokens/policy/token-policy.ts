@@ -31,19 +31,19 @@ import { certificateSecretsOf } from '../../../traffic/certificates/own-certific
 import { essence, scaledLike } from '../../../objects/services/admission/scaled-spec.js';
 import { routeRefusal, withLimitedMiddlewares } from '../../../traffic/gateway/route-policy.js';
 import type { Token } from '../token-table.js';
-import { creatorStacks } from './creator-stacks.js';
 import { takenGatewayPort } from './gateway-ports.js';
 import { imagesOf, Ownership } from './ownership.js';
 import { takenDomainName, takenHostname } from './shared-hostname.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 
 /** For one request. */
-export function accessOfToken(
-  { id, name, role, stacks }: Pick<Token, 'id' | 'name' | 'role' | 'stacks'>,
-  view: () => ClusterView,
-): Access {
-  const creatorStackOf = stacks && creatorStacks(view, stacks);
-  const access: Access = { token: { id, name }, role, stacks, creatorStackOf, audit: {} };
+export function accessOfToken({
+  id,
+  name,
+  role,
+  stacks,
+}: Pick<Token, 'id' | 'name' | 'role' | 'stacks'>): Access {
+  const access: Access = { token: { id, name }, role, stacks, audit: {} };
   return role === 'admin' ? access : { ...access, policy: new TokenPolicy(access) };
 }
 
@@ -85,9 +85,7 @@ class TokenPolicy implements WritePolicy {
       delete this.#access.audit.refusal;
       return scaled;
     }
-    // Record the creator's stack in a label, because the history and the audit log eventually forget the creator.
-    const owned = withOwner(spec, this.#access.creatorStackOf?.(before.Name));
-    return this.#limited(withPlainVolumes(owned), before);
+    return this.#limited(withPlainVolumes(spec), before);
   }
 
   admitRestore(view: ClusterView, earlier: ServiceSpec, current: ServiceSpec): ServiceSpec {

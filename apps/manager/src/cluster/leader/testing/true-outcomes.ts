@@ -36,9 +36,9 @@ export class TrueOutcomes {
   /** Call after every change of the store. */
   check(view: ClusterView): void {
     for (const service of view.services.all()) {
-      const latest = latestRollout(view, service);
+      const latest = latestRollout(service);
       if (!this.#known.has(latest.id)) this.#known.set(latest.id, { spec: service.spec });
-      const stable = stableVersion(view, service);
+      const stable = stableVersion(service);
       if (stable !== undefined && isBad(stable.spec, { countsDelay: false }))
         broken('a bad version is stable', latest);
       // A failed check shows that the version which had succeeded crashes after all.

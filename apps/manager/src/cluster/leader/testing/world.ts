@@ -17,7 +17,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { beginTerm, recordsFeature, specCreation, specUpdate, type Term } from '#libs/orchestrator';
+import { beginTerm, specCreation, specUpdate, type Term } from '#libs/orchestrator';
 import { applyChanges } from '#libs/store';
 import { planRebalance, type RebalancePlan } from '../../../scheduling/placement/plan-rebalance.js';
 import { Agenda } from '../agenda.js';
@@ -218,7 +218,6 @@ export class World {
             platform: { os: 'linux', architecture: 'x86_64' },
             resources: { nanoCpus: 4e9, memoryBytes: fields.memoryBytes ?? 1000 * 2 ** 20 },
             engine: { version: '', labels: {} },
-            features: [recordsFeature],
           },
           status: { state: 'ready', message: '', address: `10.99.0.${this.view.nodes.size + 1}` },
         },
@@ -255,7 +254,7 @@ export class World {
     const revisionId = this.newId<RevisionId>();
     this.commit([
       revision(revisionId, serviceId, spec),
-      ...specCreation(this.view, serviceId, { spec, revisionId, author: 'root', atMs: this.nowMs }).changes,
+      ...specCreation(serviceId, { spec, revisionId, author: 'root', atMs: this.nowMs }).changes,
     ]);
     this.settle();
     return serviceId;

@@ -29,10 +29,9 @@ import { backupRule } from '../../../data/volume-backups/backup-rule.js';
 import { lastReplicaRule } from './last-replica-rule.js';
 import { absentNodeRule } from './absent-node-rule.js';
 import { deploymentClaimRule, heldClaimRule } from './held-claims.js';
-import { ignoredLabelRule, labelFeatureRule } from './label-rules.js';
+import { ignoredLabelRule } from './label-rules.js';
 import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
-import { movedTargetRule } from './target-rule.js';
 import { watchedVersionRule } from './watched-version-rule.js';
 
 /** Rules about a single service and the features that it combines. These never reject a rollback. */
@@ -41,7 +40,6 @@ export const specRules: readonly ServiceRule[] = [
   constraintRule,
   ignoredLabelRule,
   privatePortRule,
-  movedTargetRule,
   siteRule,
   certificateRule,
   passwordRule,
@@ -69,7 +67,6 @@ export const specRules: readonly ServiceRule[] = [
  * cluster may have changed since the spec was stored.
  */
 export const claimRules: readonly ServiceRule[] = [
-  labelFeatureRule,
   heldClaimRule,
   deploymentClaimRule,
   dependencyRule,

@@ -233,7 +233,7 @@ export class Stage {
             .join(', '),
         );
       case 'stable': {
-        const { Image = 'none' } = stableVersion(view, service())?.spec.TaskTemplate.ContainerSpec ?? {};
+        const { Image = 'none' } = stableVersion(service())?.spec.TaskTemplate.ContainerSpec ?? {};
         const history = specHistory(view, service()).map(({ outcome }) => outcome);
         const held = heldSpecOf(service()) ? '; the previous spec is reserved' : '';
         return void this.#lines.push(`stable: ${Image}; history: ${history.join(', ')}${held}`);
@@ -283,7 +283,7 @@ export class Stage {
       }
       case 'token': {
         const token = { id: 'ci', name: 'ci', role: 'deployer' as const, stacks: [stack] };
-        this.#access = accessOfToken(token, () => world.view);
+        this.#access = accessOfToken(token);
         return;
       }
       case 'autoscaler':

@@ -1,24 +1,25 @@
 /**
- * Versions before 0.7.0 keep no rollout records. They write a service's spec and Docker's `UpdateStatus`, and leave the
- * records unchanged. This file derives a record from those fields, so that no other code needs to know which version
- * wrote them.
+ * Formats 1 to 5 have no rollout records, only a service's spec and Docker's `UpdateStatus`. Format 7 lists a rollout's
+ * served ports in its message. Pure.
  */
 import {
   isJob,
   isWanted,
-  managersWithout,
-  memoized,
   wantedReplicas,
+  type Change,
   type ClusterView,
   type Rollout,
   type Service,
   type UpdateState,
 } from '#libs/model';
-import { isScheduled } from '../cron/labels.js';
-import { TemplateComparison } from '../template.js';
-import { amended, appended, recordsFeature } from './record.js';
-import { isAsleepWithUpdate } from './sleeping.js';
-import { dockerStatusOf } from './status.js';
+import {
+  amended,
+  appended,
+  dockerStatusOf,
+  isAsleepWithUpdate,
+  isScheduled,
+  TemplateComparison,
+} from '#libs/orchestrator';
 
 const meanings = {
   updating: { state: 'running', stage: 'replacing' },
@@ -29,21 +30,24 @@ const meanings = {
   rollback_completed: { state: 'succeeded', stage: 'replaced' },
 } as const satisfies Record<UpdateState, Partial<Rollout>>;
 
-/** False if the latest record is missing or out of date, or if an older leader might never end it. */
-export function isRecorded(view: ClusterView, service: Readonly<Service>): boolean {
-  const latest = service.rollouts?.at(-1);
-  if (latest?.to.revisionId !== service.revisionId) return false;
-  if (dockerStatusOf(latest)?.state !== service.updateStatus?.state) return false;
-  const isOnlyWatched = latest.state === 'running' && latest.stage === 'watching';
-  return !isOnlyWatched || managersWithout(view, recordsFeature).length === 0;
+type Records = Pick<Service, 'rollouts' | 'stableRevisionId'>;
+
+export function addRolloutRecords(view: ClusterView): Change[] {
+  return [...view.services.all()].flatMap((service) => {
+    const fields = isRecorded(service) ? withServedPorts(service) : derivedRecords(view, service);
+    return fields
+      ? { op: 'patch', table: 'services', id: service.id, ifVersion: service.version, fields }
+      : [];
+  });
 }
 
-/**
- * Returns the service with records that match its spec and status. Derived records are stored the next time that the
- * records change.
- */
-export function withRollouts(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
-  if (isRecorded(view, service)) return withServedPorts(service);
+/** A manager without records may have written the service after one that kept them. */
+function isRecorded({ rollouts, revisionId, updateStatus }: Readonly<Service>): boolean {
+  const latest = rollouts?.at(-1);
+  return latest?.to.revisionId === revisionId && dockerStatusOf(latest)?.state === updateStatus?.state;
+}
+
+function derivedRecords(view: ClusterView, service: Readonly<Service>): Records {
   const { updateStatus: status, revisionId, previousRevisionId, release, createdAtMs } = service;
   const isRollback = status?.state.startsWith('rollback') === true;
   const latest = service.rollouts?.at(-1);
@@ -79,22 +83,23 @@ export function withRollouts(view: ClusterView, service: Readonly<Service>): Rea
       );
   const isStable = isRollback || progress.state === 'succeeded';
   const earlier = continues ? service.stableRevisionId : previousRevisionId;
-  return { ...service, rollouts, stableRevisionId: isStable ? revisionId : earlier };
+  return { rollouts, stableRevisionId: isStable ? revisionId : earlier };
 }
 
-/** Version 0.8.0 has no `servedPorts`. It lists them in the message of the update, which a retry or a rollback may follow. */
-const withServedPorts = memoized((service: Readonly<Service>): Readonly<Service> => {
+/** A retry or a rollback may follow the update that has the list. */
+function withServedPorts({ rollouts = [] }: Readonly<Service>): Records | undefined {
   const listOf = (rollout?: Rollout) => /^the old tasks served (.*)/.exec(rollout?.message ?? '')?.[1];
-  const [before, latest] = [service.rollouts!.at(-2), service.rollouts!.at(-1)!];
-  const list = listOf(latest) ?? (before?.state === 'succeeded' ? undefined : listOf(before));
-  if (list === undefined) return service;
-  const listed = Object.fromEntries(list.match(/\d+/g)!.map((port) => [port, 'one' as const]));
+  const [before, latest] = [rollouts.at(-2), rollouts.at(-1)!];
+  const inherited = before?.state === 'succeeded' || latest.servedPorts ? undefined : listOf(before);
+  const ports = (listOf(latest) ?? inherited)?.match(/\d+/g);
+  if (!ports) return undefined;
+  const listed = Object.fromEntries(ports.map((port) => [port, 'one' as const]));
   const message = listOf(latest) ? undefined : latest.message;
   const servedPorts = { ...listed, ...latest.servedPorts };
-  return { ...service, rollouts: service.rollouts!.with(-1, { ...latest, message, servedPorts }) };
-});
+  return { rollouts: rollouts.with(-1, { ...latest, message, servedPorts }) };
+}
 
-/** Without an `UpdateStatus`, infers the state from the current tasks, as versions before 0.7.0 did. */
+/** Without an `UpdateStatus`, infers the state from the current tasks. */
 function guessedState(view: ClusterView, service: Readonly<Service>, isNew: boolean): Rollout['state'] {
   if (isJob(service.spec))
     return isNew && !isScheduled(view, service) ? stateOfRun(view, service) : 'succeeded';
