@@ -1,10 +1,10 @@
 /** Builds the configuration of this machine's node from Enxame's settings file, Docker's daemon.json and defaults. */
-import { describeError, EnxameError, type NodeConfig } from '#libs/model';
+import { decodeText, describeError, EnxameError, type NodeConfig } from '#libs/model';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readMachine, type Machine } from './machine.js';
 import { nodeConfigOf, SettingsFault, type Settings } from './node-config-of.js';
-import { decodeText, parseSettings, type SettingsText } from './settings-file.js';
+import { parseSettings, type SettingsText } from './settings-file.js';
 import { isSetting, settings, type Setting } from './settings.js';
 
 export const settingsFile = '/etc/enxame/config.json';

@@ -11,13 +11,6 @@ export interface SettingsText {
   warnings: string[];
 }
 
-/** Decodes UTF-8 or UTF-16 and drops a byte order mark: Windows editors add one, and PowerShell writes UTF-16. */
-export function decodeText(bytes: Uint8Array): string {
-  const isUtf16 = (bytes[0] === 0xff && bytes[1] === 0xfe) || (bytes[0] === 0xfe && bytes[1] === 0xff);
-  const encoding = isUtf16 ? (bytes[0] === 0xff ? 'utf-16le' : 'utf-16be') : 'utf-8';
-  return new TextDecoder(encoding).decode(bytes);
-}
-
 /**
  * Allows comments and trailing commas. Throws one error that lists the file's problems. With `isOthers` (the file
  * belongs to another program), an invalid value is skipped with a warning instead.

@@ -12,6 +12,7 @@ export * from './changes.js';
 export * from './commands.js';
 export * from './constraint.js';
 export * from './container-interface.js';
+export * from './decode-text.js';
 export * from './defaults.js';
 export * from './docker-spec.js';
 export * from './drivers.js';

@@ -1,4 +1,5 @@
 /** `enxame backup target`, `enxame backup now` and `enxame backup key`. */
+import { decodeText } from '#libs/model';
 import { formatSpan } from '#libs/model/units';
 import { passwordOf } from '#libs/restic';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,12 +33,8 @@ function printFormerKeys(
       console.error(`The earlier backups at ${address} still need their own key: ${recoveryKey}`);
 }
 
-/** Also decodes UTF-16, because PowerShell's `>` writes it. */
 export function readSecretFile(file: string | undefined): string | undefined {
-  if (file === undefined) return undefined;
-  const bytes = readFileOf(file);
-  if (bytes[0] === 0xfe && bytes[1] === 0xff && bytes.length % 2 === 0) bytes.swap16();
-  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
+  return file === undefined ? undefined : decodeText(readFileOf(file));
 }
 
 export async function setTarget(

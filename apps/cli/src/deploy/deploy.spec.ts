@@ -38,7 +38,7 @@ describe("a project on the user's disk", () => {
     const encodings = [
       (text: string) => `\ufeff${text.replaceAll('\n', '\r\n')}`,
       (text: string) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
-      (text: string) => Buffer.from(text, 'utf16le').swap16(),
+      (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
     ];
     for (const encode of encodings) {
       const { services } = stackOf({

@@ -1,4 +1,5 @@
 /** Reads the certificates in Traefik's `acme.json`. The account's key is left in the file. Pure. */
+import { decodeText } from '#libs/model';
 import { UserError } from '../user-error.js';
 
 export interface StoredCertificate {
@@ -9,11 +10,9 @@ export interface StoredCertificate {
 }
 
 export function readAcmeJson(bytes: Uint8Array, file: string): StoredCertificate[] {
-  // Windows PowerShell saves redirected output as UTF-16.
-  const text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8').decode(bytes);
   let root: unknown;
   try {
-    root = JSON.parse(text.trim() || '{}');
+    root = JSON.parse(decodeText(bytes).trim() || '{}');
   } catch {
     // The parser's message would quote the file, which holds private keys.
     throw new UserError(`${file} is not valid JSON. Expected Traefik's acme.json`);

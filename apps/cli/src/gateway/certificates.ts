@@ -1,5 +1,6 @@
 /** `enxame gateway acme`, `retry`, `import-certificates` and `ca`. */
 import { ApiError, type Acme } from '#libs/api-client';
+import { decodeText } from '#libs/model';
 import { buffer } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
 import { warn } from '../output.js';
@@ -38,7 +39,7 @@ export async function configureAcme({ off, yes, ...options }: AcmeOptions): Prom
     email,
     directory,
     resolver,
-    ca: ca === undefined ? undefined : readFileOf(ca).toString(),
+    ca: ca === undefined ? undefined : decodeText(readFileOf(ca)),
     eabKeyId: options.eabKid,
     eabHmacKey: options.eabHmacKey,
     dnsProvider: dns,
@@ -72,7 +73,7 @@ function describe({ enabled, email, directory, resolver, dnsProvider }: Acme): s
 }
 
 function readCredentials(file: string): Record<string, string> {
-  const variables = parseEnv(new TextDecoder().decode(readFileOf(file))) as Record<string, string>;
+  const variables = parseEnv(decodeText(readFileOf(file))) as Record<string, string>;
   if (Object.keys(variables).length === 0)
     throw new UserError(
       `${file} contains no NAME=VALUE lines. To list the variables that your DNS provider needs, run "lego dnshelp -c PROVIDER"`,

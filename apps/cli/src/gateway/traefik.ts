@@ -1,6 +1,6 @@
 /** `enxame gateway traefik`, and the part of `enxame gateway enable` that reads Traefik's configuration. */
 import { ApiError, type Operations } from '#libs/api-client';
-import { describeError, invalidArgument } from '#libs/model';
+import { decodeText, describeError, invalidArgument } from '#libs/model';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { aligned, warn, warningLine } from '../output.js';
@@ -44,7 +44,7 @@ function filesAt(path: string): { name: string; text: string }[] {
           .map((name) => join(path, name))
       : [path];
     if (paths.length === 0) throw new Error('the directory has no YAML or TOML files');
-    return paths.sort().map((each) => ({ name: basename(each), text: readFileSync(each, 'utf8') }));
+    return paths.sort().map((each) => ({ name: basename(each), text: decodeText(readFileSync(each)) }));
   } catch (error) {
     throw invalidArgument(`cannot read ${path}: ${describeError(error)}`);
   }

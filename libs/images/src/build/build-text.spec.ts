@@ -10,8 +10,6 @@ describe('the text of a Dockerfile', () => {
     ['UTF-8 with a mark', Buffer.from(`\uFEFF${text}`), text],
     ["UTF-16, as PowerShell's > writes it", Buffer.concat([Buffer.from([0xff, 0xfe]), le]), text],
     ['UTF-16, the large end first', Buffer.concat([Buffer.from([0xfe, 0xff]), be]), text],
-    ['UTF-16 without a mark', le, text],
-    ['UTF-16 without a mark, the large end first', be, text],
     ['old line ends', Buffer.from(text.replaceAll('\n', '\r')), text],
     ['a carriage return among other line ends', Buffer.from('RUN a\rb\n'), 'RUN a\rb\n'],
     ['Latin-1 in a comment', Buffer.from('# José\nFROM a\n', 'latin1'), '# Jos\uFFFD\nFROM a\n'],
@@ -30,5 +28,7 @@ describe('the text of a Dockerfile', () => {
       'a.Dockerfile is not valid UTF-8 in line 2: save the file as UTF-8',
     );
     expect(() => readBuildText(Buffer.from('FROM a\nRUN \0\n'), 'Dockerfile')).to.throw(/line 2/);
+    for (const unmarked of [le, be])
+      expect(() => readBuildText(unmarked, 'Dockerfile')).to.throw('line 1: save the file as UTF-8');
   });
 });

@@ -18,7 +18,6 @@ export type IgnoreRules = readonly Rule[];
 
 export function readIgnoreFile(text: string): IgnoreRules {
   return text
-    .replace(/^\uFEFF/, '')
     .split(/\r?\n/)
     .map((line) => line.trim())
     .filter((line) => line !== '' && !line.startsWith('#'))

@@ -46,7 +46,7 @@ export function readLines(text: string): DockerfileLines {
   if (text.length > dockerfileBytesMax) {
     throw new EnxameError('invalid-argument', `the Dockerfile has more than ${dockerfileBytesMax} bytes`);
   }
-  const physical = text.replace(/^\uFEFF/, '').split(/\r?\n/);
+  const physical = text.split(/\r?\n/);
   const escape = readEscape(physical);
   const lines: LogicalLine[] = [];
   for (let at = 0; at < physical.length; ) {
