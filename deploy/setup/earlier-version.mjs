@@ -17,7 +17,7 @@ function build(result) {
   mkdirSync(cwd);
   // A shallow clone lacks the commit: `git fetch --unshallow` gets it.
   run('bash', ['-o', 'pipefail', '-c', 'git archive "$0" | tar -x -C "$1"', commit, cwd], { cwd: root });
-  // Packages that only earlier versions import, such as sorted-btree, are kept in devDependencies for this build.
+  // A package that only the previous release imports must stay in devDependencies until the next release.
   symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
   // Skip type checking, because the packages' types may have changed since that commit.
   run(process.execPath, ['node_modules/@typescript/native/bin/tsc', '-p', 'tsconfig.json', '--noCheck'], {

@@ -77,7 +77,7 @@ async function main(): Promise<void> {
   await manager.start().catch(fail);
   rmSync(managerFailureFile(config), { force: true });
   // Node.js would write its compile cache only at exit, which a killed manager never reaches. Node.js 20 has no such cache.
-  (nodeModule as { flushCompileCache?: () => void }).flushCompileCache?.();
+  nodeModule.flushCompileCache?.();
 }
 
 main().catch((error: unknown) => {

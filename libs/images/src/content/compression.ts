@@ -3,6 +3,7 @@
  * names.
  */
 import { EnxameError, type Digest } from '#libs/model';
+// Not by name: Node.js 20 has no zstd, and would refuse to load the whole program.
 import * as zlib from 'node:zlib';
 import { Readable, type Transform } from 'node:stream';
 import type { ContentStore } from './content-store.js';
@@ -37,13 +38,6 @@ const suffixes: Readonly<Record<CompressionType, string>> = {
 const gzipLevel = 5;
 const chunkSize = 256 * 1024;
 
-/** Node.js supports zstd since 22.15. */
-type WithZstd = typeof zlib & {
-  createZstdCompress?: (options: { params: Record<number, number> }) => Transform;
-  constants: { ZSTD_c_compressionLevel?: number };
-};
-const { createZstdCompress, constants } = zlib as WithZstd;
-
 /** `compression`, `compression-level` and `force-compression` of an output. Throws `invalid-argument` or `not-implemented`. */
 export function compressionOf(attrs: Readonly<Record<string, string>>): Compression {
   const { compression: type = 'gzip', 'compression-level': level = '', 'force-compression': force } = attrs;
@@ -51,8 +45,6 @@ export function compressionOf(attrs: Readonly<Record<string, string>>): Compress
     throw new EnxameError('not-implemented', 'compression=estargz is not available in this version');
   if (type !== 'gzip' && type !== 'zstd' && type !== 'uncompressed')
     throw new EnxameError('invalid-argument', `unsupported compression type ${type}`);
-  if (type === 'zstd' && createZstdCompress === undefined)
-    throw new EnxameError('not-implemented', 'compression=zstd needs Node.js 22.15 or newer on this node');
   if (!/^\d{0,2}$/.test(level))
     throw new EnxameError('invalid-argument', `non-integer value ${level} specified for compression-level`);
   return {
@@ -64,8 +56,9 @@ export function compressionOf(attrs: Readonly<Record<string, string>>): Compress
 
 function packer({ type, level }: Compression): Transform {
   if (type === 'zstd') {
-    const name = constants.ZSTD_c_compressionLevel ?? 100;
-    return createZstdCompress!({ params: level === undefined ? {} : { [name]: Math.min(level, 22) } });
+    const params =
+      level === undefined ? {} : { [zlib.constants.ZSTD_c_compressionLevel]: Math.min(level, 22) };
+    return zlib.createZstdCompress({ params });
   }
   return zlib.createGzip({ level: Math.min(level ?? gzipLevel, 9), chunkSize });
 }

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
 import { Readable } from 'node:stream';
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { decompress } from './decompress.js';
 
 describe('decompression', () => {
@@ -18,6 +18,11 @@ describe('decompression', () => {
   const forms: [name: string, bytes: () => Buffer][] = [
     ['nothing', () => text],
     ['gzip', () => gzipSync(text)],
+    ['zstd', () => zstdCompressSync(text)],
+    [
+      'zstd in several frames',
+      () => Buffer.concat([text.subarray(0, 99), text.subarray(99)].map((part) => zstdCompressSync(part))),
+    ],
     ['xz', () => program('xz')],
     ['bzip2', () => program('bzip2')],
   ];
@@ -25,14 +30,18 @@ describe('decompression', () => {
     it(`undoes ${name}`, async () => expect((await read(bytes())).equals(text)).to.equal(true));
   }
 
-  it('reports damaged data', async () => {
-    const cut = program('xz').subarray(0, 100);
-    const message = await read(cut).then(
-      () => 'nothing',
-      (error: Error) => error.message,
-    );
-    expect(message).to.equal('it is damaged: not valid xz data');
-  });
+  for (const [name, whole] of [
+    ['xz', () => program('xz')],
+    ['zstd', () => zstdCompressSync(text)],
+  ] as const) {
+    it(`reports truncated ${name} data`, async () => {
+      const message = await read(whole().subarray(0, -5)).then(
+        () => 'nothing',
+        (error: Error) => error.message,
+      );
+      expect(message).to.equal(`it is damaged: not valid ${name} data`);
+    });
+  }
 
   it('can be abandoned partway', async () => {
     for await (const chunk of decompress(Readable.from([program('xz')]), 'it')) {

@@ -28,6 +28,10 @@ export function detectCompression(start: Uint8Array): Compression {
 /** A zstd block of a few bytes can unpack to 128 KiB: small steps bound what is in memory at once. */
 const zstdStepBytes = 1024;
 
+/**
+ * Not `node:zlib`, which in Node.js 24.16 loses data without an error: it accepts a truncated frame, and stops at a frame
+ * that ends inside a chunk. `pzstd` and zstd:chunked layers have many frames.
+ */
 async function* unzstd(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let ready: Buffer[] = [];
   const decompressor = new Decompress((chunk) => {
