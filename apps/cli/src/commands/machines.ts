@@ -36,7 +36,10 @@ export function addMachineCommands(program: CliCommand): void {
       '[hosts...]',
       'How to log in to the machines, as USER@HOST. Needed only if SSH cannot reach a machine at its cluster address',
     )
-    .option('--to <version>', "Version to install, which may be an older one (default: this CLI's version)")
+    .option(
+      '--to <version>',
+      "Version to install, which may be the previous release (default: this CLI's version)",
+    )
     .addOption(new Option('--package <file>', 'The .deb package to install').conflicts('to'))
     .option(
       '--name <name>',
@@ -44,7 +47,7 @@ export function addMachineCommands(program: CliCommand): void {
     )
     .option('-y, --yes', 'Do not ask for confirmation', false)
     .example('enxame upgrade')
-    .example('enxame upgrade --to 0.5.0')
+    .example('enxame upgrade --to 0.9.0')
     .action((hosts: string[], options: UpgradeOptions) => upgradeCluster(hosts, options));
 
   program

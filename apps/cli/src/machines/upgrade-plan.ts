@@ -120,6 +120,12 @@ export function releaseOf(version: string | undefined): string | undefined {
   return version?.replace(/\+.*/, '');
 }
 
+/** Compares only the numbers, so all builds of a version are equally old. */
+export function isOlder(version: string, than: string): boolean {
+  const numbersOf = (text: string): string => text.replace(/[^\d.].*/, '');
+  return numbersOf(version).localeCompare(numbersOf(than), 'en', { numeric: true }) < 0;
+}
+
 /**
  * Returns the reasons why managers must not be downgraded to this version: they would exit on reading data that the
  * cluster has stored.
@@ -128,10 +134,8 @@ export function downgradeProblems(
   features: readonly { name: string; since: string; used: boolean }[],
   version: string,
 ): string[] {
-  const isOlder = (since: string): boolean =>
-    version.replace(/[^\d.].*/, '').localeCompare(since, 'en', { numeric: true }) < 0;
   const problems = features
-    .filter(({ used, since }) => used && isOlder(since))
+    .filter(({ used, since }) => used && isOlder(version, since))
     .map(
       ({ name, since }) =>
         `cannot downgrade to ${version}: this cluster stores data for the ${name} feature, which needs Enxame ${since} or newer`,

@@ -21,12 +21,14 @@ import { type MachineFacts } from './machine-facts.js';
 import { callNode, machineAt, userPrefixOf, type Machine } from './machine.js';
 import { reinstallOnlyManager } from './only-manager.js';
 import { targetOf } from './package-file.js';
+import { requireRollingUpgrade } from './rolling-upgrade.js';
 import { awaitingNode } from './run-step.js';
 import { confirm, refusal, runStep } from './run-steps.js';
 import {
   autolockWarnings,
   byName,
   downgradeProblems,
+  isOlder,
   planUpgrade,
   releaseOf,
   takeoverWarning,
@@ -47,6 +49,7 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const target = targetOf(options);
   const members = await membersOf(hosts, options.name).catch(async (error: unknown) => {
     if (!(error instanceof OnlyManagerDown)) throw error;
+    await requireRollingUpgrade([error.machine], target);
     await reinstallOnlyManager(error, target, options);
     return membersOf(hosts, options.name);
   });
@@ -57,11 +60,13 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   let standbys = (await standbysOf(managers)) ?? [];
   const homes = automaticHomesOf(standbys);
   const { problems, steps } = planUpgrade(members, target, homes);
-  problems.unshift(...downgradeProblems(await featuresOf(managers), target.version));
+  const unreadable = downgradeProblems(await featuresOf(managers), target.version);
+  // This comes first, because stopping all nodes would not help then.
+  if (unreadable.length > 0) throw refusal(unreadable);
+  const machines = members.flatMap(({ machine }) => (typeof machine === 'string' ? [] : machine));
+  await requireRollingUpgrade(machines, target);
   if (problems.length > 0) throw refusal(problems);
-  const goesBack = steps.some(
-    ({ from }) => (releaseOf(from) ?? '').localeCompare(target.version, 'en', { numeric: true }) > 0,
-  );
+  const goesBack = steps.some(({ from }) => from !== undefined && isOlder(target.version, from));
   if (!goesBack)
     await requireSteadyManagers(
       members.filter(({ node }) => !steps.some(({ name }) => name === node.name)),
@@ -109,10 +114,7 @@ async function requireSteadyManagers(members: readonly Member[], version: string
   }
 }
 
-/**
- * Reads the cluster's features. Asks all managers and ignores failures, because one may be broken or run 0.2.0, which
- * lacks this route.
- */
+/** Reads the cluster's features. Asks all managers and ignores failures, because one may be broken. */
 async function featuresOf(managers: readonly Machine[]): Promise<Features> {
   const ask = (manager: Machine): Promise<{ items: Features }> =>
     callNode(manager, 'GET', '/enxame/v1/features');
@@ -123,7 +125,7 @@ async function featuresOf(managers: readonly Machine[]): Promise<Features> {
 const automaticHomesOf = (standbys: readonly Standby[]): string[] =>
   standbys.flatMap(({ home, isAutomatic }) => (isAutomatic === undefined ? [] : (home ?? [])));
 
-/** Undefined if no manager answers, or the cluster is too old for standbys. */
+/** Undefined if no manager answers. */
 function standbysOf(managers: readonly Machine[]): Promise<Standby[] | undefined> {
   const ask = (manager: Machine): Promise<{ standbys: Standby[] }> =>
     callNode(manager, 'GET', '/enxame/v1/volume-standbys');
