@@ -6,14 +6,14 @@ import type { Transport, TransportResponse } from './transport.js';
 /** The server answered with an error status. The message is the server's. */
 export class ApiError extends Error {
   readonly status: number;
-  /** Absent if a proxy or an older node answered. */
+  /** Absent if a proxy answered, and on the dashboard's WebSocket. */
   readonly code: ErrorCode | undefined;
 
   constructor(status: number, message: string, code?: string) {
     super(message);
     this.name = 'ApiError';
     this.status = status;
-    // Managers before 0.5.0 send no code, and report this error only in Docker's fixed words.
+    // The dashboard needs this code, so it is also recognized by Docker's fixed words.
     this.code =
       (code as ErrorCode | undefined) ??
       (message.includes('update out of sequence') ? 'version-mismatch' : undefined);

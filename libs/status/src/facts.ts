@@ -24,7 +24,7 @@ export interface ClusterFacts {
   services: ServiceFacts[];
   /** The lists that the manager failed to return, such as `services`. The absence of those facts proves nothing. */
   unread?: string[];
-  /** Absent without a leader, if the list was not read, or if the manager runs an earlier version. */
+  /** Absent without a leader, or if the list was not read. */
   volumeLocations?: VolumeLocations['locations'];
   volumeHomes?: VolumeHomes['homes'];
   /** The routes that have errors. Absent in the same cases as `volumeLocations`. */
@@ -95,7 +95,6 @@ export interface ServiceFacts {
   ports?: PortConfig[];
   /** The temporary job of `enxame run`, whose user sees the result. */
   isCommandRun?: true;
-  /** Absent if the manager runs an earlier version. */
   health?: ServiceHealth;
 }
 

@@ -53,7 +53,7 @@ interface ShownService {
   UpdateStatus?: { State: string; Message?: string };
 }
 
-/** Sends GET to a node. Undefined if it cannot answer now, and null if its version lacks the route. */
+/** Sends GET to a node. Undefined if it cannot answer now, and null if the caller skips the path. */
 export type Ask = <T>(path: string) => Promise<T | undefined | null>;
 
 /** Paths that `clusterIn` asks for. */
@@ -65,8 +65,7 @@ export const clusterPaths = ['/info', `${clusterHealth}?check=1`, '/nodes', '/se
  */
 export async function clusterIn(ask: Ask): Promise<ClusterFacts | undefined> {
   const [info, health] = [await ask<Info>(clusterPaths[0]), await ask<ClusterHealth>(clusterPaths[1])];
-  // Drop the warnings. An upgrade compares these facts with earlier ones, and nodes before 0.6.0 report no warnings, so
-  // all of them would look new.
+  // Drop the warnings. A new version may warn of more, which an upgrade would take for new problems.
   for (const node of health?.nodes ?? []) delete node.health?.warnings;
   if (!info || !health) return undefined;
   const askSome: Ask = async (path) => (clusterPaths.some((each) => each === path) ? ask(path) : null);
@@ -122,7 +121,7 @@ export function machineFacts(
   gathered: ClusterHealth,
   spec: { CAConfig?: { NodeCertExpiry?: number } } | undefined,
 ): Omit<ClusterFacts, 'nowMs' | 'services'> {
-  const { backup, targetBackup, rootEndsAtMs, encryption = 'off' } = gathered;
+  const { backup, targetBackup, rootEndsAtMs, encryption } = gathered;
   return {
     kind: 'cluster',
     nodes: (nodes === undefined
@@ -200,7 +199,7 @@ function withoutLeader(node: GatheredHealth): NodeFacts {
 }
 
 /**
- * An engine version such as `28.2.2+enxame.0.2.0` is the compatible Docker version followed by Enxame's own version.
+ * An engine version such as `29.0.0+enxame.1.2.3` is the compatible Docker version followed by Enxame's own version.
  */
 export function productVersionIn(engineVersion: string): string {
   return engineVersion.split('+enxame.')[1] ?? engineVersion;

@@ -21,7 +21,7 @@ export async function backup({ to, output, ...options }: BackupOptions): Promise
   if (output === undefined && process.stdout.isTTY) {
     throw new UserError('cannot write a backup to a terminal: use --to DESTINATION, --output FILE or > FILE');
   }
-  await writeBackup(options.managerSocket ?? (await defaultManagerSocket()), output);
+  await writeBackup(options.managerSocket ?? defaultManagerSocket(), output);
 }
 
 /** Writes a backup to a file or to standard output. */
@@ -54,7 +54,7 @@ export async function keepBackup(command: KeptBackupCommand): Promise<string> {
   const { to, keep, daily } = command;
   if (keep < 1) throw new UserError('--keep must be at least 1');
   const place = placeAt(to);
-  const managerSocket = command.managerSocket ?? (await defaultManagerSocket());
+  const managerSocket = command.managerSocket ?? defaultManagerSocket();
   const isRemote = managerSocket === undefined && !currentEndpoint().host.startsWith('unix://');
   if (isRemote && daily && !to.startsWith('ssh://'))
     throw new UserError(

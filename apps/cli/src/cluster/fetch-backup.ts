@@ -25,13 +25,8 @@ const answerWaitMs = 30_000;
  * Returns undefined if the Docker context should be used. Without a context, returns the socket of this machine's
  * manager, or else that of the local cluster "dev".
  */
-export async function defaultManagerSocket(): Promise<string | undefined> {
-  if (isClientOnly()) return undefined;
-  const hasContext = currentEndpoint().host !== `unix://${nodeSocket}`;
-  // Use the context only if its server has this route. dockerd and older managers lack it, so fall back to a local
-  // socket for them, as earlier versions of this command did.
-  if (hasContext && (await apiClient().text('GET', '/enxame/v1/backup-target')).status !== 404)
-    return undefined;
+export function defaultManagerSocket(): string | undefined {
+  if (isClientOnly() || currentEndpoint().host !== `unix://${nodeSocket}`) return undefined;
   return [nodeOfState({}).managerSocket, `${runRoot}/dev/node-1/manager.sock`].find((path) =>
     existsSync(path),
   );

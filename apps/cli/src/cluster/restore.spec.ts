@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { restore } from './restore.js';
 import { backupOf, cluster } from './testing/example-backup.js';
 
-describe('enxame cluster restore', () => {
+describe('enxame restore', () => {
   let folder: string;
   let stateDir: string;
   let file: string;

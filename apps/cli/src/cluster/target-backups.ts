@@ -135,15 +135,15 @@ export function planLines(states: readonly StateSnapshot[], chosen: StateSnapsho
 }
 
 /**
- * Returns a warning if the backup was made by a cluster that version 0.6.0 had restored. That version wrote such
- * backups into the original cluster's line, so only the state inside the backup shows where it came from.
+ * Returns a warning if a restored cluster made the backup in format 5. Such backups are in the original cluster's line,
+ * so only the state inside the backup shows where it came from.
  */
 export function copyNotes({ sequence }: StateSnapshot, cluster: Pick<Cluster, 'restored'>): string[] {
   const { atMs } = historyOf(cluster);
   if (sequence !== undefined || atMs === 0) return [];
   const before = new Date(atMs - 1_000).toISOString().replace(/\.\d+/, '');
   return [
-    `This backup is from a cluster that Enxame 0.6 restored ${ageOf(atMs)}. If that was only a trial, restore the original with --at ${before}`,
+    `This backup is from a cluster that was restored ${ageOf(atMs)}. If that was only a trial, restore the original with --at ${before}`,
   ];
 }
 

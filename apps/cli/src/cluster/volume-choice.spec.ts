@@ -178,7 +178,7 @@ describe('two volumes that a cluster and its restored copy back up together', ()
     expect(data!.gap).to.match(/log was also backed up without data.*restore log --id 2"$/);
   });
 
-  it('are reported also if version 0.6.0 made them, which recorded no sets', () => {
+  it('are reported also in format 5, which has no sets', () => {
     const old = (atMs: number, service = 'a'): VolumeBackup => ({ ...made(atMs), set: undefined, service });
     const gaps = (...log: VolumeBackup[]) =>
       both([old(2)], log, { companions: ['data', 'log'] }).map(({ gap }) => gap);

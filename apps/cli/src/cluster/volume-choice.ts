@@ -154,7 +154,7 @@ function describeMismatch(
   companions: readonly string[],
 ): string | undefined {
   const { set } = backup;
-  // Version 0.6.0 recorded no sets. It backed up the files of a service's volumes with one time.
+  // Backups of format 5 have no sets. The files of a service's volumes share one time instead.
   const isPartner = (other: VolumeBackup): boolean =>
     set ? other.set?.id === set.id : other.atMs === backup.atMs;
   for (const name of set?.volumes ?? (backup.kind === 'files' ? companions : [])) {
@@ -202,7 +202,7 @@ function describeVanished(
 }
 
 /**
- * Throws if the latest backup may belong to another cluster. Version 0.6.0 did not record which cluster wrote a backup,
+ * Throws if the latest backup may belong to another cluster. Format 5 does not record which cluster wrote a backup,
  * so with several lines, the latest must be in the line of the last backup that the restored state has on record.
  */
 function requireOwnLine(
@@ -219,9 +219,7 @@ function requireOwnLine(
     const hint = recorded && lineOf(recorded) === line ? ', whose line this cluster has on record' : '';
     return `"enxame volume restore ${volume} --line ${line}" for ${describeBackup(each)}${hint}`;
   });
-  throw new Error(
-    `Enxame 0.6 did not record which cluster made its backups. Choose one: ${choices.join('; ')}`,
-  );
+  throw new Error(`the backups do not say which cluster made them. Choose one: ${choices.join('; ')}`);
 }
 
 function describeLoss(volume: string, backup: VolumeBackup, { kind, good }: Doubt): string {
@@ -238,7 +236,7 @@ function describeLoss(volume: string, backup: VolumeBackup, { kind, good }: Doub
 
 function wereTakenTogether(own: VolumeBackup, theirs: VolumeBackup, latest: VolumeBackup): boolean {
   if (own.set !== undefined) return own.set.id === theirs.set?.id;
-  // Version 0.6.0 recorded no sets, so compare times. Ignore a match if the service has since switched to dumps or the
+  // Format 5 has no sets, so compare times. Ignore a match if the service has since switched to dumps or the
   // volume is now backed up for another service, because the backups of its other volumes may then have stopped.
   return own.atMs === theirs.atMs && latest.kind === 'files' && own.service === latest.service;
 }

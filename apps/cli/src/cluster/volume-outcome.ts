@@ -48,7 +48,7 @@ export function outcomeOf(
       ],
       problems: chosen.loss === undefined || isAccepted ? [] : [chosen.loss],
     };
-  // A restore that an earlier version began has no `chosen`.
+  // The stored progress may lack `chosen`.
   if (chosen === undefined && restored !== undefined) return { restored, notes: [], problems: [] };
   const only = (note: string): VolumeOutcome => ({ restored: undefined, notes: [note], problems: [] });
   if (restoredBackupId === '') return only(`Volume ${name} was given earlier data of this machine by hand.`);

@@ -19,10 +19,6 @@ const { restore } = lazy(() => import('../cluster/restore.js'));
 export function addBackupCommands(program: CliCommand): void {
   addTargetCommands(addBackup(program));
   addRestore(program);
-  // Scripts written for earlier versions call `enxame cluster backup` and `enxame cluster restore`.
-  const cluster = program.command('cluster', { hidden: true });
-  addBackup(cluster);
-  addRestore(cluster);
 }
 
 function addBackup(parent: CliCommand): CliCommand {

@@ -20,16 +20,9 @@ export function builtImagesIn({ services }: Plan): Set<string> {
 }
 
 export async function countCopies(api: ApiClient, image: string): Promise<ImageCopies> {
-  // Enxame 0.4.0 ignores this parameter. It succeeds if a node has the image, which counts as one copy, and otherwise
-  // returns the registry's error.
   const query = { [imageCopiesParameter]: 1 };
   try {
-    const { copies = 1, wanted = 0 } = await api.json<Partial<ImageCopies>>(
-      'GET',
-      `/distribution/${image}/json`,
-      { query },
-    );
-    return { copies, wanted };
+    return await api.json<ImageCopies>('GET', `/distribution/${image}/json`, { query });
   } catch (error) {
     if (!(error instanceof ApiError) || error.status === 503) throw error;
     return { copies: 0, wanted: 0 };

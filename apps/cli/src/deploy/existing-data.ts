@@ -13,25 +13,17 @@ import {
 async function readVolumes(
   api: ApiClient,
 ): Promise<{ volumes: LiveVolume[] } & Pick<ClusterState, 'withAnonymousVolumes' | 'anonymousPaths'>> {
-  const current = await unless(404, api.call('listVolumeHomes'));
-  if (current !== undefined) {
-    const volumes = current.homes.flatMap(({ volume, node, hasData, copies, fault }) =>
-      hasData && node
-        ? {
-            name: volume,
-            nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node],
-            missingOn: fault?.node,
-          }
-        : [],
-    );
-    const { withAnonymousVolumes, anonymousPaths } = current;
-    return { volumes, withAnonymousVolumes, anonymousPaths };
-  }
-  // Enxame 0.4.0 has only this list, and hides it from tokens that are limited to stacks.
-  const { locations = [] } = (await unless(403, api.call('listVolumeLocations'))) ?? {};
-  const nodes = new Map<string, Set<string>>();
-  for (const { volume, node } of locations) nodes.set(volume, new Set(nodes.get(volume)).add(node));
-  return { volumes: [...nodes].map(([name, names]) => ({ name, nodes: [...names] })) };
+  const { homes, withAnonymousVolumes, anonymousPaths } = await api.call('listVolumeHomes');
+  const volumes = homes.flatMap(({ volume, node, hasData, copies, fault }) =>
+    hasData && node
+      ? {
+          name: volume,
+          nodes: copies.length > 0 ? copies.map((copy) => copy.node) : [node],
+          missingOn: fault?.node,
+        }
+      : [],
+  );
+  return { volumes, withAnonymousVolumes, anonymousPaths };
 }
 
 /**

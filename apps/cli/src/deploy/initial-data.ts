@@ -3,7 +3,7 @@ import type { ApiClient } from '#libs/api-client';
 import type { DataPlan, Stack } from '#libs/compose';
 import { readdirSync } from 'node:fs';
 import { askYesOrNo } from '../machines/prompts.js';
-import { explainOldCluster, upload } from '../volumes/archives.js';
+import { upload } from '../volumes/archives.js';
 import { directoryArchive, parseOwner } from '../volumes/directory-archive.js';
 import type { DeployOptions } from './options.js';
 import type { Terminal } from './terminal.js';
@@ -59,9 +59,7 @@ export async function copyFirstData(
       .flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
     const [beside] = group.flatMap(({ name, nodes }) => placed.get(name) ?? nodes);
     const params = { name: volume };
-    const { node } = await api
-      .call('planVolumeImport', { params, query: { node: beside, constraint } })
-      .catch(explainOldCluster);
+    const { node } = await api.call('planVolumeImport', { params, query: { node: beside, constraint } });
     terminal.print(`Copying ${shown} to volume ${volume} on ${node}`);
     const archive = directoryArchive(path, { owner: parseOwner(user ?? ''), isForAnyUser: true });
     await upload(api, { params, query: { node, stack: stack.name } }, archive);

@@ -21,7 +21,7 @@ export function removeClusterData(directory: string, nodeNames: readonly string[
   for (const name of [...nodeNames, ...earlyFiles, 'underlay.nft', 'cluster.json'])
     rmSync(join(directory, name), { recursive: true, force: true });
   const others = readdirSync(directory).sort();
-  // Earlier versions allowed a cluster to have the name of one of the node's directories.
+  // A stored cluster may have the name of one of the node's directories.
   if (others.length === 0 && !takenFolders.includes(basename(directory))) rmdirSync(directory);
   return others;
 }

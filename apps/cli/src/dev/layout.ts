@@ -88,7 +88,7 @@ export const runRoot = '/run/enxame';
 
 export const underlayPrefix = '10.98';
 
-/** Above the ports that a real node may use (4789, or 4799 beside a Swarm), and those of local clusters up to 0.8.0. */
+/** Above the ports that a real node may use (4789, or 4799 beside a Swarm), and those that stored local clusters may have. */
 export const dataPathPortOf = (index: number): number => 4810 + index;
 
 const metricsPort = 9323;

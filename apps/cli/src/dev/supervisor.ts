@@ -176,7 +176,7 @@ export class Supervisor {
   }
 }
 
-/** The VXLAN port that the cluster was or will be created with. Up to 0.8.0, the first cluster had the default port. */
+/** The VXLAN port that the cluster was or will be created with. A stored cluster may have the default port. */
 export function dataPathPortIn({ nodes, dataPathPort }: DevLayout): number {
   const [first] = nodes as [DevNode];
   const text = hasJoined(first) ? readIfPresent(first.configFile) : undefined;

@@ -8,7 +8,6 @@ import type { Readable, Writable } from 'node:stream';
 import { unreachable } from '../endpoint/call-endpoint.js';
 import { connect, type Endpoint } from '../endpoint/endpoint.js';
 import { printable } from '../output.js';
-import { UserError } from '../user-error.js';
 
 export interface LocalEnd {
   input?: Readable;
@@ -31,11 +30,7 @@ export async function useChannel(
   const connection = await connect(endpoint).catch(fail);
   if (connection instanceof Socket) connection.setNoDelay();
   const refusal = await upgrade(connection, { path, json, timeoutMs: 60_000 }).catch(fail);
-  if (refusal !== undefined) {
-    const message = messageOf(refusal.text);
-    if (message !== 'page not found') throw new ApiError(refusal.status, message);
-    throw new UserError('this command needs Enxame 0.6.0 or newer on the cluster. Run "enxame upgrade"');
-  }
+  if (refusal !== undefined) throw new ApiError(refusal.status, messageOf(refusal.text));
   let exit: ChannelExit | undefined;
   const finish = (result: ChannelExit): void => {
     exit ??= result;

@@ -1,9 +1,9 @@
 /** `enxame gateway traefik`, and the part of `enxame gateway enable` that reads Traefik's configuration. */
-import { ApiError, type Operations } from '#libs/api-client';
+import type { Operations } from '#libs/api-client';
 import { decodeText, describeError, invalidArgument } from '#libs/model';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { aligned, warn, warningLine } from '../output.js';
+import { aligned, warningLine } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 
@@ -18,22 +18,14 @@ export interface ImportOptions {
 
 const ruleWidthMax = 70;
 
-/** Undefined if the leader is too old to read Traefik's configuration, and no option depends on that. */
-export async function importTraefik({
+export function importTraefik({
   traefikConfig = [],
   traefikService: service,
   dryRun,
   force,
-}: ImportOptions): Promise<Traefik | undefined> {
+}: ImportOptions): Promise<Traefik> {
   const files = traefikConfig.flatMap(filesAt);
-  try {
-    return await apiClient().call('importTraefik', { body: { service, files, dryRun, force } });
-  } catch (error) {
-    if (!(error instanceof ApiError && error.status === 404) || service || dryRun || files.length > 0)
-      throw error;
-    warn("Traefik's configuration was not read. Upgrade the managers and run this command again.");
-    return undefined;
-  }
+  return apiClient().call('importTraefik', { body: { service, files, dryRun, force } });
 }
 
 function filesAt(path: string): { name: string; text: string }[] {

@@ -1,5 +1,5 @@
 /** Finds a manager of the cluster that a command is meant for. */
-import { nodeSocket, usualSocket } from '#libs/configuration';
+import { nodeSocket } from '#libs/configuration';
 import { existsSync } from 'node:fs';
 import { unreachable } from '../endpoint/call-endpoint.js';
 import { readContext } from '../endpoint/docker-contexts.js';
@@ -39,10 +39,9 @@ export function loginOf({ host }: Endpoint): string | undefined {
 
 /**
  * Whether this machine runs a node. Checked before using sudo locally, so that users are never asked for their laptop's
- * password. Earlier versions listened only on Docker's usual socket.
+ * password.
  */
-export const hasLocalNode = (): boolean =>
-  existsSync(nodeSocket) || (existsSync(usualSocket) && existsSync('/run/enxame/node'));
+export const hasLocalNode = (): boolean => existsSync(nodeSocket);
 
 /**
  * Inspects the machine at the endpoint, or this machine if the endpoint is not remote. If its node does not respond, asks

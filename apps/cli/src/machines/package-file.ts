@@ -43,7 +43,7 @@ export function packageFinder(
       .find((file) => existsSync(file));
 }
 
-/** Version in a package's name: `enxame_0.2.0_amd64.deb`. */
+/** Version in a package's name: `enxame_1.2.3_amd64.deb`. */
 export function versionOfPackage(given?: string): string {
   return /^enxame_([^_]+)_/.exec(basename(given ?? ''))?.[1] ?? packageVersion;
 }

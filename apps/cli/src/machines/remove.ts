@@ -87,9 +87,9 @@ async function checkVolumes(
   manager: MachineFacts,
   standingsIn: (homes: VolumeHome[]) => Standing[],
 ): Promise<void> {
-  const { homes = [] } = (await ask<VolumeHomeList>(manager, 'volume-homes')) ?? {};
+  const { homes } = await ask<VolumeHomeList>(manager, 'volume-homes');
   const hasStandbys = homes.some(({ standby }) => standby !== undefined);
-  const { standbys = [] } = (hasStandbys && (await ask<StandbyList>(manager, 'volume-standbys'))) || {};
+  const standbys = hasStandbys ? (await ask<StandbyList>(manager, 'volume-standbys')).standbys : [];
   for (const standing of standingsIn(homes)) {
     const { problems, warnings } = dataLeftOn(standing, homes, standbys);
     if (problems.length > 0) throw refusal(problems);
@@ -105,11 +105,7 @@ async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Pro
   const isDrained = steps.some((step) => step.do === 'drain');
   const plan = await ask<ActionPlan>(manager, `nodes/${nodeId}/plan`, { availability: 'drain' });
   const last = isDrained ? await ask<LastImageList>(manager, `nodes/${nodeId}/last-images`) : undefined;
-  const { problems, warnings } = servicesLeftBy(
-    { name, isDrained },
-    plan?.warnings ?? [],
-    last?.images ?? [],
-  );
+  const { problems, warnings } = servicesLeftBy({ name, isDrained }, plan.warnings, last?.images ?? []);
   if (problems.length > 0) throw refusal(problems);
   // The plan does not know the services that an earlier drain, or the node's failure, has stopped.
   const at = machineAt(manager.host);
@@ -118,12 +114,11 @@ async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Pro
     console.error(`Warning: ${warning}`);
 }
 
-/** Undefined if the manager's version lacks the route. Any other failure stops the removal. */
-function ask<Answer>(manager: MachineFacts, path: string, body?: object): Promise<Answer | undefined> {
+/** Any failure stops the removal. */
+function ask<Answer>(manager: MachineFacts, path: string, body?: object): Promise<Answer> {
   const method = body === undefined ? 'GET' : 'POST';
   return callNode<Answer>(machineAt(manager.host), method, `/enxame/v1/${path}`, body).catch(
     (error: unknown) => {
-      if (describeError(error).includes('page not found')) return undefined;
       throw refusal([`cannot check what the removal would do to services: ${describeError(error)}`]);
     },
   );

@@ -31,10 +31,7 @@ const roleWaitMs = 60_000;
 /** The file that lists the ports opened by `enxame up`, so that they can be closed again. */
 const openedPorts = '/etc/enxame/opened-ports';
 
-/**
- * A script that waits until the node responds. With Enxame packages before 0.7.0, needrestart may restart the node's
- * service after apt has run.
- */
+/** A script that waits until the node responds. */
 export const awaitingNode = (seconds: number): string => `deadline=$(($(date +%s) + ${seconds}))
 until error=$(enxame engine GET /_ping 2>&1 > /dev/null); do
   [ "$(date +%s)" -lt "$deadline" ] || { echo "$error" >&2; exit 1; }
@@ -291,11 +288,9 @@ async function untilSteady(manager: Machine, leaving: readonly ListedTask[]): Pr
  */
 async function untilHandedOver(manager: Machine, name: string): Promise<void> {
   type List = Operations['listVolumeStandbys']['response'];
-  const list = (): Promise<List> => callNode(manager, 'GET', '/enxame/v1/volume-standbys');
-  // Managers before 0.7.0 do not have the route.
-  if (!(await list().catch(() => undefined))?.standbys.length) return;
   await waitForNode("the standbys to take over the node's volumes", drainWaitMs, async () => {
-    const left = (await list()).standbys.find(
+    const { standbys } = await callNode<List>(manager, 'GET', '/enxame/v1/volume-standbys');
+    const left = standbys.find(
       ({ home, node, condition }) => home === name && node && condition !== 'needed',
     );
     if (left === undefined) return true;

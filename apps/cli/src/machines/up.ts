@@ -84,7 +84,7 @@ async function lostVolumes(
     steps.some((step) => step.do === 'forget' && step.name === name),
   );
   if (manager === undefined || rebuilt.length === 0) return [];
-  // Older managers lack the route, and a missing warning must not keep the machine out.
+  // A missing warning must not keep the machine out.
   const { homes = [] } = await callNode<Partial<VolumeHomeList>>(
     machineAt(manager.host),
     'GET',

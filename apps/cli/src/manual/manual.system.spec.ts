@@ -105,7 +105,7 @@ describe('manual', () => {
   it('lists every command in the man page and the completions, except hidden commands', () => {
     const paths = wordsOf(program).map(({ path }) => path);
     expect(paths).to.include.members(['enxame', 'enxame dev up', 'enxame restore']);
-    expect(paths).to.not.include('enxame installed').and.not.include('enxame cluster');
+    expect(paths).to.not.include('enxame installed');
     const page = manPage(program);
     for (const path of paths.slice(1)) {
       expect(page).to.contain(`.SS ${path.replaceAll('-', '\\-')}\n`);

@@ -14,11 +14,9 @@ describe('the report of a cluster self-test', () => {
       { step: 'signal', result: 'passed' },
       { step: 'memory-limit', result: 'not-tested', reason: 'no controller' },
     ] as const;
-    const older = { name: 'old', address: '10.0.1.20', failures: [] };
-    const nodes = [node(1), { ...node(2), steps: [...steps] }, { ...node(3), steps: [...steps] }, older];
-    expect(reportOf({ nodes, nodesReady: 4 }, 'root').summary.slice(1)).to.deep.equal([
+    const nodes = [node(1), { ...node(2), steps: [...steps] }, { ...node(3), steps: [...steps] }];
+    expect(reportOf({ nodes, nodesReady: 3 }, 'root').summary.slice(1)).to.deep.equal([
       'Not tested on m2 and m3: memory limits (no controller).',
-      'Not tested on old: changing user, signals, shared memory, memory limits, VXLAN (this needs Enxame 0.7.0 on the node and the manager).',
     ]);
   });
 
@@ -33,14 +31,12 @@ describe('the report of a cluster self-test', () => {
       { ...node(1), reached: { from: 'm2', port: 32768 } },
       { ...node(2), reached: { from: 'm1', port: 32769, error: 'timed out' } },
       { ...node(3), failures: [{ step: 'outgoing' as const, error: 'timed out', suspects }] },
-      { ...node(4), isTooOld: true as const },
       { ...node(5), error: 'socket hang up' },
     ];
     const { summary, findings } = reportOf({ nodes, nodesReady: 50 }, 'ana');
     expect(summary).to.deep.equal([
-      'Self-test passed on 2 of 5 nodes (sampled at random from 50 ready nodes). The test covers container startup, DNS, outgoing traffic and published ports.',
+      'Self-test passed on 2 of 4 nodes (sampled at random from 50 ready nodes). The test covers container startup, DNS, outgoing traffic and published ports.',
       'The published test port on 1 node was reachable from another node.',
-      'Skipped m4: the Enxame version installed there has no self-test.',
     ]);
     expect(findings.map(({ kind, what }) => `${kind}: ${what}`)).to.deep.equal([
       'advice: A container on m1 cannot reach test port 32769, published on m2: timed out.',

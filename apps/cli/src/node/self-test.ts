@@ -22,7 +22,6 @@ export interface SelfTestReport {
 }
 
 const timeoutMs = 900_000;
-const tooOld = 'Skipped the container test: this version of Enxame has no self-test.';
 
 const failedSteps = {
   image: 'cannot store an image',
@@ -54,15 +53,11 @@ const stepNames = {
   vxlan: 'VXLAN',
 } as const satisfies Record<SelfTestStep, string>;
 
-/** Versions before 0.7.0 lack these steps, and report only failures. */
-const newerSteps = ['user', 'signal', 'shared-memory', 'memory-limit', 'vxlan'] as const;
-
 /** One line for each reason why steps did not run. */
 function untestedLines(nodes: readonly Pick<TestedNode, 'name' | 'steps'>[]): string[] {
   const byReason = new Map<string, { names: Set<string>; steps: Set<string> }>();
-  const reason = 'this needs Enxame 0.7.0 on the node and the manager';
-  for (const { name, steps } of nodes) {
-    for (const one of steps ?? newerSteps.map((step) => ({ step, result: 'not-tested', reason }) as const)) {
+  for (const { name, steps = [] } of nodes) {
+    for (const one of steps) {
       if (one.result !== 'not-tested') continue;
       const group = byReason.get(one.reason) ?? { names: new Set(), steps: new Set() };
       byReason.set(one.reason, group);
@@ -77,7 +72,6 @@ function untestedLines(nodes: readonly Pick<TestedNode, 'name' | 'steps'>[]): st
 
 export async function testNode(endpoint: Endpoint, name: string): Promise<SelfTestReport> {
   const result = await post<NodeSelfTest>(endpoint, selfTestStart);
-  if (result === undefined) return { summary: [tooOld], findings: [], nodesPassed: 0 };
   const found = result.failures.map((failure) => failureFinding(name, failure, (command) => command));
   const untested = untestedLines([{ name, ...result }]);
   if (found.length > 0)
@@ -90,29 +84,22 @@ export async function testNode(endpoint: Endpoint, name: string): Promise<SelfTe
 }
 
 export async function testCluster(endpoint: Endpoint, login: string): Promise<SelfTestReport> {
-  const result = await post<ClusterSelfTest>(endpoint, clusterSelfTest);
-  return result === undefined ? { summary: [tooOld], findings: [], nodesPassed: 0 } : reportOf(result, login);
+  return reportOf(await post<ClusterSelfTest>(endpoint, clusterSelfTest), login);
 }
 
 export function reportOf(
   { nodes, nodesReady, nodesNotReady }: ClusterSelfTest,
   login: string,
 ): SelfTestReport {
-  const passed = nodes.filter(
-    ({ failures, error, isTooOld }) => failures.length === 0 && !error && !isTooOld,
-  );
+  const passed = nodes.filter(({ failures, error }) => failures.length === 0 && !error);
   const reached = nodes.filter((node) => node.reached !== undefined && node.reached.error === undefined);
-  const old = nodes.filter(({ isTooOld }) => isTooOld).map(({ name }) => name);
   const sample = nodes.length < nodesReady ? ` (sampled at random from ${nodesReady} ready nodes)` : '';
   const summary = [
     `Self-test passed on ${passed.length} of ${counted(nodes.length, 'node')}${sample}. The test covers container startup, DNS, outgoing traffic and published ports.`,
     ...(nodesNotReady ? [`Not tested: ${counted(nodesNotReady, 'node')} that the leader cannot reach.`] : []),
-    ...untestedLines(nodes.filter(({ error, isTooOld }) => !error && !isTooOld)),
+    ...untestedLines(nodes),
     ...(reached.length > 0
       ? [`The published test port on ${counted(reached.length, 'node')} was reachable from another node.`]
-      : []),
-    ...(old.length > 0
-      ? [`Skipped ${listed(old)}: the Enxame version installed there has no self-test.`]
       : []),
   ];
   return { summary, findings: forLogin(nodes.flatMap(nodeFindings), login), nodesPassed: passed.length };
@@ -162,12 +149,10 @@ function failureFinding(
   };
 }
 
-/** Undefined if the node is too old to have the route. */
-async function post<T>(endpoint: Endpoint, path: string): Promise<T | undefined> {
+async function post<T>(endpoint: Endpoint, path: string): Promise<T> {
   const { status, body } = await callEndpoint(endpoint, { method: 'POST', path, timeoutMs }).catch(
     (error: unknown) => Promise.reject(unreachable(endpoint, error)),
   );
-  if (status === 404) return undefined;
   if (status !== 200) throw new UserError(`the self-test failed with status ${status}: ${body.trim()}`);
   return JSON.parse(body) as T;
 }

@@ -22,15 +22,6 @@ const cases: [string, (LinkReport | undefined)[], string[]][] = [
     [summary(1, 1, 0)],
   ],
   [
-    'an older node',
-    [open, { tried: 1, faults: [] }],
-    [
-      summary(1, 0, 1),
-      'Not tested',
-      'From m2: versions before 0.7.0 do not report whether the overlay test ran.',
-    ],
-  ],
-  [
     'nodes without an overlay',
     [
       { ...open, tried: 0 },

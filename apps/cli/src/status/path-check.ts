@@ -24,10 +24,10 @@ export function checkResult(facts: ClusterFacts, login = 'root'): CheckResult {
   let [passed, failed] = [0, 0];
   const namesByReason = new Map<string, string[]>();
   for (const { name, health } of nodes) {
-    const { tried = 0, faults = [], untested } = health?.links ?? {};
+    const { tried = 0, faults = [], untested = [] } = health?.links ?? {};
     const broken = new Set(faults.map(({ to }) => to));
     failed += broken.size;
-    if (untested) passed += tried - new Set([...broken, ...untested.map(({ to }) => to)]).size;
+    passed += tried - new Set([...broken, ...untested.map(({ to }) => to)]).size;
     for (const reason of new Set(gapsOf(health?.links, nodes.length - 1)))
       namesByReason.set(reason, [...(namesByReason.get(reason) ?? []), name]);
   }
@@ -35,7 +35,7 @@ export function checkResult(facts: ClusterFacts, login = 'root'): CheckResult {
   return {
     paths: { passed, failed, notTested: Math.max(0, nodes.length * (nodes.length - 1) - passed - failed) },
     notTested: Array.from(namesByReason, ([reason, names]) => `From ${shortList(names)}: ${reason}.`),
-    isIncomplete: nodes.some(({ health }) => Boolean(health?.links?.untested?.length)),
+    isIncomplete: nodes.some(({ health }) => Boolean(health?.links?.untested.length)),
     silent: nodes
       .filter(({ name, health }) => health?.links === undefined && !known.has(name))
       .map(({ name }) => name),
@@ -47,8 +47,7 @@ function* gapsOf(links: NonNullable<NodeFacts['health']>['links'], others: numbe
   if (links === undefined || others === 0) return;
   const { tried, untested } = links;
   if (tried === 0) return yield 'no overlay network leads to the other nodes yet';
-  if (untested === undefined) yield 'versions before 0.7.0 do not report whether the overlay test ran';
-  for (const { reason } of untested ?? []) yield `the overlay test could not run (${reason})`;
+  for (const { reason } of untested) yield `the overlay test could not run (${reason})`;
   if (tried < others) yield `only ${tried} of the other ${others} nodes were tried`;
 }
 

@@ -10,10 +10,13 @@ import { readFacts } from './read-facts.js';
 
 const healthOf = (faults: number): ClusterHealth => ({
   rootEndsAtMs: 0,
+  encryption: 'off',
   nodes: ['m1', 'm2'].map((hostname) => ({
     id: hostname as NodeId,
     hostname,
     address: '10.0.1.11',
+    overlayAddress: '10.0.1.11',
+    hasWireGuard: true,
     isManager: true,
     health: {
       nowMs: 0,
@@ -21,6 +24,7 @@ const healthOf = (faults: number): ClusterHealth => ({
       disk: { path: '/', bytes: 1, freeBytes: 1 },
       links: {
         tried: 1,
+        untested: [],
         faults: [
           { to: 'm2' as NodeId, hostname: 'm2', port: '2378/tcp', how: 'silent' as const },
           { to: 'm1' as NodeId, hostname: 'm1', port: '2378/tcp', how: 'silent' as const },
@@ -50,6 +54,11 @@ describe('facts of a cluster', () => {
     },
     '/nodes': [node('m1'), node('m2')],
     '/services?status=true': [],
+    '/enxame/v1/volume-locations': { locations: [] },
+    '/enxame/v1/volume-homes': { homes: [] },
+    '/enxame/v1/routes?failing=true': { items: [], problems: [] },
+    '/enxame/v1/stats?of=nodes&limit=1': {},
+    '/enxame/v1/status/observations': { findings: [] },
   };
 
   before(async () => {
@@ -91,7 +100,7 @@ describe('facts of a cluster', () => {
     ['/enxame/v1/routes?failing=true', 'routes'],
     ['/enxame/v1/status/observations', 'failing requests and crashes'],
   ] as const)
-    it(`show a problem if the ${what} cannot be listed, but not for routes that an earlier version lacks`, async () => {
+    it(`show a problem if the ${what} cannot be listed`, async () => {
       const answer = answers[path];
       answers[clusterHealth] = healthOf(0);
       answers[path] = new Error('broken');

@@ -68,7 +68,7 @@ export async function readFacts(endpoint: Endpoint, isCheck = false): Promise<Fa
   };
 }
 
-/** The volumes in use that have a schedule or a backup. Managers before 0.6.0 report none. */
+/** The volumes in use that have a schedule or a backup. */
 export async function readVolumeBackups(endpoint: Endpoint): Promise<BackupState[]> {
   const { volumes = [] } =
     (await tryRead<{ volumes: BackupState[] }>(endpoint, '/enxame/v1/volume-backups')) ?? {};
@@ -77,9 +77,8 @@ export async function readVolumeBackups(endpoint: Endpoint): Promise<BackupState
   );
 }
 
-/** Managers without alerts report none. */
 export async function readMutes(endpoint: Endpoint): Promise<AlertMute[]> {
-  return (await tryRead<{ mutes?: AlertMute[] }>(endpoint, '/enxame/v1/alerts'))?.mutes ?? [];
+  return (await tryRead<{ mutes: AlertMute[] }>(endpoint, '/enxame/v1/alerts'))?.mutes ?? [];
 }
 
 function absent(socket: string, reason: NoNodeFacts['reason']): NoNodeFacts {
@@ -105,13 +104,12 @@ async function read<T>(endpoint: Endpoint, path: string): Promise<T> {
   return JSON.parse(body) as T;
 }
 
-/** Undefined if the node cannot answer now, and null if its version lacks the route. */
-async function tryRead<T>(endpoint: Endpoint, path: string): Promise<T | undefined | null> {
+/** Undefined if the node cannot answer now. */
+async function tryRead<T>(endpoint: Endpoint, path: string): Promise<T | undefined> {
   const { status, body } = await callEndpoint(endpoint, { method: 'GET', path, timeoutMs: answerWaitMs });
   if (status === 403 && path.startsWith(clusterHealth))
     throw new UserError(
       `${messageOf(body).replace(/GET \S+/, 'this command')}. To check a service: enxame why SERVICE`,
     );
-  if (status === 404) return null;
   return status === 200 ? (JSON.parse(body) as T) : undefined;
 }

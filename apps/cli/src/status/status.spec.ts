@@ -106,16 +106,6 @@ const cases: [what: string, facts: Facts, found: string[][]][] = [
     ],
   ],
   [
-    'a full disk on a version whose image prune is not safe',
-    withNodes(manager(1, { version: '0.6.0', state: 'unknown', message: 'no space left on device' })),
-    [
-      [
-        '! Node m1 cannot run new tasks: no space left on device',
-        'ssh root@10.0.1.11 docker builder prune -a',
-      ],
-    ],
-  ],
-  [
     'a node that cannot start containers',
     withNodes(manager(1), node(2, { state: 'unknown', message: 'no space left on device' })),
     [['! Node m2 cannot run new tasks: no space left on device', 'ssh root@10.0.1.12 docker image prune -a']],
@@ -423,10 +413,12 @@ function gathered(faults: Record<number, LinkFault[]>, heard: Record<number, num
     id: `n${number}` as NodeId,
     hostname: `m${number}`,
     address: `10.0.1.${10 + number}`,
+    overlayAddress: `10.0.1.${10 + number}`,
+    hasWireGuard: true,
     isManager: true,
     health: {
       ...health,
-      links: { tried: 2, faults: faults[number] ?? [] },
+      links: { tried: 2, faults: faults[number] ?? [], untested: [] },
       heard: (heard[number] ?? []).map((one) => `n${one}` as NodeId),
     },
   }));

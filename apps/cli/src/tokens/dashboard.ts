@@ -3,15 +3,12 @@ import { ApiError, type ApiClient, type LoginLink, type Token } from '#libs/api-
 import { apiClient } from '../api.js';
 import { UserError } from '../user-error.js';
 
-const refusals: Readonly<Record<number, string>> = {
-  403: 'only admins can create login links. In a browser, open the address that you used for "enxame login", and paste your token',
-  404: 'this manager has no dashboard: it needs Enxame 0.4.0 or newer. See "enxame upgrade"',
-};
-
 export function createLoginLink(client: ApiClient, role: Token['role']): Promise<LoginLink> {
   return client.call('createLoginLink', { body: { role } }).catch((error: unknown) => {
-    const refusal = error instanceof ApiError ? refusals[error.status] : undefined;
-    throw refusal === undefined ? error : new UserError(refusal);
+    if (!(error instanceof ApiError && error.status === 403)) throw error;
+    throw new UserError(
+      'only admins can create login links. In a browser, open the address that you used for "enxame login", and paste your token',
+    );
   });
 }
 

@@ -26,9 +26,10 @@ export async function importVolume(
   const archive = archiveOf(source, options.owner);
   const client = apiClient();
   const params = { name };
-  const { node, hasFiles, services, waitsFor } = await client
-    .call('planVolumeImport', { params, query: { node: options.node } })
-    .catch(explainOldCluster);
+  const { node, hasFiles, services, waitsFor } = await client.call('planVolumeImport', {
+    params,
+    query: { node: options.node },
+  });
   if (hasFiles) {
     const restart = services.length > 0 ? `, and restarts ${services.join(', ')}` : '';
     console.log(`Volume ${name} has files. The import replaces them, keeps the old ones${restart}.`);
@@ -106,9 +107,10 @@ export async function exportVolume(
     throw new UserError(
       `cannot write an archive to the terminal. Add -o ${name}.tar, or redirect the output`,
     );
-  const { body } = await apiClient(currentEndpoint(), snapshotWaitMs)
-    .open('POST', pathOf('exportVolume', { params: { name }, query: { node } }))
-    .catch(explainOldCluster);
+  const { body } = await apiClient(currentEndpoint(), snapshotWaitMs).open(
+    'POST',
+    pathOf('exportVolume', { params: { name }, query: { node } }),
+  );
   await download(body, output, `could not export volume ${name}`);
   if (output !== '-') console.error(`Exported volume ${name} to ${output}.`);
 }
@@ -155,13 +157,4 @@ async function* withProgress(chunks: AsyncIterable<Uint8Array>, verb: string): A
     clearInterval(timer);
     show('');
   }
-}
-
-export function explainOldCluster(
-  error: unknown,
-  need = '0.6.0 or newer to import and export volumes',
-): never {
-  const isUnknownRoute =
-    error instanceof ApiError && error.status === 404 && error.message === 'page not found';
-  throw isUnknownRoute ? new UserError(`the cluster needs Enxame ${need}`) : error;
 }

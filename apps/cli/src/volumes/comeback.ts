@@ -10,7 +10,7 @@ export type Sighting = Pick<
 export type Verdict = { isBack: true; seen: string } | { isBack: false; task: string };
 
 const startWaitMs = 120_000;
-/** A rolling update's default, for a manager that is too old to send the services' own. */
+/** A rolling update's default, for as long as the manager knows no task and so sends no monitor time. */
 const defaultMonitorMs = 5_000;
 const failuresMax = 2;
 

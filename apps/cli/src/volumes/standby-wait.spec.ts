@@ -49,8 +49,7 @@ describe('the wait for a standby after a restore', () => {
     expect(await linesFor(60_000, { ...behind, volumes: ['other'] })).to.deep.equal([]);
   });
 
-  it('does not take an older manager or no answer for a ready standby', async () => {
-    expect((await linesFor(5, { isCatchingUp: undefined })).join()).to.contain('may lack this data');
+  it('does not take a missing answer for a ready standby', async () => {
     expect((await linesFor(5, new Error('no leader'))).join()).to.contain('could not check');
   });
 });

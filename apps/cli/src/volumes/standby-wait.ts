@@ -32,8 +32,6 @@ function describe({ volumes, node, condition, reason, isCatchingUp, isAutomatic 
   const subject = `standby of ${volumes.join(', ')}`;
   if (isCatchingUp || condition !== 'ready')
     return `Warning: the ${subject} is not ready${reason ? `: ${printable(reason)}` : ' yet'}. See "enxame volume ls".`;
-  // An older manager calls a copy of the replaced data ready too.
-  if (isCatchingUp === undefined) return `The ${subject} may lack this data until its next round.`;
   return isAutomatic === false
     ? `Warning: the ${subject} would not take over by itself. See "enxame status".`
     : `The ${subject} on ${node} is ready.`;

@@ -16,14 +16,8 @@ const pollMs = 250;
 const checkWaitMs = 45_000;
 const startWaitMs = 300_000;
 
-/** Empty if the manager is older than 0.7.0. */
 export async function readStandbys(client: ApiClient): Promise<Standby[]> {
-  try {
-    return (await client.call('listVolumeStandbys')).standbys;
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return [];
-    throw error;
-  }
+  return (await client.call('listVolumeStandbys')).standbys;
 }
 
 const conditions = {

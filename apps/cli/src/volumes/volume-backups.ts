@@ -16,7 +16,6 @@ import {
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { Comeback } from './comeback.js';
-import { requireUnderstood } from './restore-plan.js';
 import { awaitStandbys } from './standby-wait.js';
 import { askOnTerminal } from './volume-data.js';
 
@@ -197,7 +196,6 @@ export async function restoreVolumes(
   } = await client.call('planVolumeRestore', {
     body: { volumes, ...choices, backupIds: id?.split(','), undo: undo || undefined, replacedVolumes },
   });
-  requireUnderstood({ undo, line: choices.line, replacedVolumes }, backups, undoes);
   for (const { volume, fromVolume, restoredAt } of undoes)
     console.log(
       `Give ${volume} on ${node} the data that it had before the restore of ${time(restoredAt)} (${fromVolume}).`,

@@ -1,5 +1,5 @@
 /** Tells the user where a volume's data is, before a command abandons some of it. */
-import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
+import type { ApiClient, Operations } from '#libs/api-client';
 import { formatBytes, withWarning } from '#libs/model';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printable } from '../output.js';
@@ -7,16 +7,6 @@ import { age } from '../status/volume-backup-lines.js';
 import { readStandbys } from './standbys.js';
 
 export type VolumeData = Operations['getVolumeData']['response'];
-
-/** Undefined if the manager is older than 0.7.0. */
-export async function readVolumeData(client: ApiClient, name: string): Promise<VolumeData | undefined> {
-  try {
-    return await client.call('getVolumeData', { params: { name } });
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return undefined;
-    throw error;
-  }
-}
 
 const roles = {
   current: 'the data in use',
@@ -81,7 +71,7 @@ export function waitingLine(operation: string): string {
   return `Waiting for the ${operation === 'backup' ? 'backup or drill' : operation} of the volume to end`;
 }
 
-/** Without a terminal, continues without asking, because these commands never prompted before 0.7.0. */
+/** Without a terminal, continues without asking, so that scripts need no --yes. */
 export function askOnTerminal(yes: boolean, question?: string): Promise<void> {
   return askWhetherToGoOn({ yes: yes || !process.stdin.isTTY || !process.stdout.isTTY }, question);
 }

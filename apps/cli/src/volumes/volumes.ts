@@ -14,7 +14,6 @@ import {
   askOnTerminal,
   backupLines,
   describeCopy,
-  readVolumeData,
   standbyLines,
   waitingLine,
   type VolumeData,
@@ -62,13 +61,15 @@ export async function moveVolumes(
   body: { to: string; from?: string; replace: boolean },
 ): Promise<void> {
   const client = apiClient();
-  const haveStarted = await startTogether(client, names, body);
+  const [first = '', ...together] = names;
+  if (together.length > 0)
+    await client.call('moveVolume', { params: { name: first }, body: { ...body, together } });
   const all = new Set(names);
   let hasMoved = false;
   // The loop also visits the volumes that it adds.
   for (const name of all) {
     const isNamed = names.includes(name);
-    let move = await (haveStarted || !isNamed
+    let move = await (together.length > 0 || !isNamed
       ? readMove(client, name)
       : client.call('moveVolume', { params: { name }, body }));
     if (move.state !== 'done') {
@@ -102,25 +103,6 @@ export async function moveVolumes(
   await awaitStandbys(client, [...all]);
 }
 
-/**
- * Starts moving several volumes in one request. Returns false if the caller must start the moves one by one: for a
- * single volume, or on managers before 0.6.0.
- */
-async function startTogether(
-  client: ApiClient,
-  [name = '', ...together]: string[],
-  body: Operations['moveVolume']['request']['body'],
-): Promise<boolean> {
-  if (together.length === 0) return false;
-  try {
-    await client.call('moveVolume', { params: { name }, body: { ...body, together } });
-    return true;
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 400 && error.message.includes('together')) return false;
-    throw error;
-  }
-}
-
 export async function cancelMove(name: string): Promise<void> {
   // Cancel the promotion first. It may be waiting for a backup, and cancelling that backup would let it start.
   const isCancelled = await cancelPromotion(name).catch(async (error: unknown) => {
@@ -144,9 +126,9 @@ export async function useVolume(
   { on: node, yes }: { on: string; yes: boolean },
 ): Promise<void> {
   const client = apiClient();
-  const data = await readVolumeData(client, name);
-  const left = data?.copies.filter((copy) => copy.node !== node && copy.role === 'current') ?? [];
-  if (data !== undefined && left.length > 0) {
+  const data = await client.call('getVolumeData', { params: { name } });
+  const left = data.copies.filter((copy) => copy.node !== node && copy.role === 'current');
+  if (left.length > 0) {
     console.log(`Tasks will no longer see what was written only to:`);
     printAbandoned(left);
     for (const line of await standbyLines(client, name, data)) console.log(line);
@@ -165,13 +147,10 @@ export async function useVolume(
 
 export async function forgetVolume(name: string, { yes }: { yes: boolean }): Promise<void> {
   const client = apiClient();
-  const data = await readVolumeData(client, name);
-  const copies = data?.copies.filter(({ role }) => role === 'current') ?? [];
-  const withFiles = data?.otherNodes ?? copies.flatMap(({ node, isReachable }) => (isReachable ? node : []));
-  if (
-    data !== undefined &&
-    (copies.length + withFiles.length > 0 || (data.backup ?? data.standby) !== undefined)
-  ) {
+  const data = await client.call('getVolumeData', { params: { name } });
+  const copies = data.copies.filter(({ role }) => role === 'current');
+  const withFiles = data.otherNodes ?? copies.flatMap(({ node, isReachable }) => (isReachable ? node : []));
+  if (copies.length + withFiles.length > 0 || (data.backup ?? data.standby) !== undefined) {
     console.log(`Tasks may then start with an empty volume ${name}${copies.length > 0 ? ', without:' : '.'}`);
     printAbandoned(copies);
     if (withFiles.length > 0)

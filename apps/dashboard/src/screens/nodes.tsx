@@ -11,7 +11,7 @@ import { href, parameter } from '../shell/router.js';
 import { NodeActions, NodeBadge, NodeMeters, roleOf, useNodeUsage } from './node-parts.js';
 
 /**
- * An engine version such as `28.2.2+enxame.0.4.0` is the compatible Docker version followed by Enxame's own version.
+ * An engine version such as `29.0.0+enxame.1.2.3` is the compatible Docker version followed by Enxame's own version.
  */
 const versionOf = ({ engineVersion }: NodeSummary): string => engineVersion.split('+enxame.').at(-1)!;
 const labelText = ({ labels }: NodeSummary): string =>

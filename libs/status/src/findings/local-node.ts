@@ -59,10 +59,10 @@ export function statusOnManager(manager: string): RemoteCommand {
   return onNode({ address: manager.replace(/:\d+$/, '') }, 'enxame status');
 }
 
-export function localHealth({ name, version, health, nowMs, sshHost }: NodeAloneFacts): Found[] {
+export function localHealth({ name, health, nowMs, sshHost }: NodeAloneFacts): Found[] {
   return health === undefined
     ? []
-    : diskAndCertificate({ name, version, health, nowMs, at: (command) => at(sshHost, command) });
+    : diskAndCertificate({ name, health, nowMs, at: (command) => at(sshHost, command) });
 }
 
 /** The warnings of `docker info`. */

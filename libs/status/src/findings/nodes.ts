@@ -22,12 +22,8 @@ const certificateShareMin = 0.15;
 const freeShareMin = 0.05;
 const freeBytesMin = 1e9;
 
-/**
- * Returns the command that frees disk space. Tagged images usually take the most, but before 0.7.0 pruning them could
- * delete the last copy of one that a service needs. Those versions prune only the build cache.
- */
-const freeSpace = (version: string): string =>
-  /^0\.[0-6]\./.test(version) ? 'docker builder prune -a' : 'docker image prune -a';
+/** Tagged images usually take the most space. */
+const freeSpace = 'docker image prune -a';
 
 const critical = (found: Found): Found => ({ ...found, severity: 'critical' });
 
@@ -91,7 +87,7 @@ function stateOf(node: NodeFacts, mustStay: boolean): Found[] {
     ];
   }
   if (state !== 'ready') {
-    const fix = /no space left/.test(message ?? '') ? freeSpace(node.version) : 'journalctl -u enxame';
+    const fix = /no space left/.test(message ?? '') ? freeSpace : 'journalctl -u enxame';
     return [problem(`Node ${name} cannot run new tasks${because(message)}`, onNode(node, fix))];
   }
   if (node.isReachable === false) {
@@ -113,11 +109,10 @@ function stateOf(node: NodeFacts, mustStay: boolean): Found[] {
 
 export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): Identified[] {
   return nodes.flatMap((node) => {
-    const { name, version, health } = node;
+    const { name, health } = node;
     if (health === undefined) return [];
     return diskAndCertificate({
       name,
-      version,
       health,
       nowMs,
       certificateLifeMs,
@@ -128,7 +123,6 @@ export function nodeHealth({ nodes, nowMs, certificateLifeMs }: ClusterFacts): I
 
 export function diskAndCertificate(node: {
   name: string;
-  version: string;
   health: NodeHealth;
   nowMs: number;
   certificateLifeMs?: number;
@@ -144,7 +138,7 @@ export function diskAndCertificate(node: {
         'enxame volume ls   # see what uses the space',
         'enxame volume move VOLUME --to NODE   # or "promote", with a standby',
       ]
-    : [node.at(freeSpace(node.version))];
+    : [node.at(freeSpace)];
   if (freeBytes < Math.min(freeBytesMin, bytes / 2) || freeBytes < bytes * freeShareMin) {
     found.push(
       aboutNode('disk', node, critical(problem(`The disk of ${name} is nearly full: ${free}.`, ...cures))),
