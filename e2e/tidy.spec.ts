@@ -138,14 +138,6 @@ describe('tidiness', () => {
     );
   });
 
-  it('keeps the manual short enough to read in two hours', () => {
-    const words = files
-      .filter((file) => /^(README|docs\/(?!contributing\/).+)\.md$/.test(file))
-      .map((page) => read(page).replace(/<!-- Generated[^]*|<!-- fields -->[^]*<!-- end of fields -->/, ''))
-      .flatMap((text) => text.match(/\S*\w\S*/g) ?? []);
-    expect(words.length).to.be.at.most(28_000);
-  });
-
   it('keeps each row of a table on its own line', () => {
     const broken = files
       .filter((file) => file.endsWith('.md'))

@@ -1,4 +1,7 @@
-/** This version must open everything that released versions stored. */
+/**
+ * Starts this version on a stopped cluster of every storage format, which must open whole. This is the test of an upgrade
+ * that stops all nodes, installs the new version and starts them again.
+ */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

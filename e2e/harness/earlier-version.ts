@@ -1,4 +1,4 @@
-/** The programs of an earlier version, for tests of upgrades. */
+/** The programs of the previous release, for tests of upgrades. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,10 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 export const ownTree = fileURLToPath(new URL('../../..', import.meta.url));
 
-export const previousRelease = { version: '0.9.0', commit: 'c4cb9a76' };
-export const firstVersion = 'e70ca73';
-export const lastWithoutFeatures = '20668e0d';
-export const lastWithoutRecords = 'f585d491';
+export const previousRelease = { version: '0.9.0', commit: '211ccacd' };
 
 /** The files of an installation. The programs find them relative to their own path. */
 const installed = [
@@ -20,12 +17,12 @@ const installed = [
   'libs/network/native/build/enxame-ports',
 ];
 
-/**
- * Builds the commit if necessary, and returns the directory of its programs. The first call takes as long as a build.
- */
-export function earlierVersion(commit: string): string {
+/** Builds the release if necessary, and returns the directory of its programs. The first call takes as long as a build. */
+export function earlierVersion(): string {
   const script = join(ownTree, 'deploy/setup/earlier-version.mjs');
-  return execFileSync(process.execPath, [script, commit, ...installed], { encoding: 'utf8' }).trim();
+  return execFileSync(process.execPath, [script, previousRelease.commit, ...installed], {
+    encoding: 'utf8',
+  }).trim();
 }
 
 /**

@@ -76,7 +76,7 @@ describe('a machine with a node of its own', function () {
     for (const address of ['127.0.0.1', '10.98.0.1']) await gatewayServes('guest', address);
     await apiAnswers('10.98.0.1');
 
-    // Version 0.8.0 recorded the default VXLAN port for a machine's first local cluster.
+    // A stored local cluster may have the default VXLAN port.
     const old = 'enxame dev up -d --name old --workers 0';
     await sh(`${old}; sed -i s/4811/4789/ /var/lib/enxame/old/node-1/config.json`);
 

@@ -91,12 +91,12 @@ describe('install.sh', function () {
     ]);
   });
 
-  /** Reproduces an installation by version 0.6, with a file that later versions no longer have. */
+  /** Copies the unpacked files with their owner, including a file that the tarball does not have. */
   const damage = `touch usr/lib/enxame/old; chown 4321 usr/lib/enxame/old
     cp -a --remove-destination usr /; rm usr/lib/enxame/old`;
   const notRoots = `find /usr/lib/enxame /usr/share/doc/enxame $(find usr | sed 's,^,/,') -maxdepth 1 -uid 4321`;
 
-  it('reports what an earlier version has damaged, and the command that it suggests repairs it', () => {
+  it('reports directories with the wrong owner, and the command that it suggests repairs them', () => {
     const lines = inCopyOfMachine(`${damage}; show /usr
       ./install.sh 2>&1 | sed -n 's/.*To fix it, run: sudo //p' | sh > /dev/null
       show /usr /usr/bin /usr/lib/systemd/system; as_other 'enxame runs'; ${notRoots}`);
@@ -109,7 +109,7 @@ describe('install.sh', function () {
     ]);
   });
 
-  it('repairs an earlier installation without upgrading it', () => {
+  it('repairs an installation without upgrading it', () => {
     const lines = inCopyOfMachine(`${damage}; echo 'echo new' >> usr/bin/enxame
       ./install.sh --repair > /dev/null; as_other 'enxame runs'; ${notRoots}`);
     expect(lines).to.deep.equal(['enxame runs']);

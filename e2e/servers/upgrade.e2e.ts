@@ -1,20 +1,11 @@
-/**
- * Upgrades a cluster in place, one node at a time, from the previous release and from the first one. The cluster of the
- * first release is then downgraded again.
- */
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+/** Upgrades a cluster in place from the previous release, one node at a time, and downgrades it again. */
+import { mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { eventually, readProcessFile, run, TestCluster, type ApiNode } from '../harness/cluster.js';
 import { busyboxImage, loadBusybox } from '../harness/busybox-image.js';
-import {
-  earlierVersion,
-  firstVersion,
-  install,
-  ownTree,
-  previousRelease,
-} from '../harness/earlier-version.js';
+import { earlierVersion, install, ownTree, previousRelease } from '../harness/earlier-version.js';
 import { LoadClient } from '../harness/load.js';
 
 const port = 18_490;
@@ -22,13 +13,8 @@ const buildMsMax = 600_000;
 /** Long enough for a machine that is busy with other tests. */
 const restartMsMax = 90_000;
 
-for (const commit of [previousRelease.commit, firstVersion])
-  describe(`an upgrade in place from ${commit}`, function () {
-    this.timeout(400_000);
-    testUpgradeFrom(commit);
-  });
-
-function testUpgradeFrom(commit: string): void {
+describe(`an upgrade in place from ${previousRelease.commit}`, function () {
+  this.timeout(400_000);
   const cluster = new TestCluster('e2e-upgrade', 0, 3);
   const managers = [1, 2, 3] as const;
   const programs = mkdtempSync(join(tmpdir(), 'enxame-programs-'));
@@ -38,7 +24,7 @@ function testUpgradeFrom(commit: string): void {
 
   before(async function () {
     this.timeout(buildMsMax);
-    earlier = earlierVersion(commit);
+    earlier = earlierVersion();
     install(earlier, programs);
     cluster.program = join(programs, 'dist/programs/enxame.js');
     // A busy machine needs more than a few seconds to start an agent, and a node that is down loses its tasks.
@@ -107,19 +93,6 @@ function testUpgradeFrom(commit: string): void {
     await cluster.docker(['rm', '-f', name], { node });
   }
 
-  /**
-   * Runs the script from docs/contributing/networking.md. The first version looks for containers' routes in the main
-   * table.
-   */
-  async function copyRoutes(node: number): Promise<void> {
-    const guide = readFileSync(join(ownTree, 'docs/contributing/networking.md'), 'utf8');
-    const script = /```\n(table=[\s\S]*?)```/.exec(guide)?.[1] ?? '';
-    const place = node === 1 ? [] : ['ip', 'netns', 'exec', `enxame-${cluster.name}-node-${node}`];
-    const [command = '', ...args] = [...place, 'sh', '-ec', script];
-    const { code, stderr } = await run(command, args);
-    expect(code, stderr).to.equal(0);
-  }
-
   /** Returns the requests that failed. */
   async function underTraffic(work: () => Promise<void>): Promise<readonly string[]> {
     const targets = managers.map((node) => ({ host: cluster.addressOf(node), port }));
@@ -153,8 +126,6 @@ function testUpgradeFrom(commit: string): void {
     await cluster.scale('web', 6);
     running = await containers();
   });
-
-  if (commit !== firstVersion) return;
 
   it('keeps old and new containers on a bridge network connected', async () => {
     const docker = (...args: string[]): Promise<string> => cluster.docker(args, { node: 2 });
@@ -204,7 +175,6 @@ function testUpgradeFrom(commit: string): void {
     renameSync(`${launcher}.away`, launcher);
     await cluster.allRunning('there', 1, 60_000);
     expect(await status()).to.equal('ready ');
-    // The service stays: removing it would archive its rollouts, which rules out the downgrade below.
   });
 
   it('downgrades node by node without a restarted container', async () => {
@@ -212,7 +182,6 @@ function testUpgradeFrom(commit: string): void {
       install(earlier, programs);
       for (const node of [2, 3, 1]) {
         await restart(node, 'earlier');
-        await copyRoutes(node);
         await startsContainers(node);
       }
     });
@@ -224,7 +193,7 @@ function testUpgradeFrom(commit: string): void {
       });
     }
   });
-}
+});
 
 interface StatusOfNode {
   Status: { State: string; Message?: string };
