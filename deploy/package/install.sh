@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs Enxame from its tarball: ./install.sh. Uninstall with --remove, or with --purge to delete its data too.
-# --repair restores root's ownership of the system directories that the script of version 0.6 or older changed.
+# --repair restores root's ownership of the system directories that Enxame installs into.
 set -eu
 umask 022
 cd "$(dirname "$0")"
@@ -39,7 +39,7 @@ repair_own_files() {
   done
 }
 
-# The system's directories that Enxame installs into. Earlier versions had nothing in /etc.
+# The system's directories that Enxame installs into, except those in /etc.
 shared_directories() {
   for directory in $(entries -type d ! -path './etc/*' ! -path '*/enxame' ! -path '*/enxame/*'); do
     if [ -d "$directory" ]; then echo "$directory"; fi
@@ -92,7 +92,7 @@ case "${1:-}" in
     damaged=$(damaged_directories)
     if [ -n "$damaged" ]; then
       echo 'Warning: these directories do not belong to root, or other users cannot read them:' $damaged >&2
-      echo 'The install.sh of Enxame 0.6 and older could cause this. To fix it, run: sudo ./install.sh --repair' >&2
+      echo 'To fix it, run: sudo ./install.sh --repair' >&2
     fi
     advise
     if [ -d /run/systemd/system ]; then
