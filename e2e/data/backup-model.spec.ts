@@ -7,7 +7,7 @@ import { nextSequence, writerOf, type Cluster, type Retention, type VolumeBackup
 import { expiredStates, type StateSnapshot } from '#libs/restic';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { today, version06, type Job, type Member, type Rules } from './backup-rules.js';
+import { today, naive, type Job, type Member, type Rules } from './backup-rules.js';
 
 const hourMs = 3_600_000;
 const fullBytes = 20_000_000;
@@ -44,7 +44,7 @@ const faults = {
   wrongCluster: 'a total restore returns the wrong cluster',
 } as const;
 
-/** Version 0.6.0 raised no alarms, so it has no false ones. */
+/** The naive rules raise no alarms, so they have no false ones. */
 const falseAlarm = 'the status or a drill names a loss that did not happen';
 
 /** The ground truth about data that the user has neither brought back nor given up. `good` is the last backup with it. */
@@ -407,8 +407,8 @@ describe('two clusters on one backup target', function () {
     );
   });
 
-  it('show every kind of fault when simulated with the rules of version 0.6.0', () => {
-    const found = new Set(fc.sample(story, options).flatMap((each) => faultsIn(version06, each)));
+  it('show every kind of fault when simulated with the naive rules', () => {
+    const found = new Set(fc.sample(story, options).flatMap((each) => faultsIn(naive, each)));
     expect([...found]).to.have.members(Object.values(faults));
   });
 });

@@ -3,7 +3,7 @@
  * the store is in memory, and a directory stands in for the volume's snapshot.
  */
 import { createApiServer } from '#libs/docker-api';
-import { supportedFeatures, writerOf, type BackupJob, type DrillResult } from '#libs/model';
+import { writerOf, type BackupJob, type DrillResult } from '#libs/model';
 import { backupRecords, volumeLocations } from '#libs/orchestrator';
 import {
   backupsIn,
@@ -82,12 +82,10 @@ describe('checks and repairs of a repository', function () {
 
   async function open(target: Target, access: 'full' | 'append-only'): Promise<void> {
     const cluster = await smallCluster();
-    const features = [...supportedFeatures];
     const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }];
     const taskTemplate = { ContainerSpec: { Image: 'db', Mounts } };
     store = new MemoryStore({
       ...cluster,
-      nodes: cluster.nodes!.map((node) => ({ ...node, description: { ...node.description, features } })),
       services: [{ id: 'db', revisionId: 'db-1', spec: { Name: 'db', TaskTemplate: taskTemplate } } as never],
       revisions: [{ id: 'db-1', serviceId: 'db', taskTemplate } as never],
     });
@@ -284,6 +282,7 @@ describe('checks and repairs of a repository', function () {
     const staging = { fill: (_name: string, write: (path: string) => unknown) => write(disk.directory) };
     const job = {
       volumes: [{ name: 'data', repository: repositoryAccess(store.view(), name) }],
+      writer: writerOf(store.view().cluster!),
       payloads: [],
     };
     const run = (): Promise<DrillResult> => drill({ staging } as unknown as RestoreDependencies, job, signal);

@@ -1,6 +1,6 @@
 /**
  * The rules by which clusters share a backup target, for the model test. There are two sets: the current rules,
- * combined as the leader and the node combine them, and those of 0.6.0.
+ * combined as the leader and the node combine them, and naive ones, which show that the test can fail.
  */
 import { ownBackups, restoreCandidates, type Retention, type VolumeBackup, type Writer } from '#libs/model';
 import {
@@ -140,7 +140,7 @@ export const today: Rules = {
 const byTime = <T extends { atMs: number }>(list: T[]): T[] => list.toSorted((a, b) => a.atMs - b.atMs);
 
 /** One history for each repository, ordered by the clocks. A backup is good if its job succeeded. */
-export const version06: Rules = {
+export const naive: Rules = {
   backUp({ volume, record }, backups, made, { keep }) {
     const latest = byTime(backups).at(-1);
     const isOtherCopy = latest !== undefined && latest.volumeCreatedAtMs !== volume.createdAtMs;

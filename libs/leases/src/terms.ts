@@ -1,8 +1,6 @@
 /** What a lease's holder exchanges with the leader and with the standby's node, which is called the witness. */
 import type { NodeId } from '#libs/model';
 
-export const failoverFeature = 'volume-failover';
-
 export const leaseMs = 30_000;
 /** For an agent that announces its restart. The leader waits a minute for such an agent. */
 export const longLeaseMs = 90_000;

@@ -9,15 +9,13 @@ import { historyOf, type Cluster } from './objects.js';
 import { formatBytes } from './units.js';
 import type { VolumeBackup, Writer } from './volume-backups.js';
 
-export const backupLinesFeature = 'backup-lines';
-
 /**
  * A cluster is considered gone if it has stored no backup for this long, while a cluster restored from it has. A
  * running cluster backs up its state daily.
  */
 export const writerGoneAfterMs = 8 * 86_400_000;
 
-/** Stands for the unknown writer of backups that version 0.6.0 made. */
+/** Stands for the unknown writer of backups of format 5. Targets store it in the names of lines. */
 const unknownWriter = '0.6';
 
 export const originalWriterId = (clusterId: string): string => clusterId.slice(0, 12);
@@ -31,13 +29,13 @@ export function writerOf(
   return {
     id: atMs === 0 ? original : `${original}-${Math.floor(atMs).toString(36)}`,
     host,
-    // A restore by version 0.6.0 recorded no ancestors.
+    // Up to format 5, a restored cluster has no record of its ancestors.
     ancestors: cluster.ancestors ?? (atMs === 0 ? [] : [original]),
     sinceMs: cluster.createdAtMs,
   };
 }
 
-/** The backups of version 0.6.0 form one line for each copy of the volume. */
+/** The backups of format 5 form one line for each copy of the volume. */
 export function lineOf({
   line,
   volumeCreatedAtMs = 0,
@@ -65,7 +63,7 @@ export function nextSequence(backups: readonly { sequence?: number | undefined }
 }
 
 /**
- * Groups the backups by writer and keeps their order. A backup of version 0.6.0 belongs to the writer that continued
+ * Groups the backups by writer and keeps their order. A backup of format 5 belongs to the writer that continued
  * its line. If no writer did, it counts as the asking cluster's own, provided that this cluster existed at the time.
  */
 function byWriter(backups: readonly VolumeBackup[], asking: Writer): Map<string, VolumeBackup[]> {
@@ -112,7 +110,7 @@ export function familyBackups(backups: readonly VolumeBackup[], writer: Writer):
   const newestFirst = [writer.id, ...writer.ancestors].flatMap((id) =>
     ownBackups(backups, { ...writer, id }).toReversed(),
   );
-  // A backup of version 0.6.0 names no writer, so it can count for several.
+  // A backup of format 5 names no writer, so it can count for several.
   return [...new Set(newestFirst)].toReversed();
 }
 
@@ -128,7 +126,7 @@ export interface BackupChoice {
   limitMs?: number | undefined;
   /** Restricts the choice to one line, or to all lines of one writer. */
   line?: string | undefined;
-  /** The time of the last backup that the cluster has on record. It identifies the cluster's line of version 0.6.0. */
+  /** The time of the last backup that the cluster has on record. It identifies the cluster's line of format 5. */
   recordedAtMs?: number | undefined;
 }
 
@@ -155,12 +153,12 @@ export function restoreCandidates(
     const own = inTime(groups.get(id));
     const [latest, signed] = [own.at(-1), own.findLast((backup) => backup.writer !== undefined)];
     if (latest === undefined) continue;
-    // The choice is unclear if version 0.6.0, which records no writer, made the latest backup from another copy of the
-    // volume. That copy may be on an older node of this cluster, or in another cluster.
+    // The choice is unclear if the latest backup names no writer, and is of another copy of the volume. That copy
+    // may be in this cluster or in another.
     const isUnclear = signed !== undefined && signed.volumeCreatedAtMs !== latest.volumeCreatedAtMs;
     if (isUnclear) return [signed, latest];
-    // The choice is also unclear if 0.6.0 made the latest backup, but in another line than the one that the cluster has
-    // on record.
+    // The choice is also unclear if the latest backup names no writer, and is in another line than the one that the
+    // cluster has on record.
     const recorded = backups.find((backup) => backup.atMs === recordedAtMs && backup.writer === undefined);
     const known = recorded && own.findLast((backup) => lineOf(backup) === lineOf(recorded));
     return known !== undefined && known !== latest && latest.writer === undefined
@@ -226,6 +224,6 @@ function whyNone(volume: string, backups: readonly VolumeBackup[], choice: Backu
 const instant = (atMs: number): string => new Date(atMs).toISOString().replace(/\.\d+/, '');
 
 function describeBackup(backup: VolumeBackup): string {
-  const by = backup.writer === undefined ? 'by Enxame 0.6' : `on ${backup.writer.host}`;
+  const by = backup.writer === undefined ? 'on an unknown host' : `on ${backup.writer.host}`;
   return `line ${lineOf(backup)}, made ${by} at ${instant(backup.atMs)} (${formatBytes(backup.sizeBytes)})`;
 }

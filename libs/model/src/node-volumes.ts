@@ -63,8 +63,7 @@ export interface TransferFacts {
     isOnHost?: true;
     /** A disk is mounted or linked in place of its directory. */
     isMountPoint?: true;
-    /** Absent before version 0.6.0. */
-    createdAtMs?: number;
+    createdAtMs: number;
     /** The move that brought it here. */
     moveId?: string;
     /** Set for the old copy of a volume: the host name of the node that it was moved to. */
@@ -72,7 +71,7 @@ export interface TransferFacts {
   };
 }
 
-/** The last line of a slow response. Empty lines before it show that the node is still working. Nodes before 0.7.0 send no code. */
+/** The last line of a slow response. Empty lines before it show that the node is still working. */
 export type SlowAnswer<T> = { result: T } | { error: string; code?: ErrorCode };
 
 /** A pinned volume of a task. The task must not use a copy that a move has left behind. */
@@ -120,8 +119,8 @@ export interface ReplicaVolume {
 export interface Clones {
   /** How long ago the copies were taken. It is an age because a timestamp would depend on the node's clock. */
   ageMs: number;
-  /** `content` counts the regular files and their sizes. Older nodes do not send it. */
+  /** `content` counts the regular files and their sizes. */
   clones: { volume: string; digest: string; diskBytes: number; content?: { files: number; bytes: number } }[];
-  /** How much more space a second set of these copies would need. Older nodes do not say. */
+  /** How much more space a second set of these copies would need. */
   missingBytes?: number;
 }

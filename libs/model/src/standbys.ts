@@ -4,8 +4,6 @@
  */
 import type { NodeId } from './ids.js';
 
-export const standbysFeature = 'volume-standbys';
-
 /** The error with which a node refuses a round after its standby copy has been promoted. */
 export const promotedAlready = 'the standby has been promoted already';
 

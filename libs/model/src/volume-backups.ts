@@ -5,8 +5,6 @@
 import type { PayloadItem, RevisionItem } from './assignment.js';
 import type { TaskId } from './ids.js';
 
-export const volumeBackupsFeature = 'volume-backups';
-
 /** How many backups to keep. */
 export type Retention = Partial<
   Record<'last' | 'hourly' | 'daily' | 'weekly' | 'monthly' | 'yearly', number>
@@ -58,7 +56,7 @@ export interface VolumeBackup {
   labels: Record<string, string>;
   service?: string;
   image?: { reference: string; id?: string };
-  /** Backups made by version 0.6.0 lack this field and the next five. See `backup-lines.ts`. */
+  /** Backups of format 5 lack this field and the next five. See `backup-lines.ts`. */
   writer?: Pick<Writer, 'id' | 'host'>;
   line?: string;
   /** The order in the repository, independent of clocks. */
@@ -89,18 +87,17 @@ export interface BackupOwner {
   taskId?: TaskId;
 }
 
-/** The job's own `BackupOwner` is the service that asked for it. The first volume belongs to that service. */
-export interface BackupJob<Access> extends BackupOwner {
+/** The first volume belongs to the service that asked for the job. */
+export interface BackupJob<Access> {
   volumes: {
     name: string;
     repository: Access;
     /** A backup is kept if any of these policies keeps it. If the list is empty, all are kept. */
     keep: KeepRule[];
-    /** Absent if the leader has version 0.8.0 or older. The job's service then mounts every volume. */
-    owner?: BackupOwner;
+    owner: BackupOwner;
     /**
      * The new backup's place in the repository. The leader assigns it, so that a job which goes on after the leader has
-     * lost its node cannot end up behind a later job. Absent if the leader is older or could not read the target.
+     * lost its node cannot end up behind a later job. Absent if the leader could not read the target.
      */
     sequence?: number | undefined;
     /** Paths from the top of the volume that are left out. */
@@ -118,13 +115,14 @@ export interface BackupJob<Access> extends BackupOwner {
     /** A check or a drill has failed, so all data in the repository is read before the upload. */
     isSuspect?: boolean;
   }[];
-  /** Absent if the leader has version 0.6.0. */
-  writer?: Writer;
+  writer: Writer;
   /** The target refuses to delete, so no old backup is removed. */
   isAppendOnly?: boolean;
   isManual: boolean;
   maxPauseMs: number;
   command?: string;
+  /** The running task in which `command` runs. */
+  taskId?: TaskId;
 }
 
 export interface BackupResult {
@@ -155,8 +153,7 @@ export interface StagedRestore {
 export interface DrillJob<Access> {
   /** `target` is the mount point of a volume whose name comes from a template. */
   volumes: { name: string; repository: Access; target?: string }[];
-  /** Absent if the leader has version 0.6.0. */
-  writer?: Writer;
+  writer: Writer;
   /** Absent if no service mounts the volumes. */
   revision?: Pick<RevisionItem, 'serviceName' | 'taskTemplate' | 'registryAuth'>;
   /** A job ends by itself, so its health check cannot judge the files. */

@@ -23,7 +23,7 @@ export interface StateSnapshot {
   atMs: number;
   clusterId: string;
   /**
-   * The cluster instance that wrote the state. One writer's states form one line of backups. Version 0.6.0 recorded no
+   * The cluster instance that wrote the state. One writer's states form one line of backups. Format 5 names no
    * writer, so its states count as the original cluster's.
    */
   writer: string;

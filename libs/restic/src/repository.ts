@@ -174,7 +174,7 @@ export class Repository {
   }
 
   /** Frees what failed uploads have left, without needing space to rewrite data. Fails while another process holds a lock. */
-  async makeRoom(writerId?: string): Promise<void> {
+  async makeRoom(writerId: string): Promise<void> {
     await this.removeStaleLocks();
     // The partial snapshots of earlier attempts would keep their data from being pruned.
     await this.forget(abandonedIn(await this.snapshots(), writerId).map(({ id }) => id)).catch(

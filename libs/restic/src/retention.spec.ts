@@ -141,7 +141,7 @@ describe('the retention of volumes that are backed up together', () => {
     );
   });
 
-  it('keeps both parts of a permanent backup from version 0.6.0, which recorded no sets', () => {
+  it('keeps both parts of a permanent backup of format 5, which has no sets', () => {
     const members = [{ isKept: true as const }, {}].map((more) => {
       const backups = [backupAt(1, more), backupAt(2), backupAt(3)];
       return { backups, made: backups[2]!, keep: [{ last: 1 }] };

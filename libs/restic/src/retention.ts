@@ -33,7 +33,7 @@ export function expiredInSet(members: readonly SetMember[]): VolumeBackup[][] {
     ({ made, keep, keepsAllBelowBytes = 0 }) => keep.length === 0 || made.sizeBytes < keepsAllBelowBytes,
   );
   if (keepsAll) return members.map(() => []);
-  // Version 0.6.0 recorded no sets, but gave their backups the same time.
+  // Format 5 has no sets, but the backups of one set have the same time.
   const setOf = ({ set, atMs }: VolumeBackup): string => set?.id ?? String(atMs);
   // Each backup names the service of its own volume, and a set's first volume belongs to the service that asked for it.
   const askers = new Map(

@@ -39,7 +39,7 @@ describe('the lines of states at a target', () => {
       expect(ids.join()).to.equal(expected);
     });
 
-  it("count a state of version 0.6.0 as the original cluster's", () => {
+  it("count a state of format 5 as the original cluster's", () => {
     const tags = ['state', 'cluster=0123456789abcdef', 'services=1'];
     const { states } = clusterSnapshotsOf([{ id: 'old', atMs: 1, tags, files: 1, bytes: 1, addedBytes: 1 }]);
     expect(stateCandidates(states, { line: '0123456789ab' })).to.have.length(1);

@@ -44,7 +44,10 @@ export function backupsIn(snapshots: readonly Snapshot[]): VolumeBackup[] {
 }
 
 /** Returns the snapshots that failed jobs have left. Skips those of other clusters, whose jobs may still be running. */
-export function abandonedIn<T extends Pick<Snapshot, 'tags'>>(snapshots: readonly T[], writerId = ''): T[] {
+export function abandonedIn<T extends Pick<Snapshot, 'tags'>>(
+  snapshots: readonly T[],
+  writerId: string,
+): T[] {
   const isOfOther = (tag: string): boolean => tag.startsWith(writerTag('')) && tag !== writerTag(writerId);
   return snapshots.filter(({ tags }) => tags.includes(incompleteTag) && !tags.some(isOfOther));
 }

@@ -91,7 +91,7 @@ describe("a node's service volumes", () => {
   });
 
   for (const phase of ['running', 'exited'] as const)
-    it(`give a replica the volume of its ${phase} task, if an earlier version has noted another`, async () => {
+    it(`give a replica the volume of its ${phase} task, if the stored notes name another`, async () => {
       const running = taskOf('running');
       for (const name of ['unused', 'written']) await volumes.create({ name, anonymous: true });
       await volumes.note('unused', { replica: { serviceId: running.serviceId, slot: 1, target: '/data' } });

@@ -155,8 +155,8 @@ export class ServiceVolumes {
   }
 
   /**
-   * Claims the volumes of containers that an earlier version created. Each replica keeps the volumes of its latest task
-   * that ran.
+   * Claims the volumes of existing containers, which may have no notes yet. Each replica keeps the volumes of its latest
+   * task that ran.
    */
   #adopt(): Promise<void> {
     const claimAll = async (): Promise<void> => {
@@ -181,7 +181,7 @@ export class ServiceVolumes {
     return this.#adoption;
   }
 
-  /** Up to 0.9.0, a replica could own the volume of a task that never started, instead of the one that it writes to. */
+  /** Stored notes may give a replica the volume of a task that never started, instead of the one that it writes to. */
   async #releaseUnused(task: TaskItem): Promise<void> {
     const { volumes, runtime } = this.#options;
     for (const { name, target } of this.#anonymousOf(runtime.get(containerIdOf(task.id)))) {

@@ -5,7 +5,7 @@
 import { isJob, type Change, type ClusterView, type Node, type ServiceId, type Task } from '#libs/model';
 import { isLive } from '../task-predicates.js';
 import { replicasMaxOf } from './pins.js';
-import { hasHomes, replicaNodes } from './tables.js';
+import { replicaNodes } from './tables.js';
 import { isMoveUnproven, type AwaitsVerdict } from './unproven-moves.js';
 
 const idOf = ({ serviceId, slot }: Readonly<Task>): string => `${serviceId}/${slot}`;
@@ -29,7 +29,7 @@ export function usesAnonymousVolumes(view: ClusterView, serviceId: ServiceId): b
   return containers.length === 0 || containers.some(({ hasAnonymousVolumes }) => hasAnonymousVolumes);
 }
 
-/** Where the tasks mount anonymous volumes. Undefined without tasks, or if an older node does not say it. */
+/** Where the tasks mount anonymous volumes. Undefined without tasks, or if a stored status lacks the paths. */
 export function anonymousPathsOf(tasks: readonly Readonly<Task>[]): string[] | undefined {
   const containers = tasks.flatMap(({ status }) => status.container ?? []);
   const isKnown = containers.every((each) => !each.hasAnonymousVolumes || each.anonymousPaths);
@@ -68,7 +68,7 @@ export function planReplicaNodes(
         changes.push(replicaNodes.patch(row, { nodeId }));
     }
   }
-  return changes.length > 0 && hasHomes(view) ? changes : [];
+  return changes;
 }
 
 /** Returns the node with the replica's anonymous volumes, which the scheduler tries first. */

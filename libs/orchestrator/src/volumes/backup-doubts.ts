@@ -38,7 +38,7 @@ export function collapseLimitOf(
 }
 
 /**
- * Times decide only if the numbers cannot, because a wrong clock can swap them. Backups of version 0.6.0 have no number,
+ * Times decide only if the numbers cannot, because a wrong clock can swap them. Backups of format 5 have no number,
  * and the number of a deleted latest backup is used again.
  */
 export const isWrittenAfter = (a: Pick<KnownBackup, 'atMs' | 'sequence'>, b: typeof a): boolean =>
@@ -121,7 +121,7 @@ export function lossIn(
 ): Doubt | undefined {
   const { backups, writer } = listing;
   const history = historyOf(backup, listing);
-  // A record of version 0.6.0 has only the last backup, which nobody has judged.
+  // A record of format 5 has only the last backup, which nobody has judged.
   const isJudged = (record?.doubt ?? record?.baseline ?? record?.listing) !== undefined;
   const good = isJudged && familyBackups(backups, writer).includes(backup) ? referenceOf(record) : undefined;
   if (good === undefined) return replay(history, listing);

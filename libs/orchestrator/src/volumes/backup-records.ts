@@ -1,15 +1,12 @@
 /** The cluster's record of each volume's backups. The full list of backups exists only on the target. */
 import {
   FeatureTable,
-  volumeBackupsFeature,
   type BackupResult,
   type DrillResult,
   type ObjectMeta,
   type VolumeBackup,
 } from '#libs/model';
 import type { NodeReference } from './tables.js';
-
-export const protectionFeature = 'volume-protection';
 
 /** The ID and the image are known once the backup has been read from the target. The ID is empty if the target lacks it. */
 export interface KnownBackup
@@ -66,7 +63,7 @@ export interface BackupRecord extends ObjectMeta {
     node: NodeReference;
     replacedVolume?: string;
     formerNode?: NodeReference;
-    /** Empty after an undo, and absent in the records of 0.7.0. */
+    /** Empty after an undo, and absent in format 6. */
     backupId?: string;
     /** The latest backup was restored, and no later one can be on its way, so the volume needs no new one. */
     isOfLatest?: true;
@@ -78,11 +75,11 @@ export interface BackupRecord extends ObjectMeta {
 }
 
 export const backupRecords = new FeatureTable<BackupRecord>({
-  name: `${volumeBackupsFeature}/record`,
+  name: 'volume-backups/record',
   isStatus: true,
 });
 
-/** The newest backup that the target is known to have. Records of 0.6.0 have no listing. */
+/** The newest backup that the target is known to have. Records of format 5 have no listing. */
 export function latestOf(
   record: Pick<BackupRecord, 'listing' | 'lastBackup'> | undefined,
 ): KnownBackup | undefined {

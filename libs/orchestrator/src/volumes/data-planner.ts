@@ -26,7 +26,6 @@ import { holdOn } from './stack-snapshots.js';
 import { standbyOwners } from './standby-groups.js';
 import { hasStandbyOrLease, leaseOn, standbys, urgentPromotionOf } from './standbys.js';
 import {
-  hasHomes,
   homeOf,
   hostPaths,
   isNode,
@@ -176,7 +175,7 @@ export class DataPlanner {
       )
         changes.push(hostPaths.patch(row, fields));
     }
-    return changes.length > 0 && hasHomes(view) ? changes : [];
+    return changes;
   }
 
   #nodeOf(home: Readonly<VolumeHome>): NodeReference | undefined {

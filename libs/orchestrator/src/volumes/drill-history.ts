@@ -32,7 +32,7 @@ export function areFailedDrillsOff(view: ClusterView, volume: string, record: Dr
   const drilled = scheduled.filter(({ spec }) => settingsOf(spec).backup.drill !== undefined);
   if (drilled.length === 0) return scheduled.length > 0;
   const failed = openFailuresIn(record?.drills).map(({ service }) => service);
-  // Earlier versions did not record which service failed.
+  // A stored failure may not name its service.
   if (failed.length === 0 || failed.includes('')) return false;
   // A service that was created after the failure may be the removed one under a new name.
   const isOneGone = failed.some((name) => !users.some(({ spec }) => spec.Name === name));
@@ -53,7 +53,10 @@ export function withDrill(before: readonly PastDrill[] | undefined, drill: PastD
   return all.filter((each, index) => kept.includes(each) || index >= all.length - drillsMax);
 }
 
-/** Version 0.8.0 has no `drills`, and ends the last drill's `detail` with a line for each instead. */
+/**
+ * Format 7 has no `drills`, and ends the last drill's `detail` with a line for each instead. This is no migration,
+ * because `enxame restore --from` reads such records from the target.
+ */
 export function withDrillsOfDetail(record: Readonly<BackupRecord>): Readonly<BackupRecord> {
   const { lastDrill } = record;
   let { drills } = record;

@@ -2,7 +2,7 @@
  * Which tasks run on a drained node until a standby takes their volumes over. That depends on the labels and not on the
  * state of the copy, because a task that stopped earlier could run nowhere until there is one. Pure.
  */
-import { standbysFeature, type ClusterView, type NodeId, type Task } from '#libs/model';
+import type { ClusterView, NodeId, Task } from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding } from './locks.js';
@@ -18,7 +18,7 @@ const isOn = (view: ClusterView, volume: string, nodeId: NodeId | undefined): bo
 /** The volumes that a drain of the node would hand over together with the task's own. Some may be on other nodes. */
 function volumesHandedOver(view: ClusterView, task: Readonly<Task>, nodeId: NodeId | undefined): string[] {
   const owners = standbyOwners(view);
-  if (!view.nodes.get(nodeId ?? '')?.description.features?.includes(standbysFeature)) return [];
+  if (view.nodes.get(nodeId ?? '') === undefined) return [];
   const own = dataMountsOf(view, task).flatMap(({ localVolume = '' }) =>
     owners.has(localVolume) ? localVolume : [],
   );

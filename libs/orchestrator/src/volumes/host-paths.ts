@@ -18,7 +18,6 @@ import { dataMountsOf, mayHaveData } from '../task-data.js';
 import { isLive, wasPrepared } from '../task-predicates.js';
 import { hasPinLabel, keepsEarlierPins, replicasMaxOf } from './pins.js';
 import {
-  hasHomes,
   hostPaths,
   isNode,
   referenceTo,
@@ -157,5 +156,5 @@ export function planHostPaths(
         changes.set(id, hostPaths.patch(row, { ...place, firstTask: undefined }));
     }
   }
-  return changes.size > 0 && hasHomes(view) ? [...changes.values()] : [];
+  return [...changes.values()];
 }

@@ -11,11 +11,8 @@ import {
   type Task,
 } from '#libs/model';
 import { dataMountsOf } from '../task-data.js';
-import { protectionFeature } from './backup-records.js';
 import type { StandbyCopy } from './standbys.js';
 import { isActiveMove, volumeMoves, type VolumeMove } from './tables.js';
-
-export const transfersFeature = 'volume-transfers';
 
 /** Each operation with the word that completes "the volume is being ...". */
 export const volumeOperations = {
@@ -48,7 +45,7 @@ export interface VolumeLock extends ObjectMeta {
   lastRound?: StandbyCopy;
 }
 
-export const volumeLocks = new FeatureTable<VolumeLock>({ name: `${transfersFeature}/lock`, isStatus: true });
+export const volumeLocks = new FeatureTable<VolumeLock>({ name: 'volume-transfers/lock', isStatus: true });
 
 /** An operation that waits for the locks of its volumes. */
 export interface VolumeTurn extends ObjectMeta {
@@ -64,7 +61,7 @@ export interface VolumeTurn extends ObjectMeta {
 }
 
 export const volumeTurns = new FeatureTable<VolumeTurn>({
-  name: `${protectionFeature}/turn`,
+  name: 'volume-protection/turn',
   isStatus: true,
 });
 
@@ -93,12 +90,6 @@ export function isReplacedInPlace(view: ClusterView, volume: string, nodeId: Nod
     stopsTasksOn?.join() === nodeId &&
     !hasTasksToStop(view, volume, nodeId)
   );
-}
-
-/** A move that was requested during another operation starts when that has ended. */
-export function operationAheadOfMove(view: ClusterView, volume: string): VolumeOperation | undefined {
-  const operation = volumeLocks.rows(view).get(volume)?.operation;
-  return operation === 'move' ? undefined : operation;
 }
 
 /** Returns the lock that keeps this task from running, if there is one. `volume` limits the search to that volume. */

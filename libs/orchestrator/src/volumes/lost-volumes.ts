@@ -9,7 +9,7 @@ export interface LostVolume extends ObjectMeta {
   id: string;
   /** Set by a restore of several volumes until this one is swapped in: the time of the backup that matches the others. */
   backupAt?: string;
-  /** The ID of that backup. Version 0.6.0 stored only the time. */
+  /** The ID of that backup. Format 5 has only the time. */
   backupId?: string;
   /**
    * Set in place of `backupAt` by an undo of several volumes. `backupId` then holds the name of the set-aside volume to

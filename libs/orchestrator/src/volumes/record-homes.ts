@@ -18,7 +18,6 @@ import { hasUnpinned, isPerNode, pinsVolumes } from './pins.js';
 import { standbyOwners, usersOf } from './standby-groups.js';
 import { hasStandbyOrLease } from './standbys.js';
 import {
-  hasHomes,
   homeOf,
   isNode,
   isSameNode,
@@ -43,7 +42,6 @@ interface Use {
 
 export function planVolumeHomes(view: ClusterView, services: Iterable<ServiceId>): Change[] {
   const uses = usesByVolume(view, withStandbyGroups(view, services));
-  if (uses.size === 0 || !hasHomes(view)) return [];
   return [...uses.keys()].sort().flatMap((volume) => planHome(view, volume, uses.get(volume)!));
 }
 

@@ -7,7 +7,6 @@ import {
   failedAtStart,
   isCommandRun,
   isWanted,
-  managersWithout,
   type Change,
   type ClusterView,
   type ServiceId,
@@ -15,14 +14,7 @@ import {
 } from '#libs/model';
 import { mayHaveData } from '../task-data.js';
 import { hasEnded } from '../task-predicates.js';
-import {
-  isNode,
-  locationId,
-  referenceTo,
-  volumeLocations,
-  volumesFeature,
-  type VolumeLocation,
-} from './tables.js';
+import { isNode, locationId, referenceTo, volumeLocations, type VolumeLocation } from './tables.js';
 import { hasUsedHome, isAwayFromHome, localVolumesOf } from './task-volumes.js';
 
 export function planVolumeLocations(view: ClusterView, services: Iterable<ServiceId>): Change[] {
@@ -31,7 +23,6 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
     if (!view.revisionsOfService(serviceId).some(mayHaveData)) continue;
     // An `enxame run` command borrows its service's volumes. Its name is new every time, so its records would pile up.
     if (isCommandRun(view.services.get(serviceId)?.spec)) continue;
-    if (managersWithout(view, volumesFeature).length > 0) return [];
     for (const task of oldestOfEachSlot(view.tasksOfService(serviceId))) {
       const node = view.nodes.get(task.nodeId ?? '');
       if (node === undefined) continue;
@@ -63,10 +54,7 @@ export function planVolumeLocations(view: ClusterView, services: Iterable<Servic
   return [...changes.values()];
 }
 
-/**
- * Returns the records of volumes that turn out to be on shared storage, which agents of earlier versions did not
- * report.
- */
+/** Returns the records of volumes that turn out to be on shared storage. */
 function sharedLocationsOf(view: ClusterView, task: Readonly<Task>): Readonly<VolumeLocation>[] {
   const { container, ...status } = task.status;
   const shared = container?.sharedVolumes;

@@ -6,7 +6,7 @@ import { servicesMounting } from './volume-users.js';
 export function restoreWarnings(view: ClusterView, volume: string, backup: VolumeBackup): string[] {
   const services = servicesMounting(view, volume).filter(({ spec }) => !isCommandRun(spec));
   const writer = services.find(({ spec }) => spec.Name === backup.service);
-  // A node of version 0.8.0 records one service's image for all volumes of a set, also for those of other services.
+  // Backups of format 7 name one service's image for all volumes of a set, also for those of other services.
   const isOfOther =
     !writer &&
     backup.set?.volumes.some((name) =>

@@ -10,8 +10,6 @@ import {
 import { TemplateComparison } from '../template.js';
 import { isNode, type NodeReference } from './tables.js';
 
-export const snapshotsFeature = 'stack-snapshots';
-
 export interface SnapshotCopy {
   volume: string;
   /** The copy is an ordinary volume of this name, so the usual commands list, export and remove it. */
@@ -49,7 +47,7 @@ export interface StackSnapshot extends ObjectMeta {
 }
 
 export const stackSnapshots = new FeatureTable<StackSnapshot, never, 'stack'>({
-  name: `${snapshotsFeature}/snapshot`,
+  name: 'stack-snapshots/snapshot',
   indexes: { stack: ({ stack }) => stack },
   isStatus: true,
 });
@@ -90,7 +88,7 @@ export interface HeldService extends ObjectMeta {
 }
 
 export const heldServices = new FeatureTable<HeldService, never, 'stack'>({
-  name: `${snapshotsFeature}/hold`,
+  name: 'stack-snapshots/hold',
   indexes: { stack: ({ stack }) => stack },
   isStatus: true,
 });

@@ -2,7 +2,6 @@
 import {
   copyDamage,
   FeatureTable,
-  standbysFeature,
   type Change,
   type ClusterView,
   type ErrorCode,
@@ -14,7 +13,7 @@ import { isNode, type NodeReference } from './tables.js';
 export interface StandbyCopy {
   /** The copy has every write from before this time, by the leader's clock. */
   atMs: number;
-  /** The log's index when the round began. Absent if an older leader made the copy. */
+  /** The log's index when the round began. A stored copy may lack it. */
   index?: number;
   /** The first `atMs`, if that was corrected after the clock had been set back. Other stored times were not. */
   stampedAtMs?: number;
@@ -66,7 +65,7 @@ export interface Standby extends ObjectMeta {
   isLast?: true;
 }
 
-export const standbys = new FeatureTable<Standby>({ name: `${standbysFeature}/standby`, isStatus: true });
+export const standbys = new FeatureTable<Standby>({ name: 'volume-standbys/standby', isStatus: true });
 
 export const promotionStates = ['running', 'done', 'failed'] as const;
 
@@ -86,7 +85,7 @@ export interface Promotion extends ObjectMeta {
    * longer counts once the promotion stops the task.
    */
   isDataMissing?: true | undefined;
-  /** The log's index when it began, which orders promotions whatever the clocks say. Absent if an older manager began it. */
+  /** The log's index when it began, which orders promotions whatever the clocks say. A stored promotion may lack it. */
   startIndex?: number;
   state: (typeof promotionStates)[number];
   error?: string | undefined;
@@ -114,7 +113,7 @@ export interface Promotion extends ObjectMeta {
   arrivals?: Record<string, string> | undefined;
 }
 
-export const promotions = new FeatureTable<Promotion>({ name: `${standbysFeature}/promotion` });
+export const promotions = new FeatureTable<Promotion>({ name: 'volume-standbys/promotion' });
 
 /** A home's permission to write to volumes whose standby may take over by itself. Its renewals are not stored. */
 export interface Lease extends ObjectMeta {

@@ -1,7 +1,6 @@
 /** The tables for local volumes: which node has each volume's data, and the moves between nodes. */
 import {
   FeatureTable,
-  managersWithout,
   type ServiceId,
   type TaskId,
   type ClusterView,
@@ -9,18 +8,6 @@ import {
   type NodeId,
   type ObjectMeta,
 } from '#libs/model';
-
-export const volumesFeature = 'volume-locations';
-
-export const homesFeature = 'volume-homes';
-
-/**
- * False while a manager is too old to read the tables of homes. Meanwhile the pin label ties only its own service to a
- * node.
- */
-export function hasHomes(view: ClusterView): boolean {
-  return managersWithout(view, homesFeature).length === 0;
-}
 
 /**
  * Refers to a node. The hostname still identifies the machine after it has left the cluster and rejoined with a new ID.
@@ -49,7 +36,7 @@ export interface VolumeLocation extends ObjectMeta {
 }
 
 export const volumeLocations = new FeatureTable<VolumeLocation>({
-  name: `${volumesFeature}/location`,
+  name: 'volume-locations/location',
   events: {
     type: 'volume-location',
     attributes: ({ volume, service, node, standIn }) => ({
@@ -92,7 +79,7 @@ export interface VolumeHome extends ObjectMeta {
   isShared?: true | undefined;
 }
 
-export const volumeHomes = new FeatureTable<VolumeHome>({ name: `${homesFeature}/home` });
+export const volumeHomes = new FeatureTable<VolumeHome>({ name: 'volume-homes/home' });
 
 /** Undefined for a volume that is not pinned, or that is on shared storage. */
 export function homeOf(view: ClusterView, volume: string): Readonly<VolumeHome> | undefined {
@@ -109,7 +96,7 @@ export interface HostPath extends ObjectMeta {
   firstTask?: TaskId | undefined;
 }
 
-export const hostPaths = new FeatureTable<HostPath>({ name: `${homesFeature}/host-path` });
+export const hostPaths = new FeatureTable<HostPath>({ name: 'volume-homes/host-path' });
 
 /** The node on which a replica with anonymous volumes last ran. */
 export interface ReplicaNode extends ObjectMeta {
@@ -120,7 +107,7 @@ export interface ReplicaNode extends ObjectMeta {
 }
 
 export const replicaNodes = new FeatureTable<ReplicaNode>({
-  name: `${homesFeature}/replica`,
+  name: 'volume-homes/replica',
   isStatus: true,
 });
 
@@ -150,7 +137,7 @@ export interface VolumeMove extends ObjectMeta {
   sourceCreatedByMs?: number | undefined;
 }
 
-export const volumeMoves = new FeatureTable<VolumeMove>({ name: `${volumesFeature}/move`, isStatus: true });
+export const volumeMoves = new FeatureTable<VolumeMove>({ name: 'volume-locations/move', isStatus: true });
 
 type ActiveMove = Readonly<VolumeMove> & { state: 'stopping' | 'copying' | 'verifying' };
 

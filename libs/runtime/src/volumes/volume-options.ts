@@ -110,8 +110,8 @@ export interface VolumeNotes {
   /** The host name of that move's target. Absent once the user has chosen this copy again. */
   movedTo?: string | undefined;
   /**
-   * True if no container may mount this copy, which a move left behind. Moves before version 0.6.0 did not set it, and
-   * blocked only the tasks of pinned volumes.
+   * True if no container may mount this copy, which a move left behind. Without it, as after a move in formats 2
+   * to 4, only the tasks of pinned volumes are blocked.
    */
   isClosed?: boolean;
 }

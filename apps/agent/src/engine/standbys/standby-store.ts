@@ -50,7 +50,7 @@ interface State {
   roundId?: string | undefined;
   /** When that round began, by this node's clock. */
   copiedAtMs?: number;
-  /** See `RoundCounts`. Absent if an earlier version wrote the copy. */
+  /** See `RoundCounts`. A stored copy may lack it until its next round. */
   count?: number;
   /** Set while a committed journal may not have been fully applied to the copy. */
   hasJournal?: true | undefined;
@@ -471,7 +471,7 @@ async function outlineOf(folder: string): Promise<string> {
 
 const unreadable = /input\/output error|bad message|structure needs cleaning/i;
 
-/** A copy from 0.9.0 has no outline until its next round. */
+/** A stored copy may have no outline until its next round. */
 const isDamaged = async (folder: string, outline: string | undefined): Promise<boolean> =>
   outline !== undefined && !(await outlineOf(folder)).startsWith(outline);
 

@@ -415,7 +415,7 @@ describe('a standby', function () {
     expect(await digests((name) => there.sourceOf(name))).to.deep.equal(await original());
   });
 
-  it('promotes a copy that an earlier version has stored without an outline', async () => {
+  it('promotes a copy that is stored without an outline', async () => {
     await round();
     patchState({ outline: undefined });
     await store.promote('one', names);

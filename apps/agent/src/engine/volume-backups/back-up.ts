@@ -59,7 +59,7 @@ export async function backUp(
   for (const source of wantedSources) sources.push(await prepareSource(source, job, deps.nowMs()));
   const containerOf = ({ taskId }: BackupOwner) => taskId && deps.runtime.get(containerIdOf(taskId));
   // Read the images now, because a task may be replaced during the upload.
-  const images = new Map(sources.map(({ name, owner = job }) => [name, containerOf(owner)?.config.image]));
+  const images = new Map(sources.map(({ name, owner }) => [name, containerOf(owner)?.config.image]));
   // The check runs while the volumes are first scanned, because both take seconds if there are many files.
   const checked = checkSources(sources, job);
   const checkEnded = Promise.allSettled([checked]);
@@ -78,7 +78,7 @@ export async function backUp(
     // target full for every volume.
     if (error instanceof ResticError && error.kind === 'full')
       for (const { repository, isShared } of sources)
-        if (!isShared) await repository.makeRoom(job.writer?.id).catch(() => undefined);
+        if (!isShared) await repository.makeRoom(job.writer.id).catch(() => undefined);
     throw error;
   }
   const { isManual } = job;
@@ -87,7 +87,7 @@ export async function backUp(
   for (const upload of uploads) lost.set(upload.source, await lostBackupsAfter(upload));
   for (const { source, id, ...facts } of uploads) {
     const { labels, notes, createdAtMs: volumeCreatedAtMs } = source.volume;
-    const { service, image: reference } = source.owner ?? job;
+    const { service, image: reference } = source.owner;
     const wanted = reference === undefined ? undefined : { reference };
     const image = images.get(source.name) ?? notes?.images?.[service ?? ''] ?? wanted;
     const manifest = { ...facts, ...source.place, set, isManual, labels, volumeCreatedAtMs, service, image };
@@ -196,7 +196,7 @@ async function cleanUp(
   { writer, isAppendOnly }: Job,
 ): Promise<BackupResult> {
   if (isAppendOnly || result.unrepaired !== undefined) return result;
-  const unwanted = [...expired, ...abandonedIn(snapshots, writer?.id)];
+  const unwanted = [...expired, ...abandonedIn(snapshots, writer.id)];
   try {
     await repository.forget(unwanted.map(({ id }) => id));
     if (shouldPrune && result.lostBackups === undefined) await repository.prune();

@@ -58,7 +58,7 @@ describe('the next backup of a volume', () => {
       { backups: [signed, { ...elsewhere, sequence: 3 }], restoredFrom: '', sequence: 2 },
       'prod.2',
     ],
-    ['continues the backups that version 0.6.0 made of this copy', same, { backups: [old] }, '0.6-a after b'],
+    ['continues the backups of this copy that have format 5', same, { backups: [old] }, '0.6-a after b'],
     ['leaves those of another copy alone', moved, { backups: [old] }, 'prod.1'],
     [
       'is a branch in a restored cluster',
@@ -66,12 +66,7 @@ describe('the next backup of a volume', () => {
       { writer: copy, restoredFrom: 'b' },
       'prod-copy.2 after b, branch',
     ],
-    [
-      'is one beside backups of version 0.6.0 too',
-      moved,
-      { writer: copy, backups: [old] },
-      'prod-copy.1, branch',
-    ],
+    ['is one beside backups of format 5 too', moved, { writer: copy, backups: [old] }, 'prod-copy.1, branch'],
     ['is no branch once the original is long gone', moved, { writer: copy, nowMs: 1e9 }, 'prod-copy.2'],
     [
       'stays a branch in an attached cluster',

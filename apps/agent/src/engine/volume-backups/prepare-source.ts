@@ -1,5 +1,5 @@
 /** Prepares a volume's repository for an upload. Throws if the backup must not be made. */
-import { EnxameError, type BackupJob, type Writer } from '#libs/model';
+import { EnxameError, type BackupJob } from '#libs/model';
 import {
   backupsIn,
   findDamage,
@@ -24,14 +24,11 @@ export type Source = UncheckedSource & {
   unrepaired: string | undefined;
 };
 
-/** Stands in for the writer that a 0.6.0 leader does not send. All backups that have no writer form one line. */
-export const unnamedWriter: Writer = { id: '', host: '', ancestors: [], sinceMs: 0 };
-
 /**
  * Removes the locks that earlier jobs left. Returns true if it removed one that was not stale yet, in which case the
- * caller must not prune. Such a lock is usually a dead node's, but may belong to another cluster's first upload or to a
- * 0.6.0 cluster, whose partial upload a prune would delete. An exclusive lock stays until it is stale: it may belong to
- * a prune that is deleting data which this upload would refer to.
+ * caller must not prune. Such a lock is usually a dead node's, but may belong to another cluster's first upload, whose
+ * data a prune would delete. An exclusive lock stays until it is stale: it may belong to a prune that is deleting data
+ * which this upload would refer to.
  */
 export async function clearLocks(
   repository: Pick<Repository, 'removeStaleLocks' | 'locks' | 'unlock'>,
@@ -48,16 +45,15 @@ export async function clearLocks(
 
 export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Promise<UncheckedSource> {
   const { repository, mayBeLocked } = wanted;
-  const { writer = unnamedWriter } = job;
   const snapshots = await repository.snapshots();
-  const situation = { ...wanted, backups: backupsIn(snapshots), writer, nowMs };
+  const situation = { ...wanted, backups: backupsIn(snapshots), writer: job.writer, nowMs };
   const { place, objection, notice } = chooseLineToWrite(situation);
   if (objection !== undefined && !job.isManual) throw new EnxameError('failed-precondition', objection);
   if (snapshots.length === 0) await repository.ensure();
   const hasBrokenLock = await clearLocks(repository, isShared(situation), mayBeLocked);
   return {
     ...wanted,
-    place: job.writer === undefined ? {} : place,
+    place,
     notice,
     isShared: isShared(situation) || hasBrokenLock,
     shouldPrune: wanted.shouldPrune && !hasBrokenLock,
@@ -66,7 +62,7 @@ export async function prepareSource(wanted: Wanted, job: Job, nowMs: number): Pr
 
 /** Checks the repositories for damage, because a new backup reuses the data of earlier ones. */
 export async function checkSources(sources: readonly UncheckedSource[], { writer }: Job): Promise<Source[]> {
-  const tags = writer === undefined ? [incompleteTag] : [incompleteTag, writerTag(writer.id)];
+  const tags = [incompleteTag, writerTag(writer.id)];
   const checked: Source[] = [];
   for (const source of sources) {
     const damage = await findDamage(source.repository, source.isSuspect ? Infinity : 0);

@@ -28,7 +28,6 @@ import { requireSpace } from '../volumes/disk-space.js';
 import { writeTopAttributes } from '../volumes/tree-archive.js';
 import type { VolumeStaging } from '../volumes/volume-staging.js';
 import { measureTree } from '../volumes/volume-tree.js';
-import { unnamedWriter } from './prepare-source.js';
 
 export interface RestoreDependencies {
   /** Lowers a process's priority. Used only for drills, because a user is waiting for a real restore. */
@@ -68,7 +67,7 @@ export async function drill(
   job: DrillJob<RepositoryAccess>,
   signal: AbortSignal,
 ): Promise<DrillResult> {
-  const { volumes, writer = unnamedWriter } = job;
+  const { volumes, writer } = job;
   const chosen: Chosen[] = [];
   for (const { name, repository: access } of volumes) {
     const repository = new Repository(access, { signal, lowerWeight: deps.lowerWeight });

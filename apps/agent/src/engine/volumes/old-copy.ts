@@ -2,7 +2,7 @@ import { EnxameError } from '#libs/model';
 import type { LocalVolume, VolumeStore } from '#libs/runtime';
 
 /**
- * Throws if the volume is the old copy of a moved volume, unless the move predates version 0.6.0 (see `isClosed`).
+ * Throws if the volume is the old copy of a moved volume, and the move has closed it (see `isClosed`).
  * Read-only use is rejected too, or a backup script would keep saving the stale data.
  */
 export function refuseOldCopy(volume: LocalVolume | undefined): void {

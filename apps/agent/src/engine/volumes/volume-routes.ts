@@ -202,7 +202,7 @@ async function prune(
   if (needed === undefined)
     throw new EnxameError(
       'unavailable',
-      'cannot prune volumes: no leader answers which of them services need, or the leader is older than 0.7.0. Try again later, or use "docker volume rm"',
+      'cannot prune volumes: no leader answers which of them services need. Try again later, or use "docker volume rm"',
     );
   const deleted: string[] = [];
   let reclaimed = 0;

@@ -80,7 +80,7 @@ export function removalWarnings(
 ): string[] {
   return [...new Set(selected.map(({ line }) => line))].flatMap((line) => {
     const latest = entries.findLast((entry) => entry.line === line);
-    // Version 0.6.0 recorded neither a host nor a writer.
+    // A backup of format 5 names neither a host nor a writer.
     if (
       latest?.host === undefined ||
       latest.writerId === writer.id ||

@@ -1,13 +1,6 @@
 /** Checks each repository at the target once a day, within a budget of downloads. A check only reads: the next backup repairs. */
 import type { Log } from '#libs/log';
-import {
-  backupLinesFeature,
-  describeError,
-  managersWithout,
-  writerOf,
-  type ClusterStore,
-  type ClusterView,
-} from '#libs/model';
+import { describeError, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
 import {
   backupsIn,
@@ -92,7 +85,7 @@ export async function checkRepository(
 
 /**
  * True if the last recorded state backup, or one of its images, is missing from `snapshots`. A snapshot has the time of its upload, which is
- * later than the recorded time. Snapshots from 0.6.0 name no writer, so they match by time alone.
+ * later than the recorded time. Snapshots of format 5 name no writer, so they match by time alone.
  */
 export function lacksLastState(view: ClusterView, snapshots: readonly Snapshot[]): boolean {
   const { last } = stateBackupOf(view) ?? {};
@@ -108,7 +101,6 @@ export function lacksLastState(view: ClusterView, snapshots: readonly Snapshot[]
 export function dueRepository(view: ClusterView, nowMs: number): string | undefined {
   const state = stateBackupOf(view);
   if (state === undefined || state.isRestoring || whyReadOnly(view) !== undefined) return undefined;
-  if (managersWithout(view, backupLinesFeature).length > 0) return undefined;
   const volumes = [...backupRecords.rows(view).all()].filter(
     ({ id }) =>
       recordOf(view, id)?.lastBackup &&

@@ -1,9 +1,7 @@
 /** Reads and writes the cluster's records of the repositories at its backup target, and reports their problems. */
 import {
-  backupLinesFeature,
   describeError,
   errorCodeOf,
-  managersWithout,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -34,10 +32,9 @@ export function repositoryRecordOf(view: ClusterView, name: string): Readonly<Re
     : { id, version, createdAtMs, updatedAtMs, target, restoredFrom };
 }
 
-/** Returns no changes if the record is up to date, or a manager is too old for the table. */
+/** Returns no changes if the record is up to date. */
 export function changeRepository(view: ClusterView, id: string, fields: Fields): Change[] {
   const target = targetOf(view)?.address ?? '';
-  if (managersWithout(view, backupLinesFeature).length > 0) return [];
   const record = repositoryRecordOf(view, id);
   const isSame = ([name, value]: [string, unknown]): boolean =>
     String(record?.[name as keyof Fields]) === String(value);

@@ -1,4 +1,4 @@
-import { EnxameError, managersWithout, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
+import { EnxameError, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
 import { lostVolumes } from '#libs/orchestrator';
 import {
   clusterRepository,
@@ -67,13 +67,6 @@ export class TargetController {
     const parsed = parseTarget(body.address, body.credentials);
     access.audit.object = `backup target ${parsed.address}`;
     const givenKey = typeof body.recoveryKey === 'string' ? parseRecoveryKey(body.recoveryKey) : undefined;
-    // Check this before creating the repository. Otherwise storing its key could fail, and nobody could open it.
-    const [old] = managersWithout(this.store.view(), 'backup-target');
-    if (old !== undefined)
-      throw new EnxameError(
-        'failed-precondition',
-        `cannot set a backup target until manager ${old.description.hostname} is upgraded`,
-      );
     const before = targetOf(this.store.view());
     const { recoveryKey, formerKeys } = chooseKey(before, parsed.address, givenKey, this.randomBytes);
     const target = await withHostKey(parsed);

@@ -1,5 +1,5 @@
 /** A handover takes the services' anonymous volumes along. They have no standby, so they are copied whole while the tasks are stopped. */
-import { describeError, type ClusterView, type ReplicaVolume } from '#libs/model';
+import type { ClusterView, ReplicaVolume } from '#libs/model';
 import {
   fixedVolumesOf,
   isActiveMove,
@@ -15,9 +15,6 @@ import {
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { VolumeGroup } from './volume-groups.js';
 
-const unlessOlderNode = (error: unknown): Promise<undefined> =>
-  describeError(error).endsWith('page not found') ? Promise.resolve(undefined) : Promise.reject(error);
-
 /** Before a failover, or a restore on another node. What the replicas left on a former home can be of any age, so they must not start on it. */
 export async function disownAnonymousVolumes(
   nodes: Pick<NodeVolumes, 'ask'>,
@@ -32,9 +29,7 @@ export async function disownAnonymousVolumes(
       .some(({ nodeId }) => nodeId === to.id);
   for (const { id, spec } of usersOf(view, volumes))
     if (!needsSeveralNodes(spec) && usesAnonymousVolumes(view, id) && !isThere(id))
-      await nodes
-        .ask({ node: to, method: 'POST', path: `/${id}/disown-replica-volumes`, signal })
-        .catch(unlessOlderNode);
+      await nodes.ask({ node: to, method: 'POST', path: `/${id}/disown-replica-volumes`, signal });
 }
 
 export async function sendAnonymousVolumes(
@@ -50,13 +45,12 @@ export async function sendAnonymousVolumes(
 ): Promise<void> {
   for (const { id, spec } of group.services) {
     if (needsSeveralNodes(spec) || !usesAnonymousVolumes(view, id)) continue;
-    // A node with 0.7.0 lacks the route. Failing would stop the database of a node that is drained for its upgrade.
-    const listOn = (node: NodeReference): Promise<ReplicaVolume[] | undefined> =>
-      nodes
-        .ask<ReplicaVolume[]>({ node, method: 'GET', path: `/${id}/replica-volumes`, signal })
-        .catch(unlessOlderNode);
-    const [volumes, there] = await Promise.all([listOn(from), listOn(to)]);
-    if (volumes === undefined || there === undefined) continue;
+    const volumes = await nodes.ask<ReplicaVolume[]>({
+      node: from,
+      method: 'GET',
+      path: `/${id}/replica-volumes`,
+      signal,
+    });
     for (const { name, ...rest } of volumes) {
       const digest = await nodes.copy({ volume: name, from, to, progress: () => undefined, signal });
       const body = { ...rest, digest, moveId: standbyId };

@@ -49,7 +49,6 @@ export class CopyChecker {
     if (beganAtMs < (this.#due.get(row.id)?.atMs ?? -Infinity)) return;
     this.#due.set(row.id, due);
     const [node, path] = [referenceTo(resolveNode(store.view(), row.node!)!), `/${row.id}/standby/whole`];
-    // An older node lacks the route.
     const isWhole = await nodes
       .ask<boolean | null>({ node, method: 'POST', path, signal: AbortSignal.timeout(answerMs) })
       .catch(() => null);

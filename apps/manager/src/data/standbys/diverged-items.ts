@@ -1,5 +1,5 @@
 /** Tells a node that returns which of its volumes were promoted elsewhere. */
-import { standbysFeature, type DivergedItem } from '#libs/model';
+import type { DivergedItem } from '#libs/model';
 import { dataNodesOf, promotions, resolveNode, volumeHomes } from '#libs/orchestrator';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 
@@ -22,5 +22,5 @@ export const divergedVolumes: ItemKind = {
     if (change.table === volumeHomes.name || (change.table === 'nodes' && !(change.before && change.after)))
       for (const id of divergedVolumes.ids(view)) rebuild(id);
   },
-  audience: ({ description }) => description.features?.includes(standbysFeature) === true,
+  audience: () => true,
 };

@@ -383,7 +383,7 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       expect(status()).to.contain('image demo:2 is missing');
     });
 
-    it('does if an older leader has not recorded its name', async () => {
+    it('does if the stored error does not name it', async () => {
       cluster.world.commit([standbys.patch(row(), { imageError: 'node n2: no such image' })]);
       expect(await homeAfterLoss()).to.equal('n1');
       expect(status()).to.contain('lacks an image');

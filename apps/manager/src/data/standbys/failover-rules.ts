@@ -1,10 +1,8 @@
 /** Decides which homes hold a lease, and when a standby takes over by itself. Pure. */
-import { failoverFeature, leaseMs, longLeaseMs } from '#libs/leases';
+import { leaseMs, longLeaseMs } from '#libs/leases';
 import {
-  features,
   formatDuration,
   formatSpan,
-  managersWithout,
   serviceLabels,
   type Change,
   type ClusterView,
@@ -58,15 +56,8 @@ export const slowFailoverMs = failoverMs + longLeaseMs - leaseMs;
 /** A usual failover ends this long after the home's last renewal, if it needs an election too. */
 const usualFailoverMs = 45_000;
 
-export const whyNoLeases = ({ description }: Readonly<Node>): string | undefined =>
-  description.features?.includes(failoverFeature)
-    ? undefined
-    : `node ${description.hostname} needs Enxame ${features[failoverFeature]} or newer`;
-
 function whyClusterCannot(view: ClusterView, managersNeeded = managersMin): string | undefined {
-  if (view.managers().length < managersNeeded) return 'the cluster has fewer than three managers';
-  const [old] = managersWithout(view, failoverFeature);
-  return old && whyNoLeases(old);
+  return view.managers().length < managersNeeded ? 'the cluster has fewer than three managers' : undefined;
 }
 
 const servicesToStart = (
@@ -90,7 +81,7 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   const [missing] = missingImagesOf(row, services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
   const unsuitable = whyOneCannotRun(view, services, node);
-  return whyNoLeases(node) ?? (unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`);
+  return unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`;
 }
 
 /** A recursive `mkdir` of Node.js reports a read-only disk as ENOENT. */
@@ -145,7 +136,6 @@ export function chooseSuccessor(
   if (row === undefined) return { reason: 'there is no complete copy' };
   const reason =
     whyClusterCannot(view) ??
-    whyNoLeases(home) ??
     whyStandbyCannot(view, group, row) ??
     whyNoRoom(view, group, row) ??
     whyTooStale(view, group, row, { nowMs, waitMs: usualFailoverMs });

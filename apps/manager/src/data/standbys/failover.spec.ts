@@ -1,13 +1,5 @@
-import { failoverFeature, type RenewalAnswer } from '#libs/leases';
-import {
-  EnxameError,
-  isWanted,
-  leaseEnded,
-  supportedFeatures,
-  type Change,
-  type NodeId,
-  type ServiceSpec,
-} from '#libs/model';
+import type { RenewalAnswer } from '#libs/leases';
+import { EnxameError, isWanted, leaseEnded, type Change, type NodeId, type ServiceSpec } from '#libs/model';
 import { volumeLocks, backupRecords, leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { acceptReports } from '../../cluster/sessions/status-writer.js';
@@ -34,11 +26,6 @@ describe('the automatic failover of a database on n1', () => {
       .join(' ');
   const announce = (stopping: 'reboot' | 'poweroff') =>
     cluster.world.patchNode('n1' as NodeId, { status: { ...view().nodes.get('n1')!.status, stopping } });
-  const makeOld = (id: string) => {
-    const features = supportedFeatures.filter((name) => name !== failoverFeature);
-    const description = { ...view().nodes.get(id)!.description, features };
-    cluster.commit([{ op: 'patch', table: 'nodes', id, fields: { description } } as Change]);
-  };
 
   beforeEach(async () => {
     cluster = new StandbyWorld(['n1', 'n2', 'n3', 'n4']);
@@ -468,7 +455,6 @@ describe('the automatic failover of a database on n1', () => {
       () => ['n2', 'n3', 'n4'].forEach((node) => cluster.setAvailability(node, 'pause')),
       'is on n2, where the services cannot run: it takes no tasks',
     ],
-    "the standby's node is too old": [() => makeOld('n2'), 'by itself, because node n2 needs Enxame 0.8.0'],
     'two managers are left': [() => cluster.setManagers(['n1', 'n3']), 'fewer than three managers'],
   };
   for (const [title, [change, finding]] of Object.entries(obstacles))
@@ -571,12 +557,9 @@ describe('the automatic failover of a database on n1', () => {
     expect(objections({ ...labels, 'enxame.standby': '5m' })).to.contain('max-loss to at least 6m');
     const locked = {
       cluster: { unlockKey: 'SWMKEY-1-key' },
-      nodes: view().nodes,
       managers: () => view().managers(),
     } as never;
     expect(objections(labels, locked)).to.match(/^autolock is on/);
-    makeOld('n2');
-    expect(objections(labels)).to.match(/^service new cannot fail over .* n2 needs Enxame 0.8.0/);
     cluster.setManagers(['n1']);
     expect(objections(labels)).to.contain('it needs three managers');
   });

@@ -1,5 +1,5 @@
 /** Tells a home which handovers its shutdown must wait for. With an automatic failover, its leases say that too. */
-import { isWanted, standbysFeature, type ClusterView, type HandoverItem, type Node } from '#libs/model';
+import { isWanted, type ClusterView, type HandoverItem, type Node } from '#libs/model';
 import {
   dataNodesOf,
   promotions,
@@ -91,5 +91,5 @@ export const dueHandovers: ItemKind = {
       for (const other of standbys.rows(view).all())
         if (!other.copy && overlap(other, changed)) rebuild(other.id);
   },
-  audience: ({ description }) => description.features?.includes(standbysFeature) === true,
+  audience: () => true,
 };

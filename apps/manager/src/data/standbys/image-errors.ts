@@ -9,7 +9,7 @@ export const imageErrorLine = (image: string, error: string): string =>
 
 /**
  * Only images that the services use now count, because no pull corrects the record while the home is down.
- * `what` reads "image NAME", or "an image" for a record of 0.9.0, which has no names.
+ * `what` reads "image NAME", or "an image" for a stored error that names none.
  */
 export function missingImagesOf(
   { imageError }: Readonly<Standby>,

@@ -52,7 +52,7 @@ export async function pullImages(
   return linesOf(missing);
 }
 
-/** Asks no registry. False if the node does not answer, or is too old to. */
+/** Asks no registry. False if the node does not answer. */
 export async function lacksImage(
   { nodes }: Dependencies,
   { services }: VolumeGroup,

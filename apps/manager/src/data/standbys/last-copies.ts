@@ -30,7 +30,6 @@ export async function keepDropped(
       await keep(access, row, name);
 }
 
-/** A node up to 0.9.0 ignores `only` and keeps all volumes, which ends the standby. */
 async function keep(
   { nodes, to, signal }: Access,
   { id, copy }: Readonly<Standby>,

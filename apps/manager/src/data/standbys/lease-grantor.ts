@@ -1,5 +1,5 @@
 /** Renews the nodes' leases while this manager leads. It starts before NestJS, like the sessions that carry the renewals. */
-import { failoverFeature, Grants, type LeaseItem, type Renewal } from '#libs/leases';
+import { Grants, type LeaseItem, type Renewal } from '#libs/leases';
 import { EnxameError, type ClusterStore, type ClusterView, type NodeId } from '#libs/model';
 import {
   backupRecords,
@@ -57,7 +57,7 @@ export const offeredLeases: ItemKind = {
     else if (decidingTables.has(table) || (table === 'tasks' && volumeLocks.rows(view).size > 0))
       for (const lease of leases.rows(view).all()) rebuild(lease.id);
   },
-  audience: ({ description }) => description.features?.includes(failoverFeature) === true,
+  audience: () => true,
 };
 
 export class LeaseGrantor {

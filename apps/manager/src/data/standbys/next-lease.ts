@@ -9,7 +9,7 @@ import { takesTasks } from './standby-nodes.js';
 /** The tasks are stopped meanwhile. */
 const waitMs = 2_000;
 
-/** Undefined if the old home could not take over again, or the new one is older or slow. A lease is then offered as usual. */
+/** Undefined if the old home could not take over again, or the new one is slow. A lease is then offered as usual. */
 export async function sendNextLease(
   nodes: Pick<NodeVolumes, 'ask' | 'addressOf'>,
   view: ClusterView,

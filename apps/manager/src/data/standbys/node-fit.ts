@@ -1,14 +1,5 @@
 /** Whether services could run on a node, if it were up and had their volumes. Pure. */
-import {
-  features,
-  isTerminal,
-  isWanted,
-  standbysFeature,
-  type ClusterView,
-  type Node,
-  type Service,
-  type TaskId,
-} from '#libs/model';
+import { isTerminal, isWanted, type ClusterView, type Node, type Service, type TaskId } from '#libs/model';
 import {
   dataMountsOf,
   hasTemplatedMounts,
@@ -17,11 +8,6 @@ import {
   needsSeveralNodes,
 } from '#libs/orchestrator';
 import { whyNodeRefuses } from '#libs/scheduler';
-
-export const whyTooOld = ({ description }: Readonly<Node>): string | undefined =>
-  description.features?.includes(standbysFeature)
-    ? undefined
-    : `it needs Enxame ${features[standbysFeature]} or newer`;
 
 export function whyOneCannotRun(
   view: ClusterView,
@@ -62,5 +48,5 @@ export function whyOneCannotRun(
     if (claim !== undefined)
       return `it lacks the host path ${claim.path}, to which service ${spec.Name} writes`;
   }
-  return whyTooOld(node);
+  return undefined;
 }

@@ -5,14 +5,7 @@
  * discarded, whatever the labels say. A node counts as up for a while after it is lost, so a standby that nobody asks for
  * stays until that node has answered. Otherwise a complete copy is discarded only when a newer one is complete.
  */
-import {
-  managersWithout,
-  standbysFeature,
-  type Change,
-  type ClusterView,
-  type IdSource,
-  type Node,
-} from '#libs/model';
+import type { Change, ClusterView, IdSource, Node } from '#libs/model';
 import {
   isAbandoned,
   isCopyDamaged,
@@ -45,7 +38,6 @@ import {
 } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
 import { hasTakenBackJob, lacksJob } from './lost-work.js';
-import { whyTooOld } from './node-fit.js';
 import { storePromotion } from './promotion-rules.js';
 import { fallbackOf, isLeftWaiting } from './stalled-updates.js';
 import {
@@ -138,7 +130,6 @@ export function mayGoOn(running: Job, wanted: Job | undefined): boolean {
 export function planStandbys(input: Input): StandbyPlan {
   const { view } = input;
   const plan: StandbyPlan = { changes: [], jobs: [] };
-  if (managersWithout(view, standbysFeature).length > 0) return plan;
   const groups = groupsIn(view);
   const narrowed = planNarrowed(view, groups);
   if (narrowed.length > 0) return { changes: narrowed, jobs: [] };
@@ -375,7 +366,7 @@ function planGroup(
   }
   const takeover = planDiskTakeover(view, group, source, nowMs);
   if (takeover !== undefined) return void plan.changes.push(takeover);
-  if (source.state !== 'usable' || whyTooOld(source.node) !== undefined) {
+  if (source.state !== 'usable') {
     if (source.state === 'down') plan.changes.push(...planAutomatic(input, group, source.home));
     // No round will replace a time that came from a wrong clock, just when the copy's age matters.
     for (const row of source.state === 'down' ? rows : []) {

@@ -42,7 +42,6 @@ export class SealLifter {
             signal,
           });
         } catch (error) {
-          // An older node lacks the route.
           if (signal.aborted || errorCodeOf(error) === 'unavailable') this.#asked.delete(row);
         }
       }),

@@ -1,4 +1,4 @@
-import { isWanted, supportedFeatures, type Change, type NodeId, type ServiceId } from '#libs/model';
+import { isWanted, type Change, type NodeId, type ServiceId } from '#libs/model';
 import { handoverNoteOf, homeOf, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
@@ -73,11 +73,7 @@ describe('a database whose volumes are connected to those of services without a 
 
   beforeEach(() => {
     world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 100 });
-    for (const name of ['n1', 'n2', 'n3']) {
-      const id = world.addNode(name);
-      const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
-      world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
-    }
+    for (const name of ['n1', 'n2', 'n3']) world.addNode(name);
   });
 
   it("keeps one part's copy from the other, if they were joined only until the first common round", () => {

@@ -309,7 +309,7 @@ export class StandbyJobs {
     const { store, isLeaving, sleep } = this.#deps;
     const promotion = promotions.rows(store.view()).get(job.standbyId)!;
     const [{ volumes }, lease] = [promotion, leaseToOutlast(store.view(), promotion)];
-    // An older node cannot answer this, and the clocks then decide alone.
+    // If the node does not answer, the clocks decide alone.
     await this.#checkAge(job, cancelled).catch(() => undefined);
     if (lease !== undefined) await this.#outlast(job, lease, cancelled);
     const hasEndpoint = (): boolean =>
@@ -320,7 +320,7 @@ export class StandbyJobs {
           .some((task) => isLeaving(task.id)),
       );
     return this.#hold({ volumes, signal: cancelled }, async (lock) => {
-      // The copy would age during the tasks' grace period. An older node cannot kill them, and stops them as usual.
+      // The copy would age during the tasks' grace period.
       await lock.stopTasks([job.from, job.to], async () => {
         if (promotion.isDataMissing) await this.#killUsers(job, volumes, lock.signal);
       });

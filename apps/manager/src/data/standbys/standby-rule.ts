@@ -20,7 +20,7 @@ import {
   standbyOwners,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
-import { failoverMs, managersMin, slowFailoverMs, whyNoLeases } from './failover-rules.js';
+import { failoverMs, managersMin, slowFailoverMs } from './failover-rules.js';
 import { graceMsOf, hasWritableMount } from './stop-order.js';
 import {
   forbidsFailover,
@@ -100,11 +100,6 @@ export function* failoverRule({ view, spec, before }: RuleInput): Objections {
     yield `if the daemon on the node of ${spec.Name} is stopped and stays away, the service stops and the copy may be too old to take over. To cover that, set ${limit.name} to at least ${formatDuration(intervalMs + slowFailoverMs)}`;
   if (view.cluster?.unlockKey)
     yield `autolock is on. If service ${spec.Name} runs on a manager that stays locked for a minute after a restart or an upgrade, the standby takes over, and the writes of that time are lost`;
-  const [old] = [...view.nodes.all()]
-    .filter((node) => satisfiesConstraints(node, spec.TaskTemplate.Placement?.Constraints))
-    .flatMap((node) => whyNoLeases(node) ?? []);
-  if (old !== undefined)
-    yield `service ${spec.Name} cannot fail over from or to every node, because ${old}. Run "enxame upgrade"`;
 }
 
 /** The spec, and those of the services that share volumes with it, directly or through others. */

@@ -36,7 +36,6 @@ import {
   managersMin,
 } from './failover-rules.js';
 import { missingImagesOf } from './image-errors.js';
-import { whyTooOld } from './node-fit.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { rebootWarning } from './promotion-rules.js';
 import { splitOf } from './split-groups.js';
@@ -235,9 +234,6 @@ function judge(
   if (source.state === 'down' || source.state === 'missing')
     return judgeLoss(view, standby?.copy ? standby : removed, source.reason);
   if (source.state === 'unclear') return { condition: 'failing', reason: source.reason };
-  const tooOld = source.state === 'usable' && whyTooOld(source.node);
-  if (tooOld)
-    return { condition: 'failing', reason: `node ${source.home.hostname} cannot send it: ${tooOld}` };
   if (unplaced?.failure) return { condition: 'no-node', reason: unplaced.failure.error };
   if (removed && !standby?.copy && !standby?.failure) {
     const next = standby ? `, and the new copy on ${standby.node?.hostname} is not complete yet` : '';

@@ -476,10 +476,9 @@ describe('the standby of a database on n1', () => {
     await start(() => {
       cluster.machines.get('n2')!.freeBytes = 1_500;
       cluster.setAvailability('n3', 'pause');
-      cluster.addNode('n4', ['volume-homes']);
     });
     expect(cluster.findings.join()).to.match(
-      /^wrong: No node can hold .*: n2: 2.*B are needed, and 1.5.*B are free; n3: it takes no tasks; n4: it needs Enxame 0.7.0/,
+      /^wrong: No node can hold .*: n2: 2.*B are needed, and 1.5.*B are free; n3: it takes no tasks/,
     );
   });
 

@@ -1,5 +1,5 @@
 /** Asks a standby's node what would keep the services from starting there. */
-import { errorCodeOf, hostConfigLabel, type ClusterView, type ServiceSpec } from '#libs/model';
+import { hostConfigLabel, type ClusterView, type ServiceSpec } from '#libs/model';
 import { fixedVolumesOf, isPerNode, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { cannotStart, sparesMainServices } from './standby-nodes.js';
@@ -68,24 +68,20 @@ export async function firstObstacle(
     .flatMap(({ PublishMode, PublishedPort: port, Protocol: protocol = 'tcp' }) =>
       PublishMode === 'host' && port ? { port, protocol } : [],
     );
-  // Nodes up to 0.9.0 lack the routes.
-  const ask = <T>(node: NodeReference, step: string): Promise<T | null> =>
-    nodes
-      .ask<T>({
-        node,
-        method: 'POST',
-        path: `/${standbyId}/standby/${step}`,
-        body: { ports, paths, volumes },
-        signal,
-      })
-      .catch((error: unknown) => (errorCodeOf(error) === 'not-found' ? null : Promise.reject(error)));
-  const obstacle = await ask<string>(to, `obstacle${kind === 'handover' ? '?start=1' : ''}`);
+  const ask = <T>(node: NodeReference, step: string): Promise<T> =>
+    nodes.ask<T>({
+      node,
+      method: 'POST',
+      path: `/${standbyId}/standby/${step}`,
+      body: { ports, paths, volumes },
+      signal,
+    });
+  const obstacle = await ask<string | null>(to, `obstacle${kind === 'handover' ? '?start=1' : ''}`);
   if (!obstacle && paths.length > 0) {
     // `docker run -v` leaves a directory where a file was missing.
-    const [here, there] = await Promise.all(
-      [from, to].map((node) => ask<(boolean | null)[]>(node, 'directories')),
-    );
-    const odd = paths.find((_path, at) => typeof here?.[at] === 'boolean' && there?.[at] === !here[at]);
+    const kindsOn = (node: NodeReference) => ask<(boolean | null)[]>(node, 'directories');
+    const [here, there] = await Promise.all([kindsOn(from), kindsOn(to)]);
+    const odd = paths.find((_path, at) => typeof here[at] === 'boolean' && there[at] === !here[at]);
     if (odd !== undefined)
       return `${cannotStart} ${to.hostname}: the host path ${odd} is a file on one node and a directory on the other`;
   }

@@ -74,7 +74,7 @@ export function* backupRule({ view, spec, before }: RuleInput): Objections {
 
 /**
  * A restore uses a volume's latest backup, so a volume that gets a service's dumps should get no other backups.
- * Earlier versions accepted dumps beside backups of files, so that is a warning here, and a problem in the status.
+ * Stored services may have dumps beside backups of files, so that is a warning here, and a problem in the status.
  */
 function* sharedDumpObjections(
   view: RuleInput['view'],

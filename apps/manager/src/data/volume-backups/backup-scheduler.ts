@@ -1,13 +1,6 @@
 /** Requests the backups and drills that are due. `OperationRunner` executes them. */
 import type { Log } from '#libs/log';
-import {
-  managersWithout,
-  serviceLabels,
-  volumeBackupsFeature,
-  type AppliedChange,
-  type ClusterStore,
-  type IdSource,
-} from '#libs/model';
+import { serviceLabels, type AppliedChange, type ClusterStore, type IdSource } from '#libs/model';
 import { lostVolumes, volumeLocations } from '#libs/orchestrator';
 import { stateBackups } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
@@ -18,7 +11,7 @@ import { LeaderLoop } from '../../timing/leader-loop.js';
 import { planSchedule } from './schedule.js';
 import { backupRecords, backupSchedules } from './tables.js';
 
-/** Wake at least this often, to notice a clock change or the end of an upgrade. */
+/** Wake at least this often, to notice a clock change. */
 const sleepMsMax = 60_000;
 const { isSetOn } = serviceLabels.backup.schedule;
 
@@ -79,7 +72,6 @@ export class BackupScheduler extends LeaderLoop {
     let nextAtMs = this.clock.nowMs() + sleepMsMax;
     for (const id of this.#services) {
       const view = this.store.view();
-      if (managersWithout(view, volumeBackupsFeature).length > 0) break;
       const { changes, wakeAtMs = Infinity } = planSchedule(view, id, {
         nowMs: this.clock.nowMs(),
         newId: this.newId,

@@ -1,12 +1,10 @@
 /** Which volumes are backed up together, and which node has their data. Pure. */
 import {
   EnxameError,
-  features,
   isCommandRun,
   isWanted,
   serviceLabels,
   settingsOf,
-  volumeBackupsFeature,
   type ClusterView,
   type Node,
   type Service,
@@ -105,10 +103,7 @@ export function setWith(
 /** Returns the rest of the sentence "node NAME ...", or undefined if the node can take a job. */
 export function whyUnusable(node: Readonly<Node> | undefined): string | undefined {
   if (node === undefined) return 'has left the cluster';
-  if (node.status.state === 'down') return 'is down';
-  return node.description.features?.includes(volumeBackupsFeature)
-    ? undefined
-    : `needs Enxame ${features[volumeBackupsFeature]} or newer`;
+  return node.status.state === 'down' ? 'is down' : undefined;
 }
 
 export function runningTasksWith(

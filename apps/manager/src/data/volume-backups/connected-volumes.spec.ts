@@ -1,4 +1,4 @@
-import { type Mount, type NodeId, type ServiceId, type ServiceSpec, type VolumeBackup } from '#libs/model';
+import type { Mount, NodeId, ServiceId, ServiceSpec, VolumeBackup } from '#libs/model';
 import {
   dataPlacementOf,
   describeBackup,
@@ -206,7 +206,7 @@ describe('volumes that services share', () => {
     expect(maxPauseMsOf(world.view, manual('db'))).to.equal(2_000);
   });
 
-  it("are not said to need another service's image, which an older node has recorded", () => {
+  it("are not said to need another service's image, which a backup of format 7 names", () => {
     deploy('a', every(1), 'db files');
     deploy('b', every(1), 'files index');
     const backup = { service: 'b', image: { reference: 'b:1' }, set: { id: '', ...manual('index') } };

@@ -90,12 +90,7 @@ describe('detecting suspicious backups of a volume', () => {
       made(backup(30, 15)),
       listedAsOwn(good, backup(30, 15)),
     ],
-    [
-      'a collapse under version 0.6.0',
-      'collapsed 10',
-      madeBy06(backup(20, 0)),
-      listedAsOwn(good, backup(20, 0)),
-    ],
+    ['a collapse in format 5', 'collapsed 10', madeBy06(backup(20, 0)), listedAsOwn(good, backup(20, 0))],
     [
       'a collapse before the first listing',
       'collapsed 10',

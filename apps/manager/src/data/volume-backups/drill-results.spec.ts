@@ -137,7 +137,7 @@ describe('the results of drills', () => {
     expect(keepsAll()).to.equal(true);
   });
 
-  it('include the failures that version 0.8.0 stored as text', () => {
+  it('include the failures that format 7 stores as text', () => {
     const detail = [
       crashed.error,
       'Drill of the backup of 1970-01-01T00:00:00.500Z: failed',

@@ -1,4 +1,4 @@
-import { supportedFeatures, type BackupJob } from '#libs/model';
+import type { BackupJob } from '#libs/model';
 import { expect } from 'chai';
 import type { SelfNode } from '../../api/edge/self-node.js';
 import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
@@ -10,12 +10,7 @@ import { NodeJobs } from './node-jobs.js';
 import type { BackupOperation } from './tables.js';
 
 async function storeWithTarget(): Promise<MemoryStore> {
-  const cluster = await smallCluster();
-  const features = [...supportedFeatures];
-  const store = new MemoryStore({
-    ...cluster,
-    nodes: cluster.nodes!.map((each) => ({ ...each, description: { ...each.description, features } })),
-  });
+  const store = new MemoryStore(await smallCluster());
   await store.propose([
     backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
   ]);

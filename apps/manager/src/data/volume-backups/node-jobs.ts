@@ -1,6 +1,5 @@
 /** Sends backup jobs to nodes. A job carries the keys of its own volumes and no others, and the node does not store them. */
 import {
-  backupLinesFeature,
   EnxameError,
   isJob,
   nextSequence,
@@ -72,9 +71,7 @@ export class NodeJobs {
    */
   async list(view: ClusterView, volume: string, worker?: Pick<NodeReference, 'id'>): Promise<VolumeBackup[]> {
     const other = targetOf(view)?.ssh && view.nodes.get(worker?.id ?? '');
-    const canRead =
-      other?.status.state === 'ready' && other.description.features?.includes(backupLinesFeature);
-    const node = canRead ? other : view.nodes.get(this.self.idIn(view) ?? '');
+    const node = other?.status.state === 'ready' ? other : view.nodes.get(this.self.idIn(view) ?? '');
     if (node === undefined)
       throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
     const signal = AbortSignal.timeout(answerWaitMs);
@@ -112,8 +109,6 @@ export class NodeJobs {
     const node = sourceNodeOf(view, volumes, await this.search(view, volumes[0]!));
     const service = view.serviceByName(operation.service ?? '');
     const { command } = settingsOf(service?.spec ?? {}).backup;
-    // An older node would remove the backups of other lines too.
-    const knowsLines = view.nodes.get(node.id)?.description.features?.includes(backupLinesFeature);
     const job: BackupJob<RepositoryAccess> = {
       volumes: volumes.map((name) => ({
         name,
@@ -125,17 +120,16 @@ export class NodeJobs {
         mayBeLocked: recordOf(view, name)?.isUnlocked !== true,
         shouldPrune: isPruneDue(view, name, atMs),
         ...historyOf(view, name, listings.get(name)),
-        ...(!knowsLines && { keep: [] }),
       })),
       writer: writerOf(requireCluster(view), node.hostname),
       isAppendOnly: stateBackupOf(view)?.access === 'append-only',
       isManual,
       maxPauseMs: maxPauseMsOf(view, operation),
       command,
-      ...describeOwner(view, service, volumes[0]!),
+      taskId: describeOwner(view, service, volumes[0]!).taskId,
     };
     const results = await this.#post<BackupResult[]>(node, `/${volumes[0]}/backup`, job, signal);
-    for (const { volume, lostBackups, unrepaired } of knowsLines ? results : []) {
+    for (const { volume, lostBackups, unrepaired } of results) {
       const isReplaced =
         recordOf(this.store.view(), volume)?.replacedAtMs !== recordOf(view, volume)?.replacedAtMs;
       const fields = {

@@ -1,5 +1,5 @@
 import { eventually } from '#libs/concurrency/testing';
-import { EnxameError, supportedFeatures, type VolumeUser } from '#libs/model';
+import { EnxameError, type VolumeUser } from '#libs/model';
 import { lostVolumes, volumeLocks } from '#libs/orchestrator';
 import { ResticError } from '#libs/restic';
 import { expect } from 'chai';
@@ -99,12 +99,7 @@ describe('a restore of two volumes', () => {
   }
 
   beforeEach(async () => {
-    const cluster = await smallCluster();
-    const features = [...supportedFeatures];
-    store = new MemoryStore({
-      ...cluster,
-      nodes: cluster.nodes!.map((each) => ({ ...each, description: { ...each.description, features } })),
-    });
+    store = new MemoryStore(await smallCluster());
     await store.propose([
       backupTargets.put({ id: targetId, address: '/backups', variables: {}, recoveryKey: 'key' }),
     ]);

@@ -58,7 +58,6 @@ import {
 import { chooseNode, restorePlanAtStart } from './restore-rules.js';
 import { withRoomAdvice } from './room-advice.js';
 import {
-  canJudge,
   changeRecord,
   recordOf,
   activeOperations,
@@ -186,7 +185,7 @@ export class OperationRunner extends LeaderLoop {
     await run.write(planStart);
     const node = chooseNode(this.store.view(), operation.volumes);
     // A drill of an older backup must not pass for one of a latest backup that has vanished.
-    for (const volume of canJudge(this.store.view()) ? operation.volumes : []) {
+    for (const volume of operation.volumes) {
       const before = this.store.view();
       const listed = await readTarget(this.jobs, before, volume, node);
       if ('error' in listed || (listed.backups.length === 0 && !recordOf(before, volume))) continue;
@@ -200,7 +199,7 @@ export class OperationRunner extends LeaderLoop {
       backupOperations.patch(current, { state: 'running', backups: undefined }),
     ]);
     const listings = new Map<string, Listed>();
-    for (const volume of canJudge(this.store.view()) ? operation.volumes : [])
+    for (const volume of operation.volumes)
       listings.set(volume, await this.#examine(operation, volume, signal, run));
     // Read before the start is stored, because that marks the repositories as possibly locked.
     const view = this.store.view();

@@ -58,7 +58,7 @@ export function faultsOf({
     damaged: isDamaged,
     failed: failure !== undefined,
     unknown: listing?.error !== undefined,
-    // Backups of version 0.6.0 are ordered by their times, so one from the future is restored instead of newer ones.
+    // Backups of format 5 are ordered by their times, so one from the future is restored instead of newer ones.
     future:
       lastBackup !== undefined && isFuture(Math.max(lastBackup.atMs, latestOf(record)?.atMs ?? 0), nowMs),
     missing: !hasBackup && nowMs > missingAtMs,

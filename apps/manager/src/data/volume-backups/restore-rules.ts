@@ -104,7 +104,7 @@ export function chooseNode(
   const fit = (node: Readonly<Node>): number =>
     2 * Number(satisfiesConstraints(node, constraints)) + Number(node.spec.Availability === 'active');
   const [best] = [...view.nodes.all()]
-    .filter((node) => node.status.state === 'ready' && whyUnusable(node) === undefined)
+    .filter((node) => node.status.state === 'ready')
     .sort((a, b) => fit(b) - fit(a) || view.tasksOfNode(a.id).length - view.tasksOfNode(b.id).length);
   if (best === undefined) throw refusal('no node that supports volume backups is ready');
   return best;

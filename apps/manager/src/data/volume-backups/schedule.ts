@@ -56,7 +56,7 @@ export const schedulesOf = memoized((spec: ServiceSpec): Schedules => {
   return schedules;
 });
 
-/** Infinity for an invalid schedule, which only an earlier version can have stored. */
+/** Infinity for an invalid schedule, which a service may have from before format 5. */
 export function nextBackupAtMs(
   view: ClusterView,
   service: Readonly<Service>,

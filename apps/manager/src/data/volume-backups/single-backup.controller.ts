@@ -155,7 +155,7 @@ export class SingleBackupController {
     if (readOnly !== undefined) throw new EnxameError('failed-precondition', readOnly);
     const timeout = AbortSignal.timeout(answerWaitMs);
     const backup = withIds(name, await this.jobs.list(view, name), [id])[0]!;
-    // Version 0.6.0 recorded no sets, but gave their backups the same time.
+    // Format 5 has no sets, but the backups of one set have the same time.
     const others = (backup.set ?? setWith(view, name)).volumes.filter((each) => each !== name);
     for (const volume of others) requireVolumeAccess(view, access, volume);
     const volumes = [name, ...others];

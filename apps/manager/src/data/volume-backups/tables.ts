@@ -1,10 +1,8 @@
 /** What the cluster stores about volume backups. The list of backups is not here: only the target knows which of them exist. */
 import {
   FeatureTable,
-  managersWithout,
   type ErrorCode,
   type TaskId,
-  volumeBackupsFeature,
   type BackupResult,
   type Change,
   type ClusterView,
@@ -15,7 +13,6 @@ import {
 import {
   afterNewTarget,
   backupRecords,
-  protectionFeature,
   recordAt,
   type BackupRecord,
   type KnownBackup,
@@ -36,13 +33,11 @@ export interface BackupSchedule extends ObjectMeta {
 }
 
 export const backupSchedules = new FeatureTable<BackupSchedule>({
-  name: `${volumeBackupsFeature}/schedule`,
+  name: 'volume-backups/schedule',
   isStatus: true,
 });
 
 export { backupRecords, type BackupRecord };
-
-export const canJudge = (view: ClusterView): boolean => managersWithout(view, protectionFeature).length === 0;
 
 /**
  * Backups on an earlier target do not count, because the cluster can no longer restore them. What they showed about the
@@ -52,16 +47,7 @@ export function recordOf(view: ClusterView, volume: string): Readonly<BackupReco
   return recordAt(backupRecords.rows(view).get(volume), targetOf(view)?.address ?? '');
 }
 
-export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupRecord>): Change {
-  const sinceProtection = {
-    listing: undefined,
-    doubt: undefined,
-    baseline: undefined,
-    lastRestore: undefined,
-    replacedAtMs: undefined,
-  };
-  // Clear the fields of `sinceProtection` while a manager runs 0.6.0: as leader, it would not keep them up to date.
-  const fields = canJudge(view) ? all : { ...all, ...sinceProtection };
+export function changeRecord(view: ClusterView, { id, ...fields }: Draft<BackupRecord>): Change {
   const record = backupRecords.rows(view).get(id);
   if (record === undefined) return backupRecords.put({ id, ...fields });
   const blank = {
@@ -72,7 +58,11 @@ export function changeRecord(view: ClusterView, { id, ...all }: Draft<BackupReco
     drills: undefined,
     prunedAtMs: undefined,
     isUnlocked: undefined,
-    ...sinceProtection,
+    listing: undefined,
+    doubt: undefined,
+    baseline: undefined,
+    lastRestore: undefined,
+    replacedAtMs: undefined,
     ...afterNewTarget(record),
   };
   return backupRecords.patch(record, { ...(record.target !== fields.target && blank), ...fields });
@@ -124,7 +114,7 @@ export interface BackupOperation extends ObjectMeta {
 }
 
 export const backupOperations = new FeatureTable<BackupOperation>({
-  name: `${volumeBackupsFeature}/operation`,
+  name: 'volume-backups/operation',
   isStatus: true,
 });
 

@@ -16,7 +16,7 @@ import { backupStates } from './backup-states.js';
 import { afterListing, type Listed } from './doubts.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import { NodeJobs } from './node-jobs.js';
-import { activeOperationsOn, canJudge, changeRecord, recordOf } from './tables.js';
+import { activeOperationsOn, changeRecord, recordOf } from './tables.js';
 
 const passMs = 60_000;
 const listEveryMs = 3_600_000;
@@ -109,7 +109,7 @@ export class TargetSurvey extends LeaderLoop {
     if (forgotten.length > 0) await this.store.propose(forgotten);
     // After a restart, this manager's own node may not be able to read the target yet.
     if (Math.abs(this.clock.nowMs() - this.#startedAtMs) < passMs / 2) return;
-    if (targetOf(view) === undefined || !canJudge(view)) return;
+    if (targetOf(view) === undefined) return;
     for (const { volume, schedule, record } of backupStates(view, this.clock.nowMs()))
       if ((schedule ?? record?.doubt) !== undefined && this.reconciler.isOn && this.#isDue(volume))
         await this.#survey(volume);

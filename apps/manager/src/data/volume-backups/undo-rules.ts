@@ -2,11 +2,11 @@
  * Plans `enxame volume restore --undo`. Every restore keeps the data that it replaces as `VOLUME-replaced-TIME`. The
  * cluster records only the last such volume, and the user can name any other. Pure.
  */
-import { features, invalidArgument, type ClusterView, type Node } from '#libs/model';
-import { isLostVolume, lostVolumes, protectionFeature, referenceTo, resolveNode } from '#libs/orchestrator';
+import { invalidArgument, type ClusterView, type Node } from '#libs/model';
+import { isLostVolume, lostVolumes, referenceTo, resolveNode } from '#libs/orchestrator';
 import { refusal } from './backup-sources.js';
 import { requireUsable } from './restore-rules.js';
-import { canJudge, recordOf, type RestorePlan } from './tables.js';
+import { recordOf, type RestorePlan } from './tables.js';
 
 export interface Undo {
   plan: RestorePlan;
@@ -89,7 +89,7 @@ export function planUndo(view: ClusterView, volumes: readonly string[]): Undo {
   const node = resolveNode(view, place);
   if (node === undefined)
     throw refusal(`node ${place.hostname}, which had the earlier data, has left the cluster`);
-  return undoOn(view, node, restores);
+  return undoOn(node, restores);
 }
 
 /** Brings back the earlier data in the volumes `names`, one for each of `volumes`. */
@@ -105,18 +105,14 @@ export function planUndoTo(
       throw invalidArgument(`--to needs one name for each volume. ${byName(volume)}`);
     return { volume, fromVolume, at: replacedAt(volume, fromVolume)! };
   });
-  return undoOn(view, node, sources);
+  return undoOn(node, sources);
 }
 
 function undoOn(
-  view: ClusterView,
   node: Readonly<Node>,
   sources: readonly { volume: string; fromVolume: string; at: string }[],
 ): Undo {
-  if (!canJudge(view) || !requireUsable(node).description.features?.includes(protectionFeature))
-    throw refusal(
-      `an undo needs Enxame ${features[protectionFeature]} or newer on ${node.description.hostname} and on all managers`,
-    );
+  requireUsable(node);
   const backups = sources.map(({ volume, fromVolume, at }) => ({
     volume,
     into: volume,

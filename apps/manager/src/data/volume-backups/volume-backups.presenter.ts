@@ -156,7 +156,7 @@ interface TaskTrouble {
   needsUser?: boolean;
 }
 
-/** Reports how a service's tasks are doing on the restored data. A leader of 0.6.0 does not record `earlierTasks`. */
+/** Reports how a service's tasks are doing on the restored data. */
 function comebackOf(
   view: ClusterView,
   { id, spec }: Readonly<Service>,

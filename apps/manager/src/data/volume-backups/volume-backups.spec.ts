@@ -448,7 +448,7 @@ describe('volume backups on the leader', () => {
     expect(after(home, world.nowMs + 1)[1]).to.deep.equal(['wrong backup-replaced/volume/data']);
   });
 
-  it('reports a backup of 0.6.0 from the future, which a restore would prefer to newer ones', () => {
+  it('reports a backup of format 5 from the future, which a restore would prefer to newer ones', () => {
     deploy(hourly);
     finish();
     const [made, ahead] = [0, 72].map(

@@ -18,13 +18,7 @@ import {
 import { Inject, Injectable } from '@nestjs/common';
 import { storeToken } from '../../api/edge/providers.js';
 import type { ImportQueryDto } from './archives.dto.js';
-import {
-  canTransfer,
-  checkOnlyTasksUse,
-  checkTarget,
-  recordedNodesOf,
-  whyUnreachable,
-} from './move-rules.js';
+import { checkOnlyTasksUse, checkTarget, recordedNodesOf, whyUnreachable } from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import { presentLocation } from './volumes.presenter.js';
 import { findNode } from './volumes.service.js';
@@ -46,11 +40,7 @@ export class ArchiveNodes {
   async forImport(name: string, query: ImportQueryDto): Promise<{ node: NodeReference; hasFiles: boolean }> {
     const view = this.store.view();
     const places = await this.#ask(name, query.node);
-    const { node, volume } = usable(
-      view,
-      name,
-      holderOf(name, places) ?? newPlace(view, name, places, query),
-    );
+    const { node, volume } = usable(name, holderOf(name, places) ?? newPlace(view, name, places, query));
     checkOnlyTasksUse(node, volume);
     const recorded = recordedNodesOf(view, name);
     const from = recorded.some(({ id }) => id === node.id) ? undefined : recorded[0];
@@ -67,7 +57,7 @@ export class ArchiveNodes {
         'not-found',
         `${place ? `node ${place.node.hostname} has no` : 'no reachable node has a'} volume named ${name}`,
       );
-    return usable(this.store.view(), name, place).node;
+    return usable(name, place).node;
   }
 
   /** Queries the given node, or else the recorded one, or else all nodes. */
@@ -81,8 +71,7 @@ export class ArchiveNodes {
     const known = asked === undefined ? recordedNodesOf(view, name) : [referenceTo(findNode(view, asked))];
     if (known.length > 1) throw ambiguous(name, known);
     if (known[0] !== undefined) {
-      const node = view.nodes.get(known[0].id);
-      const reason = node === undefined ? 'the node has left the cluster' : whyUnreachable(node);
+      const reason = whyUnreachable(view.nodes.get(known[0].id));
       if (reason === undefined) return [await ask(known[0])];
       throw refuse(
         `cannot reach volume ${name} on node ${known[0].hostname}: ${reason}. To use another node, add --node`,
@@ -152,25 +141,19 @@ function newPlace(
     .map((other) => homeOf(view, other)?.node?.id);
   const fitting = places.filter(({ node: reference }) => {
     const node = view.nodes.get(reference.id);
-    return (
-      node?.spec.Availability === 'active' &&
-      satisfiesConstraints(node, constraints) &&
-      canTransfer(view, reference)
-    );
+    return node?.spec.Availability === 'active' && satisfiesConstraints(node, constraints);
   });
   const place =
     fitting.find(({ node }) => homes.includes(node.id)) ??
     fitting.sort((a, b) => b.freeBytes - a.freeBytes)[0];
   if (place !== undefined) return place;
   throw refuse(
-    `no active node with Enxame 0.6.0 or newer can take volume ${name}${constraints.length > 0 ? ` (${constraints.join(', ')})` : ''}`,
+    `no active node can take volume ${name}${constraints.length > 0 ? ` (${constraints.join(', ')})` : ''}`,
   );
 }
 
-function usable(view: ClusterView, name: string, place: Place): Place {
+function usable(name: string, place: Place): Place {
   const { hostname } = place.node;
-  if (!canTransfer(view, place.node))
-    throw refuse(`node ${hostname} and all managers need Enxame 0.6.0 or newer for this`);
   if (place.volume?.isLocal === false)
     throw refuse(
       `volume ${name} on node ${hostname} uses a volume driver or the "device" option, so its files are not on the node`,

@@ -1,9 +1,10 @@
 import { eventually } from '#libs/concurrency/testing';
-import { supportedFeatures, type ClusterStore, type TransferFacts } from '#libs/model';
-import { isActiveMove, transfersFeature, volumeMoves, type NodeReference } from '#libs/orchestrator';
+import type { ClusterStore, TransferFacts } from '#libs/model';
+import { isActiveMove, volumeMoves, type NodeReference } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { MemoryStore } from '../../api/testing/test-api.js';
 import { World } from '../../cluster/leader/testing/world.js';
+import { NoDirectWay } from './live-copy.js';
 import { relocate } from './move-rules.js';
 import type { NodeVolumes } from './node-volumes.js';
 import { VolumeLocks } from './volume-locks.js';
@@ -33,12 +34,6 @@ describe('a move of a volume that services mount beside others', () => {
     world.runFor(5_000);
   }
 
-  function addNode(name: string, features = supportedFeatures): void {
-    const id = world.addNode(name);
-    const description = { ...world.view.nodes.get(id)!.description, features: [...features] };
-    world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
-  }
-
   function stopServices(): void {
     for (const { id, spec } of world.view.services.all())
       world.updateService(id, { ...spec, Mode: { Replicated: { Replicas: 0 } } });
@@ -47,12 +42,12 @@ describe('a move of a volume that services mount beside others', () => {
 
   beforeEach(() => {
     world = new World({ prepareMs: () => 100, startMs: () => 100, stopMs: () => 100, lifeMs: () => 100 });
-    addNode('n1');
+    world.addNode('n1');
     create('db', ['v', 'w']);
     create('s1', ['w', 'x']);
     create('s2', ['x', 'z']);
     create('slots', ['a{{.Task.Slot}}', 'b{{.Task.Slot}}'], 2);
-    addNode('n2');
+    world.addNode('n2');
     disks = {};
     const store: ClusterStore = {
       view: () => world.view,
@@ -122,17 +117,15 @@ describe('a move of a volume that services mount beside others', () => {
   ])
     it(`is ${state} for all of them if the copy of ${damaged} is damaged`, async () => {
       stopServices();
-      addNode(
-        'n3',
-        supportedFeatures.filter((name) => name !== transfersFeature),
-      );
-      await volumes.move('v', { to: 'n3' });
+      await volumes.move('v', { to: 'n2' });
       const store = new MemoryStore();
       store.reset({ nodes: [...world.view.nodes.all()] });
       await store.propose(moves().map(({ version: _version, ...move }) => volumeMoves.put(move)));
       const states = () => Array.from(volumeMoves.rows(store.view()).all(), (move) => move.state);
       const copier: Partial<NodeVolumes> = {
         facts: nodes.facts,
+        // The nodes cannot reach each other, so the copies go through the leader.
+        ask: () => Promise.reject(new NoDirectWay()),
         copy: async () => 'digest',
         digest: async (_node, name) => {
           if (name === 'z')

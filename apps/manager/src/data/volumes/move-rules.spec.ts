@@ -39,6 +39,7 @@ describe('the volumes of a service on n1', () => {
         isLocal: true,
         users: [],
         labels: {},
+        createdAtMs: 0,
         diskBytes: 1e6,
         isEmpty: false,
         ...volume,

@@ -4,7 +4,6 @@ import {
   formatBytes,
   isCommandRun,
   isWanted,
-  managersWithout,
   satisfiesConstraints,
   stackLabel,
   type Change,
@@ -28,10 +27,8 @@ import {
   locationId,
   locationsOfVolume,
   volumeLocations,
-  transfersFeature,
   urgentPromotionOf,
   volumeMoves,
-  volumesFeature,
   referenceTo,
   resolveNode,
   type NodeReference,
@@ -44,17 +41,9 @@ export type MoveRequest = Pick<VolumeMove, 'id' | 'moveId' | 'from' | 'to' | 're
 const refuse = (message: string): EnxameError => new EnxameError('conflict', message);
 
 /** Why a node cannot list or copy volumes now; undefined if it can. */
-export function whyUnreachable({ status, description }: Readonly<Node>): string | undefined {
-  if (status.state === 'down') return 'the node is down';
-  return description.features?.includes(volumesFeature) ? undefined : 'the node needs Enxame 0.3.0 or newer';
-}
-
-/** True if these nodes and all managers can import, export, and copy a volume that is in use. */
-export function canTransfer(view: ClusterView, ...nodes: NodeReference[]): boolean {
-  return (
-    managersWithout(view, transfersFeature).length === 0 &&
-    nodes.every(({ id }) => view.nodes.get(id)?.description.features?.includes(transfersFeature))
-  );
+export function whyUnreachable(node: Readonly<Node> | undefined): string | undefined {
+  if (node === undefined) return 'the node has left the cluster';
+  return node.status.state === 'down' ? 'the node is down' : undefined;
 }
 
 /**
@@ -88,8 +77,7 @@ export function volumesBeside(view: ClusterView, volume: string, { id }: NodeRef
 /** Throws if the store shows that either node cannot take part in the move. */
 export function checkNodes(view: ClusterView, move: MoveRequest): void {
   for (const { id, hostname } of [move.from, move.to]) {
-    const node = view.nodes.get(id);
-    const reason = node === undefined ? 'the node has left the cluster' : whyUnreachable(node);
+    const reason = whyUnreachable(view.nodes.get(id));
     if (reason !== undefined)
       throw refuse(
         `cannot move volume ${move.id} ${id === move.from.id ? 'from' : 'to'} node ${hostname}: ${reason}`,
@@ -248,12 +236,7 @@ export function storeMove(view: ClusterView, row: Draft<VolumeMove>): Change {
 export function planStart(view: ClusterView, planned: readonly Draft<VolumeMove>[]): Change[] {
   return planned.map((row) => {
     const together = planned.flatMap(({ id }) => (id === row.id ? [] : id));
-    return storeMove(
-      view,
-      canTransfer(view, row.from, row.to)
-        ? { ...row, state: 'copying', isLive: true, together }
-        : { ...row, ...(together.length > 0 && { together }) },
-    );
+    return storeMove(view, { ...row, state: 'copying', isLive: true, together });
   });
 }
 

@@ -8,15 +8,7 @@ import {
   type Task,
   type TaskStatus,
 } from '#libs/model';
-import {
-  dataPlacementOf,
-  guardedVolumesOf,
-  homeOf,
-  homesFeature,
-  replicaNodes,
-  volumeRule,
-  volumesFeature,
-} from '#libs/orchestrator';
+import { dataPlacementOf, guardedVolumesOf, homeOf, replicaNodes, volumeRule } from '#libs/orchestrator';
 import { dataWaitOf } from '#libs/scheduler';
 import { expect } from 'chai';
 import { serviceHealth } from '../../problems/health/service-health.js';
@@ -101,16 +93,15 @@ describe('the home of data', () => {
     );
   }
 
-  function setManagerFeatures(...features: string[]): void {
-    const { id, description } = world.view.nodes.get('n1')!;
-    commit([
-      {
+  function pinAll(): void {
+    commit(
+      Array.from(world.view.services.all(), ({ id, spec }) => ({
         op: 'patch',
-        table: 'nodes',
+        table: 'services',
         id,
-        fields: { manager: { raftId: id, address: '' }, description: { ...description, features } },
-      },
-    ]);
+        fields: { spec: { ...spec, Labels: pinned } },
+      })),
+    );
   }
 
   beforeEach(() => {
@@ -154,11 +145,10 @@ describe('the home of data', () => {
     expect(places('db')).to.equal('n2');
   });
 
-  it('leaves the replicas of a split volume where they are after an upgrade, until the user chooses a copy', () => {
-    setManagerFeatures(volumesFeature);
-    deploy('web', ['media'], { replicas: 2 });
+  it('leaves the replicas of a split volume where they are when it is pinned, until the user chooses a copy', () => {
+    deploy('web', ['media'], { labels: {}, replicas: 2 });
     const before = tasks('web');
-    setManagerFeatures(volumesFeature, homesFeature);
+    pinAll();
     expect(tasks('web')).to.deep.equal(before);
     deploy('web', ['media'], { replicas: 3, image: 'demo:2' });
     expect(places('web')).to.equal('n1 n2 n1');
@@ -167,11 +157,15 @@ describe('the home of data', () => {
   });
 
   it("is not a job's copy of a split volume, and a new service is warned of the other copies", () => {
-    setManagerFeatures(volumesFeature);
-    apply('backup', ['media'], { on: 'n1', image: 'demo:done', more: { Mode: { ReplicatedJob: {} } } });
-    apply('db', ['media'], { on: 'n2' });
-    deploy('web', ['media'], { on: 'n3' });
-    setManagerFeatures(volumesFeature, homesFeature);
+    apply('backup', ['media'], {
+      labels: {},
+      on: 'n1',
+      image: 'demo:done',
+      more: { Mode: { ReplicatedJob: {} } },
+    });
+    apply('db', ['media'], { labels: {}, on: 'n2' });
+    deploy('web', ['media'], { labels: {}, on: 'n3' });
+    pinAll();
     const spec = { ...world.view.serviceByName('web')!.spec, Name: 'next' };
     expect([...volumeRule({ view: world.view, spec })].join()).to.contain(
       'is split: next gets the copy on n2',
@@ -276,12 +270,11 @@ describe('the home of data', () => {
   });
 
   it("of a split volume is a writer's copy, and a new replica joins the first of its service", () => {
-    setManagerFeatures(volumesFeature);
     const Mounts: Mount[] = [{ Type: 'volume', Source: 'media', Target: '/media', ReadOnly: true }];
     const more = { TaskTemplate: { ContainerSpec: { Image: 'demo:1', Mounts } } };
-    deploy('backup', [], { more });
-    deploy('web', ['media'], { on: 'n2' });
-    setManagerFeatures(volumesFeature, homesFeature);
+    deploy('backup', [], { labels: {}, more });
+    deploy('web', ['media'], { labels: {}, on: 'n2' });
+    pinAll();
     deploy('backup', [], { more, replicas: 2 });
     deploy('worker', ['media']);
     expect(places('backup', 'worker')).to.equal('n1 n1 n2');

@@ -1,10 +1,9 @@
 /** Tells the nodes which volumes they must keep, and which copies a move has left behind. */
-import type { ClusterView, Node, PinnedVolumeItem, VolumeOwnerItem } from '#libs/model';
+import type { ClusterView, PinnedVolumeItem, VolumeOwnerItem } from '#libs/model';
 import {
   fixedVolumesOf,
   hasTemplatedMounts,
   homeOf,
-  homesFeature,
   isPerNode,
   isSameNode,
   locationsOfVolume,
@@ -17,9 +16,6 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
-
-const audience = ({ description }: Readonly<Node>): boolean =>
-  description.features?.includes(homesFeature) === true;
 
 const pinnedVolumes: ItemKind = {
   kind: 'volume-homes/volume',
@@ -48,7 +44,7 @@ const pinnedVolumes: ItemKind = {
         rebuild(id);
     }
   },
-  audience,
+  audience: () => true,
 };
 
 /** The move that has left an old copy of the volume behind. */
@@ -59,7 +55,7 @@ function moveTo(view: ClusterView, id: string, home: NodeReference | undefined):
   const { sourceCreatedByMs } = move;
   if (sourceCreatedByMs !== undefined)
     return { id: move.moveId, from, to: move.to.hostname, sourceCreatedByMs };
-  // Moves before 0.6.0 lack `sourceCreatedByMs`. Such a move counts only if it brought a pinned volume to its home
+  // Moves in formats 2 to 4 lack `sourceCreatedByMs`. Such a move counts only if it brought a pinned volume to its home
   // node, and no replica has used the old copy since.
   if (home === undefined || !isSameNode(view, home, move.to)) return undefined;
   const isUsed = locationsOfVolume(view, id).some(
@@ -78,7 +74,7 @@ const volumeOwners: ItemKind = {
   onChange({ table, id }, _view, rebuild) {
     if (table === replicaNodes.name) rebuild(id.split('/')[0]!);
   },
-  audience,
+  audience: () => true,
 };
 
 export const volumeItemKinds: readonly ItemKind[] = [pinnedVolumes, volumeOwners];

@@ -1,5 +1,5 @@
 import { eventually } from '#libs/concurrency/testing';
-import { describeError, supportedFeatures, type Change } from '#libs/model';
+import { describeError, type Change } from '#libs/model';
 import {
   locationsOfVolume,
   operationOn,
@@ -29,12 +29,7 @@ describe('the lock of a volume', () => {
     locks.hold({ volumes: [...others, 'data'], operation: 'import', signal }, work).then(String, String);
 
   beforeEach(async () => {
-    const cluster = await smallCluster();
-    const features = [...supportedFeatures];
-    store = new MemoryStore({
-      ...cluster,
-      nodes: cluster.nodes!.map((node) => ({ ...node, description: { ...node.description, features } })),
-    });
+    store = new MemoryStore(await smallCluster());
     locks = new VolumeLocks(
       store,
       { commit: async () => null } as unknown as NodeVolumes,

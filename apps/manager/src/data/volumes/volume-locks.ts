@@ -7,7 +7,6 @@ import type { Log } from '#libs/log';
 import {
   EnxameError,
   isEnxameError,
-  managersWithout,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -22,7 +21,6 @@ import {
   planFound,
   promotions,
   standbyOwners,
-  transfersFeature,
   urgentPromotionOf,
   volumeLocks,
   volumeMoves,
@@ -48,7 +46,7 @@ import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
 import { disownAnonymousVolumes } from '../standbys/anonymous-volumes.js';
 import { prepareRescue } from '../standbys/lost-originals.js';
 import { NodeVolumes } from './node-volumes.js';
-import { canQueue, lastPlace, operationAhead } from './volume-queue.js';
+import { lastPlace, operationAhead } from './volume-queue.js';
 
 const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
@@ -64,7 +62,7 @@ export interface LockRequest {
   volumes: readonly string[];
   operation: VolumeOperation;
   signal: AbortSignal;
-  /** Wait in the queue instead of failing. While a manager is too old for the queue, only backups and drills are waited for. */
+  /** Wait in the queue instead of failing. */
   waitsForBackup?: boolean;
   /** Set for an operation that has its own row in the queue. */
   turnId?: string;
@@ -248,12 +246,6 @@ export class VolumeLocks {
 
   async #takeInTurn(request: LockRequest, holderId: string): Promise<void> {
     const { volumes, operation, signal, resume, turnId = holderId } = request;
-    const [old] = managersWithout(this.store.view(), transfersFeature);
-    if (old !== undefined)
-      throw new EnxameError(
-        'conflict',
-        `a volume ${operation} needs Enxame 0.6.0 or newer on all managers. Upgrade ${old.description.hostname} first`,
-      );
     const ahead = (): ReturnType<typeof operationAhead> => operationAhead(this.store.view(), volumes, turnId);
     const leaveQueue = (): Change[] =>
       volumeTurns.rows(this.store.view()).get(holderId) ? [volumeTurns.delete(holderId)] : [];
@@ -271,10 +263,9 @@ export class VolumeLocks {
             continue;
           }
         }
-        const isQueued = canQueue(this.store.view());
-        if (!request.waitsForBackup || !(isQueued || other.operation === 'backup')) throw busy(other);
+        if (!request.waitsForBackup) throw busy(other);
         // A failure is harmless: at worst, the request goes to the end of the queue.
-        if (isQueued) await this.#keepTurn(request, holderId).catch(() => undefined);
+        await this.#keepTurn(request, holderId).catch(() => undefined);
         const renewAtMs = performance.now() + renewEveryMs;
         do await sleep(pollMs, undefined, { signal });
         while (ahead() !== undefined && performance.now() < renewAtMs);
@@ -294,11 +285,6 @@ export class VolumeLocks {
         ? volumeTurns.put({ id, volumes: [...volumes], operation, place: lastPlace(view), renewals: 0 })
         : volumeTurns.patch(turn, { renewals: turn.renewals + 1 }),
     ]);
-  }
-
-  /** A drill holds the same lock as a backup. */
-  isBackingUp(volume: string): boolean {
-    return operationOn(this.store.view(), volume) === 'backup';
   }
 
   async #swapIn(

@@ -9,7 +9,6 @@ import { describeError, EnxameError, isTerminal, type ClusterStore } from '#libs
 import {
   isActiveMove,
   isHeldBy,
-  operationAheadOfMove,
   operationOn,
   planRescuedStandbys,
   servicesMounting,
@@ -26,7 +25,7 @@ import { LeaderLoop } from '../../timing/leader-loop.js';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { planInspected } from '../volume-backups/replaced-data.js';
 import { hasCaughtUp, LiveCopy, NoDirectWay } from './live-copy.js';
-import { canTransfer, checkNodes, checkTarget, checkVolumes, relocate } from './move-rules.js';
+import { checkNodes, checkTarget, checkVolumes, relocate } from './move-rules.js';
 import { movedWith, sendAnonymousVolumes } from '../standbys/anonymous-volumes.js';
 import { planFreshStarts } from '../standbys/failed-arrivals.js';
 import { prepareRescue } from '../standbys/lost-originals.js';
@@ -111,17 +110,17 @@ export class VolumeMover extends LeaderLoop {
 
   async #move(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<void> {
     const { id: volume, from, to, moveId } = move;
-    while (operationAheadOfMove(this.store.view(), volume)) await sleep(pollMs, undefined, { signal });
-    const isLive = canTransfer(this.store.view(), from, to);
     const source = await this.#check(move, signal);
-    const { labels, diskBytes, createdAtMs } = source;
+    const { labels, diskBytes, createdAtMs: sourceCreatedByMs } = source;
     if (planInspected(this.store.view(), volume, source).length > 0)
       await proposeInSequence(this.store, () => planInspected(this.store.view(), volume, source));
     const planRescue = await prepareRescue(this.nodes, this.store.view(), volume, signal);
-    const start = isLive ? ({ state: 'copying', isLive } as const) : {};
-    await this.#update(move, { ...start, copiedBytes: 0, totalBytes: diskBytes }, signal);
-    const digest =
-      (isLive && (await this.#copyLive(move, signal))) || (await this.#copyStopped(move, signal));
+    await this.#update(
+      move,
+      { state: 'copying', isLive: true, copiedBytes: 0, totalBytes: diskBytes },
+      signal,
+    );
+    const digest = (await this.#copyLive(move, signal)) ?? (await this.#copyStopped(move, signal));
     const group = { services: movedWith(this.store.view(), move) };
     await sendAnonymousVolumes(this.nodes, this.store.view(), { standbyId: moveId, group, from, to }, signal);
     // No volume leaves before all are copied, so that a failed copy does not split them.
@@ -129,7 +128,6 @@ export class VolumeMover extends LeaderLoop {
     while (!this.#haveOthers(move, this.#copied, isActiveMove)) await sleep(pollMs, undefined, { signal });
     const replacedVolume =
       (await this.nodes.commit(to, volume, { moveId, digest, labels }, signal)) ?? undefined;
-    const sourceCreatedByMs = canTransfer(this.store.view()) ? createdAtMs : undefined;
     await this.#update(move, { state: 'done', replacedVolume, sourceCreatedByMs }, signal, planRescue);
   }
 
@@ -218,7 +216,7 @@ export class VolumeMover extends LeaderLoop {
     });
   }
 
-  /** Copies everything through this manager while the tasks are stopped, which nodes of any version can do. */
+  /** Copies everything through this manager while the tasks are stopped, for nodes that cannot reach each other. */
   async #copyStopped(move: Readonly<VolumeMove>, signal: AbortSignal): Promise<string> {
     await this.#untilStopped(move, signal);
     await this.#update(move, { state: 'copying' }, signal);

@@ -1,12 +1,5 @@
 import { eventually } from '#libs/concurrency/testing';
-import { supportedFeatures } from '#libs/model';
-import {
-  protectionFeature,
-  volumeLocations,
-  volumeMoves,
-  volumeTurns,
-  type VolumeOperation,
-} from '#libs/orchestrator';
+import { volumeLocations, volumeMoves, volumeTurns, type VolumeOperation } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { countingIds, managerId, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
 import { startable } from '../volume-backups/operation-rules.js';
@@ -60,20 +53,16 @@ describe('the queue of operations on volumes', () => {
     };
   }
 
-  async function open(features: string[]): Promise<void> {
-    const cluster = await smallCluster();
-    store.reset({
-      ...cluster,
-      nodes: cluster.nodes!.map((node) => ({ ...node, description: { ...node.description, features } })),
-    });
+  beforeEach(async () => {
+    [store, started, freeBytes, test] = [
+      new MemoryStore(await smallCluster()),
+      [],
+      100,
+      new AbortController(),
+    ];
     await store.propose([
       volumeLocations.put({ id: 'data/1/', volume: 'data', slot: 1, service: '', node: first }),
     ]);
-  }
-
-  beforeEach(async () => {
-    [store, started, freeBytes, test] = [new MemoryStore(), [], 100, new AbortController()];
-    await open([...supportedFeatures]);
     const nodes = {
       commit: async () => null,
       facts: async () => ({ freeBytes, volume: { diskBytes: 10, isEmpty: true, users: [] } }),
@@ -182,19 +171,5 @@ describe('the queue of operations on volumes', () => {
     expect(() => checkNotLeft(store.view(), 'data', second, second)).to.throw('went from node-2 to node-1');
     checkNotLeft(store.view(), 'data', second, first);
     checkNotLeft(store.view(), 'data', first, second);
-  });
-
-  it('refuses an operation instead of queueing it while a manager is too old', async () => {
-    await open(supportedFeatures.filter((name) => name !== protectionFeature));
-    const running = await request('import');
-    const waiting = {
-      volumes: ['data'],
-      operation: 'export',
-      signal: test.signal,
-      waitsForBackup: true,
-    } as const;
-    expect(await locks.hold(waiting, async () => 'ran').catch(String)).to.contain('is being imported');
-    expect(await volumes.move('data', { to: 'node-2' }).catch(String)).to.contain('is being imported');
-    await running.end();
   });
 });

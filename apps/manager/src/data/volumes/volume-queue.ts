@@ -2,20 +2,11 @@
  * The order in which operations get the locks of their volumes. All volumes share one order, so operations on several
  * volumes cannot wait for each other in a circle. Pure.
  */
-import { managersWithout, type ClusterView } from '#libs/model';
-import {
-  operationOn,
-  protectionFeature,
-  volumeTurns,
-  type VolumeOperation,
-  type VolumeTurn,
-} from '#libs/orchestrator';
+import type { ClusterView } from '#libs/model';
+import { operationOn, volumeTurns, type VolumeOperation, type VolumeTurn } from '#libs/orchestrator';
 import { activeOperations, placeOf, touchedBy } from '../volume-backups/tables.js';
 
 type Entry = Pick<VolumeTurn, 'id' | 'volumes' | 'operation' | 'place'>;
-
-/** False while a manager is too old to store a turn. */
-export const canQueue = (view: ClusterView): boolean => managersWithout(view, protectionFeature).length === 0;
 
 /** The place behind everything that is in the queue now. */
 export const lastPlace = (view: ClusterView): number => view.index + 1;

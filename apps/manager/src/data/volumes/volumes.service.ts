@@ -26,7 +26,6 @@ import type { Clock } from '../../timing/clock.js';
 import { planAbandonedBackups, planChosen } from '../volume-backups/replaced-data.js';
 import { planForgetting, planNewHome } from './home-changes.js';
 import {
-  canTransfer,
   checkNodes,
   checkNoJobRuns,
   checkTarget,
@@ -40,7 +39,7 @@ import {
 import { NodeVolumes } from './node-volumes.js';
 import { checkName } from './volume-access.js';
 import { VolumeLocks } from './volume-locks.js';
-import { canQueue, lastPlace, operationAhead, waitingMoveOf } from './volume-queue.js';
+import { lastPlace, operationAhead, waitingMoveOf } from './volume-queue.js';
 import type { MoveDto, MoveRequestDto, VolumeListDto } from './volumes.dto.js';
 import { presentMove, presentVolumes } from './volumes.presenter.js';
 
@@ -93,23 +92,17 @@ export class VolumesService {
     if (planned.length === 0) return this.showMove(volume);
     const volumes = planned.map(({ id }) => id);
     const now = this.store.view();
-    if (canQueue(now) && operationAhead(now, volumes) !== undefined) {
+    if (operationAhead(now, volumes) !== undefined) {
       // The ID is derived from the volume's name, so storing a second turn for the same volume fails.
       const turn = { id: `move/${volumes[0]}`, volumes, place: lastPlace(now), renewals: 0 };
       await this.store.propose([volumeTurns.put({ ...turn, operation: 'move', move: { request, planned } })]);
       return this.showMove(volume);
     }
-    // Fails if another request has started a move meanwhile.
-    const start = (): Promise<unknown> => this.store.propose(planStart(view, planned));
     const { signal } = new AbortController();
-    // This case arises only while a manager is too old for the queue. Do not lock a volume that is being backed up if
-    // it can be copied live: the mover waits for the backup while the tasks keep running.
-    const free = planned.flatMap(({ id, from, to }) =>
-      this.locks.isBackingUp(id) && canTransfer(view, from, to) ? [] : id,
+    // The write fails if another request has started a move meanwhile.
+    await this.locks.hold({ volumes, operation: 'move', signal }, () =>
+      this.store.propose(planStart(view, planned)),
     );
-    await (canTransfer(view) && free.length > 0
-      ? this.locks.hold({ volumes: free, operation: 'move', signal }, start)
-      : start());
     return this.showMove(volume);
   }
 

@@ -7,7 +7,6 @@ import {
   EnxameError,
   isWanted,
   promotedAlready,
-  supportedFeatures,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -142,10 +141,8 @@ export class StandbyWorld {
     });
   }
 
-  addNode(name: string, features = supportedFeatures): void {
-    const id = this.world.addNode(name);
-    const description = { ...this.world.view.nodes.get(id)!.description, features: [...features] };
-    this.world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
+  addNode(name: string): void {
+    this.world.addNode(name);
     this.machines.set(name, {
       volumes: new Map(),
       copies: new Map(),
@@ -431,7 +428,8 @@ export class StandbyWorld {
     if (path.endsWith('/image')) this.lacksImages = false;
     const [, id = '', , step = 'discard', query] = path.split(/[/?]/);
     if (step === 'adopt-lease') return true;
-    if (id === 'standby' || step === 'directories') return null;
+    if (id === 'standby') return null;
+    if (step === 'directories') return [];
     if (
       step === 'obstacle' &&
       (body as { ports: { port: number }[] }).ports.some(({ port }) => port === takenPort)

@@ -1,5 +1,5 @@
 /** For tests: a simulated cluster of two nodes with a backup target, and the spec of a service with volumes. */
-import { supportedFeatures, type Change, type Mount, type ServiceSpec } from '#libs/model';
+import type { Change, Mount, ServiceSpec } from '#libs/model';
 import { World } from '../../../cluster/leader/testing/world.js';
 import { backupTargets, targetId } from '../../backup/target-table.js';
 
@@ -31,10 +31,7 @@ export function backupWorld(): World {
     stopMs: () => 1000,
     lifeMs: () => 100,
   });
-  for (const id of ['n1', 'n2'].map((name) => world.addNode(name))) {
-    const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
-    world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
-  }
+  for (const name of ['n1', 'n2']) world.addNode(name);
   world.commit([putTarget()]);
   return world;
 }
