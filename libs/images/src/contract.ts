@@ -83,8 +83,6 @@ export interface PeerSource {
   baseUrl: string;
   /** TLS material for an undici Agent or node:https. */
   tls: { ca: string; cert: string; key: string; servername: string };
-  /** The role of a node before 0.3.0, whose tags are missing from the leader's claims. Absent for newer nodes. */
-  unlisted?: 'manager' | 'worker';
 }
 
 /**

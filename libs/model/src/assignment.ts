@@ -58,7 +58,7 @@ export interface AwaitedPorts {
   entryPorts: number[];
   /** The ports that only other containers may use. A new version may have dropped them. */
   otherPorts: number[];
-  /** All entry ports. A leader of 0.8.0 sends only the routed ones. */
+  /** All entry ports. */
   requiredPorts: number[];
   /** As for `NodeHealth.speaks`: the protocols of its routes if the task has `failsAfterMs`, or the checks of a back end. */
   greetings: string[];
@@ -79,12 +79,12 @@ export interface StackNamesItem extends FeatureItem {
   kind: 'stack-names/names';
   /** In lower case, and sorted. */
   names: string[];
-  /** The current revisions of the stack's services. A leader of 0.8.0 leaves them out. */
-  revisions?: RevisionId[];
+  /** The current revisions of the stack's services. */
+  revisions: RevisionId[];
   /** Set while `docker stack deploy` runs, which may yet add names. */
   isDeploying?: true;
   /** The IDs of the stack's last deployment that succeeded and its last `docker stack deploy`, as far as this leader knows them. */
-  deployedBy?: string[];
+  deployedBy: string[];
 }
 
 /** Tells the leader that a `docker stack deploy` runs or has ended. */
@@ -186,7 +186,7 @@ export interface PeerItem {
   /** WireGuard's public key and UDP port. Absent if the node cannot join encrypted networks. */
   linkKey?: string;
   linkPort?: number;
-  /** True if the node can encrypt all traffic to another node. Earlier versions encrypt only per network. */
+  /** Only the previous release reads this. Without it, that release does not encrypt all traffic to the node. */
   linksNodes?: true;
   /** The TCP port of the node's manager. Absent if the node has no manager. */
   managerPort?: number;
@@ -221,12 +221,9 @@ export interface BalanceItem {
   kind: 'balance';
   id: ServiceId;
   name: string;
-  /** Absent outside stacks, and from a leader before 0.7.0. */
+  /** Absent outside stacks. */
   stack?: string;
-  /**
-   * Omits the private ports, because an older node would publish them without restrictions. `publishedPortsOf` returns
-   * both kinds.
-   */
+  /** Omits the private ports. `publishedPortsOf` returns both kinds. */
   endpoint: ServiceEndpoint;
   privatePorts?: PrivatePort[];
   /** The ranges that may connect to the private ports. Absent: all. */

@@ -133,10 +133,7 @@ export interface LinkReport {
   /** The number of nodes probed. In a large cluster, each check probes only some of them. */
   tried: number;
   faults: LinkFault[];
-  /**
-   * The nodes to which no overlay packet could be sent. Versions before 0.7.0 omit this, and count those links as
-   * working.
-   */
+  /** The nodes to which no overlay packet could be sent. */
   untested?: { to: NodeId; hostname: string; reason: string }[];
 }
 
@@ -156,13 +153,9 @@ export interface ClusterHealth {
   /** Absent if no backup has been made. */
   backup?: BackupPlan;
   targetBackup?: TargetBackupHealth;
-  /**
-   * The encryption of traffic between nodes. A manager of an earlier version omits this, and also each node's
-   * `overlayAddress` and `hasWireGuard`.
-   */
+  /** The encryption of traffic between nodes. */
   encryption?: TrafficEncryption;
   nodes: GatheredHealth[];
-  /** Absent from a manager of an earlier version. */
   services?: ServiceHealth[];
 }
 
@@ -216,7 +209,7 @@ export interface ServiceHealth {
    * Replicas in a crash loop that have only just restarted. They count as running, but are unlikely to serve requests.
    */
   unsteady?: number;
-  /** Set during an update or a rollback, from 0.7.0 on. */
+  /** Set during an update or a rollback. */
   duringUpdate?: {
     /** Replicas that are missing for another reason than their planned replacement. */
     lost: number;
@@ -260,7 +253,7 @@ export interface TaskTrouble {
 
 /**
  * The endings by which code recognizes warnings in Docker's /info, which has only their text. Never change one, because
- * older nodes send them too.
+ * the node and its reader may run different versions.
  */
 export const warningEndings = {
   blockedLink: 'see "enxame check"',

@@ -141,7 +141,7 @@ export interface NodeDescription {
   resources: { nanoCpus: number; memoryBytes: number; generic?: GenericResources };
   /** `volumePlugins` is absent until the node has reported its plugins. */
   engine: { version: string; labels: Record<string, string>; volumePlugins?: string[] };
-  /** Names from `features.ts`. Absent: the node supports none, or it reported to a leader too old to record them. */
+  /** Names from `features.ts`. May be absent until the node has connected. */
   features?: string[];
   /** The ports that the node's HTTP gateway listens on, and what keeps it from working. Absent: it is off. */
   gateway?: { ports: number[]; errors?: string[] };
@@ -174,7 +174,7 @@ export interface Node extends ObjectMeta {
     dataPathMtu?: number;
     /** WireGuard's public key. Absent if the node cannot join encrypted networks. */
     linkKey?: string;
-    /** True if the node can encrypt all traffic to another node. Earlier versions encrypt only per network. */
+    /** For `PeerItem.linksNodes`. */
     linksNodes?: true;
     /** The node's IPv4 address, if its overlay traffic uses IPv6. */
     ipv4Address?: string;
@@ -257,7 +257,7 @@ export interface Service extends ObjectMeta {
   routeClaims?: Record<string, number>;
   /** Writer: allocator. Absent until allocated; its ports follow the spec. */
   endpoint?: ServiceEndpoint;
-  /** Writer: user and updater. The latest few, oldest first. Older versions leave them out of date, so read them with `latestRollout`. */
+  /** Writer: user and updater. The latest few, oldest first. Read them with `latestRollout`. */
   rollouts?: Rollout[];
   /** Writer: updater. The last version that was proven. Read it with `stableVersion`. */
   stableRevisionId?: RevisionId;
@@ -266,13 +266,13 @@ export interface Service extends ObjectMeta {
    * tasks continue, but those of other services and of cron jobs are stopped. Any update ends the halt.
    */
   haltedRevisionId?: RevisionId;
-  /** Derived from the latest rollout and written with it, for Docker's clients and for managers before 0.7.0. */
+  /** Derived from the latest rollout and written with it, for Docker's clients. */
   updateStatus?: UpdateStatus;
   /** Writer: updater. While set, the tasks of this revision get this share of the traffic (0 to 100), and all other tasks the rest. */
   traffic?: { revisionId: RevisionId; percent: number };
   /** Writer: updater, and the user who promotes it. Present during a canary or blue-green rollout. */
   rollout?: RolloutProgress;
-  /** The history entry of `spec`; written together with it. Absent if a manager was too old to keep a history. */
+  /** The history entry of `spec`; written together with it. May be absent. */
   release?: Release;
 }
 
@@ -332,9 +332,9 @@ export interface TaskStatus {
     hostVolumes?: string[];
     /** Includes the `VOLUME` directories of its image. */
     hasAnonymousVolumes?: true;
-    /** Where it mounts them. Older nodes do not report it. */
+    /** Where it mounts them. May be absent even if it has some. */
     anonymousPaths?: string[];
-    /** The image that the container runs. Reported from 0.8.0 on, and only if the spec names it without a digest. */
+    /** The image that the container runs. Reported only if the spec names it without a digest. */
     image?: TaskImage;
     /** The first few TCP ports that the image exposes. If there is exactly one, the gateway uses it by default. */
     exposedPorts?: number[];

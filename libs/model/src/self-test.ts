@@ -40,8 +40,8 @@ export interface SelfTestFailure {
 export interface NodeSelfTest {
   /** Empty if the node passed. */
   failures: SelfTestFailure[];
-  /** One for each step. Absent before 0.7.0. */
-  steps?: SelfTestResult[];
+  /** One for each step. */
+  steps: SelfTestResult[];
   /** With `?keep=1`, if the node passed. The container answers with `id` on this published port. */
   kept?: { id: string; port: number };
 }
@@ -60,7 +60,7 @@ export interface SelfTestReach {
 export interface ClusterSelfTest {
   /** A large cluster tests a sample. */
   nodesReady: number;
-  /** The nodes that could not be tested, because they are not ready. Absent before 0.7.0, and if there are none. */
+  /** The nodes that could not be tested, because they are not ready. Absent if there are none. */
   nodesNotReady?: number;
   nodes: TestedNode[];
 }
@@ -69,10 +69,8 @@ export interface TestedNode {
   name: string;
   address: string;
   failures: SelfTestFailure[];
-  /** Absent if the node or the manager is older than 0.7.0. */
+  /** Absent if the node sent no result. */
   steps?: SelfTestResult[];
-  /** The node runs a version without a self-test. */
-  isTooOld?: true;
   /** Why the node sent no result. */
   error?: string;
   /** The connection to this node's published port from a container on node `from`. */

@@ -8,8 +8,8 @@ export interface SwarmCounts extends Record<(typeof swarmCountNouns)[number], nu
   isLeader: boolean;
   nodes: Record<string, number>;
   tasks: Record<string, number>;
-  /** The durations of the manager's operations, by Swarm's metric name. A manager of an earlier version omits this. */
-  latencies?: Record<string, HistogramState>;
+  /** The durations of the manager's operations, by Swarm's metric name. */
+  latencies: Record<string, HistogramState>;
   /** Facts about the whole cluster, which only the leader sends, and only for `?gauges=1`. */
   gauges?: Gauge[];
 }

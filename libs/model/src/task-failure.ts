@@ -23,7 +23,7 @@ export type FailureKind = (typeof failureKinds)[number];
 export const machineRestarted = 'the container stopped because the machine restarted';
 export const shimKilled = 'the container stopped because its shim process was killed';
 export const containerGone = 'the container no longer exists';
-/** Followed by a volume's name. The leader recognizes this text, also from older agents: never change it. */
+/** Followed by a volume's name. The leader recognizes this text in stored tasks: never change it. */
 export const leaseEnded = 'killed, because the node could not renew its lease on volume';
 
 /** The status message of a failed task whose program never ran. Docker and agents of every version send it: never change it. */
@@ -72,8 +72,8 @@ export function isBadCommand(exitCode: number | undefined): boolean {
 }
 
 /**
- * Derives the failure from the error text. Agents before 0.5.0 report only a text. So do newer ones for a start step
- * that has no kind of its own, such as the launcher's.
+ * Derives the failure from the error text. A task that failed in formats 1 to 3 has only a text. So does one whose
+ * start step has no kind of its own, such as the launcher's.
  */
 function failureInText(state: TaskState, error: string): TaskFailure {
   const code = exitPrefix.exec(error)?.[1];

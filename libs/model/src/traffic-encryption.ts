@@ -9,10 +9,7 @@ import type { Cluster } from './objects.js';
 export const trafficEncryptions = ['on', 'off', 'auto'] as const;
 export type TrafficEncryption = (typeof trafficEncryptions)[number];
 
-/**
- * Clusters that were created before this setting existed stay unencrypted, because their firewalls may block the
- * encrypted traffic.
- */
+/** A cluster without the setting stays unencrypted, because its firewalls may block the encrypted traffic. */
 export function trafficEncryptionOf(cluster: Pick<Cluster, 'spec'> | undefined): TrafficEncryption {
   return cluster?.spec.EncryptionConfig?.DataPath ?? 'off';
 }
@@ -37,8 +34,6 @@ export function isPublicAddress(address: string): boolean {
 export interface Linked {
   address: string;
   linkKey?: string;
-  /** True if the node can encrypt all traffic to another node. Earlier versions encrypt only per network. */
-  linksNodes?: true;
   /** The address of the NAT router that the node is behind. */
   site?: string;
 }
@@ -49,8 +44,8 @@ export function isLinkEncrypted(one: Linked, other: Linked): boolean {
   return (isPublic || areApart(one, other)) && canLink(one) && canLink(other);
 }
 
-export function canLink({ linkKey, linksNodes }: Linked): boolean {
-  return linkKey !== undefined && linksNodes === true;
+export function canLink({ linkKey }: Linked): boolean {
+  return linkKey !== undefined;
 }
 
 /** Whether two nodes are behind different NAT routers, so that neither can connect to the other. */

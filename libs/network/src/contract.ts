@@ -27,7 +27,7 @@ export interface NetworkProgram {
   networks: readonly NetworkItem[];
   peers: readonly PeerItem[];
   balance: readonly BalanceItem[];
-  /** Standalone containers on cluster networks. Absent in programs saved by earlier versions. */
+  /** Standalone containers on cluster networks. May be absent in a saved program. */
   attachments?: readonly AttachmentItem[];
   /** The servers that the cluster's settings name, such as the backup target. */
   outsideHosts?: readonly OutsideHost[];

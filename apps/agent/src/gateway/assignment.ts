@@ -5,7 +5,7 @@ import type { CertificateItem, ChallengeItem, NodeId } from '#libs/model';
 export const gatewayPorts = { http: 80, https: 443 } as const;
 
 export interface GatewayAssignment {
-  /** This node's ID. Absent in assignments that were saved by agents before 0.7.0. */
+  /** This node's ID. May be absent in a saved assignment. */
   nodeId?: NodeId;
   settings: GatewayItem;
   routes: RoutesItem[];

@@ -22,5 +22,5 @@ export function addSwarm(
     gauge('swarm_manager_tasks_total', count, { state });
   for (const [name, labels, value] of cluster.gauges ?? []) gauge(name, value, labels);
   for (const noun of swarmCountNouns) gauge(`swarm_manager_${noun}_total`, cluster[noun]);
-  for (const [name, latency] of Object.entries(cluster.latencies ?? {})) out.addHistogram(name, {}, latency);
+  for (const [name, latency] of Object.entries(cluster.latencies)) out.addHistogram(name, {}, latency);
 }

@@ -189,7 +189,7 @@ export class CertificateRenewer {
     const { nowMs, expired } = this.#options;
     try {
       const target = managerInTurn(this.#options, this.#attempts++);
-      const { restoredAtMs, ...pems } = await this.#request(target);
+      const { restoredAtMs = 0, ...pems } = await this.#request(target);
       if (this.#stopped) return;
       // Reject a certificate from another copy of the cluster, which may consider this node a worker.
       if (this.#options.isFollowed?.(restoredAtMs) === false) {

@@ -1,7 +1,6 @@
 import type { Image } from '#libs/images';
-import { session } from '#libs/rpc';
 import { expect } from 'chai';
-import { ClusterAccess, type LeaderSession } from './cluster-access.js';
+import { ClusterAccess } from './cluster-access.js';
 
 describe('the volumes that a prune must keep', () => {
   it('are unknown on a member without a session, such as a locked one, and so are the images', async () => {
@@ -11,18 +10,5 @@ describe('the volumes that a prune must keep', () => {
     expect(await needed()).to.deep.equal([undefined, undefined]);
     cluster.isAlone = () => true;
     expect(await needed()).to.deep.equal([[], new Set()]);
-  });
-
-  it('are unknown if the leader is too old to check them', async () => {
-    const neededWith = (answer: Partial<session.ImageCleanup>): Promise<string[] | undefined> => {
-      const cluster = new ClusterAccess();
-      const askCleanup = async () => session.ImageCleanup.fromPartial(answer);
-      cluster.session = { askCleanup } as unknown as LeaderSession;
-      return cluster.neededVolumes(['data']);
-    };
-    expect([await neededWith({}), await neededWith({ hasCheckedVolumes: true })]).to.deep.equal([
-      undefined,
-      [],
-    ]);
   });
 });

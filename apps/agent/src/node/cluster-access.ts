@@ -115,11 +115,10 @@ export class ClusterAccess
     return needed;
   }
 
-  /** The volumes that a service mounts in any of its revisions. Undefined when no leader answers, or it is too old to say. */
+  /** The volumes that a service mounts in any of its revisions. Undefined when no leader answers. */
   async neededVolumes(names: string[]): Promise<string[] | undefined> {
     if (this.isAlone() || names.length === 0) return [];
-    const answer = await this.session?.askCleanup([], names);
-    return answer?.hasCheckedVolumes ? answer.neededVolumes : undefined;
+    return (await this.session?.askCleanup([], names))?.neededVolumes;
   }
 
   claimsChanged(): void {

@@ -52,7 +52,7 @@ export interface IdentityOptions {
    * Returns false if a certificate comes from a copy of the cluster that this node does not follow. If absent, every
    * copy is accepted.
    */
-  isFollowed?(restoredAtMs: number | undefined): boolean;
+  isFollowed?(restoredAtMs: number): boolean;
   /** Called when this node has found the cluster's new root by itself. Its manager must restart to read it. */
   trustFound?(): void;
 }

@@ -19,7 +19,7 @@ describe('the cluster that a node follows', () => {
     ['an older one that takes over', 5, told(4, true), false, false],
     ['a restored one', 0, told(5), false, true],
     ['a restored one that takes over', 0, told(5, true), true, true],
-    ['one of a version that tells nothing', 5, undefined, true, true],
+    ['one that knows no leader', 5, undefined, true, true],
   ] as const) {
     it(`accepts ${name}: ${living} while its own cluster responds, ${silent} once that is silent`, () => {
       const cluster = following(own);
@@ -40,11 +40,10 @@ describe('the cluster that a node follows', () => {
     expect(cluster.follow(told(5))).to.equal(false);
     nowMs = 3_000;
     expect(cluster.follow(told(5))).to.equal(true);
-    expect([
-      cluster.follow(told(0)),
-      cluster.isSame(5),
-      cluster.isSame(0),
-      cluster.isSame(undefined),
-    ]).to.deep.equal([false, true, false, true]);
+    expect([cluster.follow(told(0)), cluster.isSame(5), cluster.isSame(0)]).to.deep.equal([
+      false,
+      true,
+      false,
+    ]);
   });
 });

@@ -38,10 +38,7 @@ export class FollowedCluster {
     this.#heardAtMs = this.#nowMs();
   }
 
-  /**
-   * Returns whether to accept a manager with this history. A manager that sends none is from a version that predates
-   * this check.
-   */
+  /** Returns whether to accept a manager with this history. A manager that knows no leader sends none. */
   believes(told: ClusterHistory | undefined): boolean {
     if (told === undefined || told.atMs === this.#restoredAtMs) return true;
     if (told.atMs < this.#restoredAtMs) return false;
@@ -58,8 +55,8 @@ export class FollowedCluster {
     return true;
   }
 
-  isSame(restoredAtMs: number | undefined): boolean {
-    return restoredAtMs === undefined || restoredAtMs === this.#restoredAtMs;
+  isSame(restoredAtMs: number): boolean {
+    return restoredAtMs === this.#restoredAtMs;
   }
 
   #nowMs(): number {

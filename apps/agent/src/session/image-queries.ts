@@ -32,8 +32,6 @@ export class ImageQueries {
   readonly #accesses = new Map<string, { access: ImageAccess; atMs: number }>();
   /** Location queries that will be sent in the next turn of the event loop, by reference. */
   readonly #unsent = new Map<string, Promise<session.ImageLocations | undefined>>();
-  /** False under a leader before 0.3.0, which cannot be asked who may fetch an image. */
-  leaderChecksAccess = true;
 
   constructor(options: ImageQueriesOptions) {
     this.#options = options;
@@ -58,7 +56,6 @@ export class ImageQueries {
   }
 
   async access(nodeId: string, references: string[]): Promise<ImageAccess | undefined> {
-    if (!this.leaderChecksAccess) return { isMember: true, hasTask: true };
     const key = JSON.stringify([nodeId, references]);
     const access = await this.#ask<session.ImageAccess>((queryId) => ({
       $case: 'imageAccessQuery',
@@ -112,10 +109,9 @@ export class ImageQueries {
     const { isManager } = this.#options;
     const { keyPem, certificatePem, rootCertificatePem, identity } = this.#options.identity();
     return {
-      peers: locations.map(({ nodeId, address, enginePort, listsTags }) => ({
+      peers: locations.map(({ nodeId, address, enginePort }) => ({
         baseUrl: `https://${joinHostPort(address, enginePort)}`,
         tls: { ca: rootCertificatePem, cert: certificatePem, key: keyPem, servername: nodeId },
-        ...(listsTags ? {} : { unlisted: isManager(nodeId) ? 'manager' : 'worker' }),
       })),
       claims: tags.flatMap((tag) => claimOf(tag) ?? []),
       isManager: isManager(identity.nodeId),

@@ -30,12 +30,8 @@ export class KnownManagers {
     return this.#roster;
   }
 
-  /**
-   * Stores the leader's roster. A leader before 0.3.0 sends none, so its list of managers is used instead. Returns
-   * false if nothing changed.
-   */
-  replaceRoster(told: ManagerRoster | undefined): boolean {
-    const { managerIds, demotedAtMs } = told ?? { ...this.#roster, managerIds: idsOf(this.#peers) };
+  /** Stores the leader's roster. Returns false if nothing changed. */
+  replaceRoster({ managerIds, demotedAtMs }: ManagerRoster): boolean {
     if (isDeepStrictEqual({ managerIds, demotedAtMs }, this.#roster)) return false;
     this.#roster = { managerIds, demotedAtMs };
     return true;

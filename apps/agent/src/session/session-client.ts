@@ -430,7 +430,6 @@ export class SessionClient implements LeaderSession {
       switch (body.$case) {
         case 'registered':
           if (!this.#isFollowed(body.registered.history)) return this.#reconnectLater();
-          this.#images.leaderChecksAccess = body.registered.checksImageAccess;
           this.#beginSession(body.registered.heartbeatPeriodMs);
           break;
         case 'heartbeat':

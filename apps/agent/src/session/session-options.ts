@@ -101,7 +101,7 @@ export function registerMessage(
 /** Updates the known managers from the message, and returns the rest of it. */
 export function takeDirectives(managers: KnownManagers, message: session.Directives): NodeDirectives {
   const hasNewList = managers.replace(message.managers);
-  const managersChanged = managers.replaceRoster(message.roster) || hasNewList;
+  const managersChanged = managers.replaceRoster(message.roster!) || hasNewList;
   const { wantedTls, unlockKey } = message;
   return {
     role: message.role === 'manager' ? 'manager' : 'worker',

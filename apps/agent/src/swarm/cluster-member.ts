@@ -185,7 +185,7 @@ export class ClusterMember {
       log,
       waitsFor: (reason: string) => (this.#waitsFor = reason),
       trustFound: () => this.#restartManager(),
-      isFollowed: (restoredAtMs: number | undefined) => followed.isSame(restoredAtMs),
+      isFollowed: (restoredAtMs: number) => followed.isSame(restoredAtMs),
       expired,
       ...(joinWaitMsMax === undefined ? {} : { joinWaitMsMax }),
     };
@@ -328,7 +328,7 @@ function hasManagerState(stateDir: string): boolean {
 
 /** The manager process must have ended. */
 function removeManagerState(stateDir: string): void {
-  // `managerState` omits the events directory: versions before 0.6.0 leave it behind, and that must not block a join.
+  // `managerState` omits the events directory, because one that was left behind must not block a join.
   for (const name of [eventsDirectory, ...managerState])
     rmSync(join(stateDir, name), { recursive: true, force: true });
 }

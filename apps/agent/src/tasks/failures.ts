@@ -46,6 +46,6 @@ export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | un
   const { exitCode, lostBy, error, oomKilled } = exit;
   if (lostBy)
     return { kind: lostBy === 'machine restarted' ? 'machine-restart' : 'container-lost', exitCode };
-  // An earlier version recorded the cause of an exit only in the error text, so such an exit is not classified.
+  // A stored exit may have its cause only in the error text. Such an exit is not classified.
   return error ? undefined : { kind: oomKilled ? 'out-of-memory' : 'exit', exitCode };
 }

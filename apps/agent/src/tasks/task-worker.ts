@@ -61,7 +61,7 @@ export class TaskWorker {
   start(): void {
     const { runtime, plugins, records, volumes } = this.#options;
     for (const { taskId, status } of records.load()) {
-      // Earlier versions recorded less about anonymous volumes.
+      // A stored status may lack the fields about anonymous volumes.
       if (status.container)
         Object.assign(status.container, volumes.anonymousStatusOf(runtime.get(containerIdOf(taskId))));
       this.#known.set(taskId, status);

@@ -176,7 +176,7 @@ describe('images for tasks', function () {
     expect(store.privateNamesOf(two.configDigest)).to.equal(undefined);
   });
 
-  it('are read from records of 0.2.0: pulled ones may be private, and none is marked', async () => {
+  it('are read from records in format 1: pulled ones may be private, and none is marked', async () => {
     await forTask();
     await load(two, 'open:latest');
     const records = readdirSync(join(opened.dir, 'images')).map((file) => join('images', file));

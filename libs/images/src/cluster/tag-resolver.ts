@@ -4,7 +4,6 @@ import { hostPlatform } from '../content/platform.js';
 import type { ClusterImages, PeerSource, TagClaim } from '../contract.js';
 import { canonicalString, type Reference } from '../reference/reference.js';
 import type { RegistryContext } from '../registry/context.js';
-import { claimAtPeer } from '../registry/describe.js';
 import { chooseTag, isFromRegistry } from './choose-tag.js';
 import { RegistryProbe } from './registry-probe.js';
 
@@ -30,9 +29,6 @@ export interface ResolvedTag {
   peers: readonly PeerSource[];
 }
 
-/** Workers before 0.3.0 must be asked individually, so only this many are asked. */
-const oldWorkersAskedMax = 3;
-
 export class TagResolver {
   readonly #context: RegistryContext;
   readonly #probe: RegistryProbe;
@@ -49,11 +45,10 @@ export class TagResolver {
     const held = catalog.heldTag(name);
     const own = held && { ...held, isManager: located?.isManager ?? true };
     const peers = located?.peers ?? [];
-    const others = located && [...located.claims, ...(await this.#askOldNodes(reference, peers, own))];
     // A user's pull ignores a local tag that was copied from a worker, so that it is fetched again.
     const isIgnored = purpose === 'pull' && own?.source === 'worker';
     const { architecture } = hostPlatform();
-    const choice = chooseTag({ own: isIgnored ? undefined : own, others, architecture });
+    const choice = chooseTag({ own: isIgnored ? undefined : own, others: located?.claims, architecture });
     if (choice === undefined) return { own, peers };
     const { claim, overridesRegistry } = choice;
     if ((purpose !== 'task' && isFromRegistry(claim)) || (purpose === 'pull' && claim === own)) {
@@ -65,20 +60,5 @@ export class TagResolver {
 
   close(): void {
     this.#probe.close();
-  }
-
-  /**
-   * Asks nodes before 0.3.0 directly for their claims, because they do not tell the leader where their tags came from.
-   */
-  async #askOldNodes(
-    reference: Reference,
-    peers: readonly PeerSource[],
-    own: TagClaim | undefined,
-  ): Promise<TagClaim[]> {
-    const managers = peers.filter(({ unlisted }) => unlisted === 'manager');
-    const workers = own === undefined ? peers.filter(({ unlisted }) => unlisted === 'worker') : [];
-    const asked = [...managers, ...workers.slice(0, oldWorkersAskedMax)];
-    const claims = await Promise.all(asked.map((peer) => claimAtPeer(this.#context, reference, peer)));
-    return claims.filter((claim) => claim !== undefined);
   }
 }

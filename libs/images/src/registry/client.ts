@@ -25,7 +25,7 @@ export interface FetchedManifest {
   digest: Digest;
   /** Set by peers. See `originHeader`. */
   origin: string | undefined;
-  /** See `privateHeader`. Undefined from registries, and from nodes before 0.3.0. */
+  /** See `privateHeader`. Undefined from registries. */
   isPrivate: boolean | undefined;
 }
 

@@ -1,8 +1,8 @@
 /** Resolves a name to its present digest in the registry: for `service create`, which pins it. */
-import { EnxameError, type Digest, type ImageId } from '#libs/model';
+import { EnxameError, type Digest } from '#libs/model';
 import { configBytesMax, parseManifest } from '../content/manifest.js';
 import { parseImageConfig } from '../content/image-config.js';
-import type { PeerSource, RegistryAuth, TagClaim } from '../contract.js';
+import type { PeerSource, RegistryAuth } from '../contract.js';
 import { familiarString, type Reference } from '../reference/reference.js';
 import { peerEndpoint } from './endpoint.js';
 import { fromMirrorsFirst } from './mirrors.js';
@@ -48,56 +48,19 @@ export async function describeAtPeers(
   { reference, peers }: { reference: Reference; peers: readonly PeerSource[] },
 ): Promise<RemoteDescription | undefined> {
   for (const peer of peers) {
-    const described = await askPeer(context, reference, peer, async (client, manifest) =>
-      manifest.origin === 'local' ? describe(client, manifest) : undefined,
-    );
-    if (described !== undefined) return described;
+    const endpoint = peerEndpoint(peer, reference, context);
+    try {
+      const client = clientFor(context, endpoint, { reference, peers: [], progress: () => undefined });
+      const manifest = await client.manifest(referenceSuffix(reference));
+      if (manifest.origin === 'local') return await describe(client, manifest);
+    } catch (error) {
+      if (!(error instanceof EnxameError && error.code === 'not-found'))
+        context.log(`cannot query ${peer.baseUrl} for ${familiarString(reference)}`, error);
+    } finally {
+      await endpoint.close();
+    }
   }
   return undefined;
-}
-
-/**
- * Resolves a tag on a node before 0.3.0. Such a node does not report when the tag was set, so the image's creation time
- * is used instead.
- */
-export function claimAtPeer(
-  context: RegistryContext,
-  reference: Reference,
-  peer: PeerSource,
-): Promise<TagClaim | undefined> {
-  return askPeer(context, reference, peer, async (client, { bytes, digest, mediaType, origin }) => {
-    const document = parseManifest(bytes, mediaType);
-    const configDigest = document.kind === 'manifest' ? document.config.digest : undefined;
-    const config = configDigest && parseImageConfig(await client.smallBlob(configDigest, configBytesMax));
-    return {
-      digest,
-      imageId: (configDigest ?? digest) as string as ImageId,
-      source: origin === 'local' ? 'user' : 'registry',
-      namedAtMs: config?.createdAtMs ?? 0,
-      architecture: config?.architecture ?? '',
-      isManager: peer.unlisted === 'manager',
-    };
-  });
-}
-
-/** Undefined when the peer does not have the reference, or fails. */
-async function askPeer<T>(
-  context: RegistryContext,
-  reference: Reference,
-  peer: PeerSource,
-  read: (client: RegistryClient, manifest: FetchedManifest) => Promise<T>,
-): Promise<T | undefined> {
-  const endpoint = peerEndpoint(peer, reference, context);
-  try {
-    const client = clientFor(context, endpoint, { reference, peers: [], progress: () => undefined });
-    return await read(client, await client.manifest(referenceSuffix(reference)));
-  } catch (error) {
-    if (!(error instanceof EnxameError && error.code === 'not-found'))
-      context.log(`cannot query ${peer.baseUrl} for ${familiarString(reference)}`, error);
-    return undefined;
-  } finally {
-    await endpoint.close();
-  }
 }
 
 async function describe(client: RegistryClient, manifest: FetchedManifest): Promise<RemoteDescription> {

@@ -2,7 +2,7 @@
  * Tells the images that only `enxame deploy` has named from those that a user has named too. Pure.
  *
  * Every tag comes with a digest name in its repository, and that has the source `deploy`. The tag keeps the source `user`,
- * because it is sent to other nodes, and older versions ignore a tag whose source they do not know.
+ * because it is sent to other nodes, which ignore a tag whose source they do not know.
  */
 import type { ImageId } from '#libs/model';
 import type { ImageRecord, NameRecord, Names } from './image-records.js';
@@ -16,7 +16,7 @@ export function namesOf(id: ImageId, names: Record<string, NameRecord>): NameEnt
 export function isDeployBuild(record: ImageRecord, digests: NameEntry[], tags: NameEntry[]): boolean {
   if (record.buildKey === undefined && record.fetchedForTask !== true) return false;
   if (digests.length === 0 || digests.some(([, { source }]) => source !== 'deploy')) return false;
-  // After a downgrade, a user may have added a tag without changing the digest's source.
+  // In formats 1 to 7, a user's new tag does not change the digest's source.
   const lastMs = Math.max(...digests.map(([, { namedAtMs = 0 }]) => namedAtMs));
   return tags.every(([, { source, namedAtMs = 0 }]) => source !== 'user' || namedAtMs <= lastMs);
 }

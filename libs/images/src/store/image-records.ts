@@ -36,7 +36,7 @@ export interface ImageRecord {
   lastTaggedAtMs?: number;
   /** See `Image.isFetchedForTask`. */
   fetchedForTask?: true;
-  /** Pulled with credentials, or built on an image that was. Absent in records from before 0.3.0. */
+  /** Pulled with credentials, or built on an image that was. May be absent in a stored record. */
   isPrivate?: boolean;
   /** One config can appear in several manifests, with different compression. The first is the image's main manifest. */
   manifests: ManifestRecord[];
@@ -50,7 +50,7 @@ export interface NameRecord {
   /** Manifest or index that the name stands for in the registry. */
   digest: Digest;
   origin: Origin;
-  /** Both are absent in records from before 0.3.0. Only a digest has `deploy`: see `Image.isDeployBuild`. */
+  /** Both may be absent in a stored record. Only a digest has `deploy`: see `Image.isDeployBuild`. */
   source?: TagSource | 'deploy';
   namedAtMs?: number;
 }

@@ -1,7 +1,7 @@
 import type { RevisionId } from '#libs/model';
 import { expect } from 'chai';
 import dnsPacket from 'dns-packet';
-import type { NetworkProgram } from '../contract.js';
+import type { NetworkProgram, StackNames } from '../contract.js';
 import { DeclaredNames } from './declared-names.js';
 import { Responder } from './responder.js';
 import { Zone } from './zone.js';
@@ -16,7 +16,9 @@ describe("a name that the caller's stack declares", () => {
     endpoints: [{ taskId: stack, slot: 1, networks: [{ networkId: 'proxy', address: `${address}0` }] }],
   });
   const [blog, shop] = [db('blog', '10.0.0.2'), db('shop', '10.0.0.3')];
-  const withDb = new Map([['shop', { names: ['db', 'web'] }]]);
+  const shopWith = (fields: Partial<StackNames>) =>
+    new Map([['shop', { names: [], revisions: [], deployedBy: [], ...fields }]]);
+  const withDb = shopWith({ names: ['db', 'web'] });
 
   async function lookUp(declared: DeclaredNames, container: string, name: string, balance = [blog]) {
     const responder = new Responder({
@@ -55,11 +57,11 @@ describe("a name that the caller's stack declares", () => {
     it(`is awaited while the stack is being created, and ${what}`, async () => {
       let nowMs = 0;
       const declared = new DeclaredNames(() => nowMs);
-      declared.follow(new Map([['shop', { names: ['web'] }]]));
+      declared.follow(shopWith({ names: ['web'] }));
       declared.join('web', 'shop', true);
       const early = lookUp(declared, 'web', 'db');
       expect(await lookUp(declared, 'web', 'blog_db')).to.deep.equal(['10.0.0.2']);
-      declared.follow(new Map([['shop', { names }]]));
+      declared.follow(shopWith({ names }));
       nowMs += 3_000;
       expect(await early).to.deep.equal(answer);
     });
@@ -74,7 +76,7 @@ describe("a name that the caller's stack declares", () => {
       [['web'], []],
       [['web'], ['second']],
     ]) {
-      declared.follow(new Map([['shop', { names: names!, deployedBy: deployedBy! }]]));
+      declared.follow(shopWith({ names: names!, deployedBy: deployedBy! }));
       declared.join(`task ${answers.length}`, 'shop', false);
       answers.push(await lookUp(declared, `task ${answers.length}`, 'db'));
     }
@@ -83,8 +85,7 @@ describe("a name that the caller's stack declares", () => {
 
   it('leads to the other stack again after a deployment that added it is undone', async () => {
     const declared = new DeclaredNames();
-    const follow = (id: string, ...names: string[]) =>
-      declared.follow(new Map([['shop', { names, deployedBy: [id] }]]));
+    const follow = (id: string, ...names: string[]) => declared.follow(shopWith({ names, deployedBy: [id] }));
     follow('first', 'web');
     for (const id of ['user', 'other']) declared.join(id, 'shop', false);
     const answers = [await lookUp(declared, 'user', 'db')];
@@ -99,7 +100,7 @@ describe("a name that the caller's stack declares", () => {
   it('is awaited by the tasks that a running "docker stack deploy" has made, and by no others', () => {
     const declared = new DeclaredNames();
     const aheadAfter = (revisions: string[], more: { isDeploying?: true }) => {
-      declared.follow(new Map([['shop', { names: [], revisions: revisions as RevisionId[], ...more }]]));
+      declared.follow(shopWith({ revisions: revisions as RevisionId[], ...more }));
       for (const id of revisions) declared.join(id, 'shop', true, id);
       return revisions.filter((id) => declared.isAhead(id));
     };

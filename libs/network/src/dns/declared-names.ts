@@ -56,14 +56,13 @@ export class DeclaredNames {
     for (const stack of before.keys()) if (!byStack.has(stack)) this.#changedAtMs.delete(stack);
     const [keptBefore, early] = [this.#kept, new Set<string>()];
     this.#kept = new Map();
-    for (const [stack, { names, revisions = [], isDeploying, deployedBy }] of byStack) {
+    for (const [stack, { names, revisions, isDeploying, deployedBy }] of byStack) {
       const was = before.get(stack);
       if (names.length > (was?.names.length ?? 0)) this.#changedAtMs.set(stack, this.#nowMs());
-      // A leader of 0.8.0 does not report deployments, so a name that was kept would never be given up.
-      const isDeployed = deployedBy?.some((id) => !was?.deployedBy?.includes(id)) ?? true;
+      const isDeployed = deployedBy.some((id) => !was?.deployedBy.includes(id));
       this.#kept.set(stack, isDeployed ? names : union(keptBefore.get(stack), names));
       for (const id of isDeploying ? revisions : [])
-        if (this.#early.has(id) || !was?.revisions?.includes(id)) early.add(id);
+        if (this.#early.has(id) || !was?.revisions.includes(id)) early.add(id);
     }
     this.#early = early;
     for (const container of this.#containers.values()) {

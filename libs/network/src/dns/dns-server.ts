@@ -1,4 +1,4 @@
-/** The node's DNS server on the link-local gateway, for containers of earlier versions and for the node itself. */
+/** The node's DNS server on the link-local gateway, for the node itself and for containers whose shims pass on no queries. */
 import { createSocket } from 'node:dgram';
 import type { Socket as DatagramSocket } from 'node:dgram';
 import { createServer } from 'node:net';

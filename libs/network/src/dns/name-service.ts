@@ -49,7 +49,7 @@ export class NameService {
   }
 
   async start(): Promise<void> {
-    // Only warn if the server cannot start. Containers started by this version send queries through their shims.
+    // Only warn if the server cannot start. New containers send queries through their shims.
     await this.#server.start().catch((error: unknown) => this.#warn?.(describeError(error)));
     await this.#shimQuestions?.start();
   }

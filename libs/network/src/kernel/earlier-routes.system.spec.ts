@@ -1,6 +1,6 @@
 /**
- * A node takes over from the first released version, which had the routes to containers in the main table and marked none of
- * the connections that its own clients opened.
+ * A node takes over containers that have run since format 1. Their routes are in the main table, and the connections that
+ * the node's own clients opened have no marks.
  */
 import type { BalanceItem, ContainerInterface, NetworkId, NodeId, ServiceId, TaskId } from '#libs/model';
 import { containerTable } from '#libs/model';
@@ -49,7 +49,7 @@ const programOf = (generation: number): NetworkProgram => ({
   balance: [balance],
 });
 
-describe('containers started by the first version', function () {
+describe('containers with routes in the main table', function () {
   this.timeout(30_000);
   const world = new TestWorld();
   after(() => world.close());

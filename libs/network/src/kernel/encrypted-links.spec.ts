@@ -92,14 +92,11 @@ PersistentKeepalive = 25
 
   it('connect only to nodes with public addresses if no network is encrypted', () => {
     const [own, , without] = program([]).peers;
-    const known = { linksNodes: true } as const;
     const peers = [
-      { ...own!, ...known },
-      peer(2, known),
-      { ...without!, ...known, address: '198.51.100.3' },
-      peer(4, { ...known, address: '198.51.100.4' }),
-      // An earlier version, which sends unencrypted.
-      peer(5, { address: '198.51.100.5' }),
+      own!,
+      peer(2),
+      { ...without!, address: '198.51.100.3' },
+      peer(4, { address: '198.51.100.4' }),
     ];
     const settings = { ...program([]).settings, encryptsPublicLinks: true } as const;
     const auto = { ...program([network(1)]), settings, peers };
@@ -118,13 +115,12 @@ PersistentKeepalive = 25
   });
 
   it('use the relay for a node behind another router, but not for one at the same site', () => {
-    const known = { linksNodes: true } as const;
     const [one, other] = ['203.0.113.1', '203.0.113.2'];
     const peers = [
-      peer(1, { ...known, site: one }),
-      peer(2, { ...known, address: '198.51.100.2', managerPort: 2377 }),
-      peer(3, { ...known, address: '10.0.9.3', site: other }),
-      peer(4, { ...known, site: one }),
+      peer(1, { site: one }),
+      peer(2, { address: '198.51.100.2', managerPort: 2377 }),
+      peer(3, { address: '10.0.9.3', site: other }),
+      peer(4, { site: one }),
     ];
     const settings = { ...program([]).settings, encryptsAllLinks: true, relay: 'n2' as NodeId } as const;
     const partsOf = (self: string): string[][] =>
@@ -154,14 +150,13 @@ PersistentKeepalive = 25
 
   it('are summarized, with warnings where they are missing', () => {
     const secret = network(2, { encrypted: true });
-    const at = (address: string, fields: Partial<PeerItem> = {}): PeerItem =>
-      peer(1, { address, linksNodes: true, ...fields });
+    const at = (address: string, fields: Partial<PeerItem> = {}): PeerItem => peer(1, { address, ...fields });
     const told = (networks: NetworkItem[], own: PeerItem): EncryptedTraffic => {
       const settings = { ...program([]).settings, encryptsPublicLinks: true } as const;
       return encryptedTraffic({
         ...program(networks),
         settings,
-        peers: [own, peer(2, { linksNodes: true })],
+        peers: [own, peer(2)],
       });
     };
     const lacking = 'this node has no WireGuard (install wireguard-tools and the kernel module)';

@@ -59,7 +59,6 @@ for (const { family, prefix, plainBytes, encryptedBytes } of underlays)
           address: `${prefix}${place + 1}`,
           linkKey: key as string,
           linkPort: port,
-          linksNodes: true,
         }),
       );
       for (const [place, node] of nodes.entries()) {

@@ -80,7 +80,7 @@ export class NetworkReconciler {
   /** Undefined if this node has no IPv6 addresses or no relay program. */
   readonly #ipv6Ports: Ipv6Ports | undefined;
   readonly #refused: RefusedOverlays;
-  /** True if an earlier version ran here, leaving routes in the main table and connections without marks. */
+  /** True if running containers had their routes in the main table. Their connections have no marks. */
   #adoptsConnections = false;
   /** A key for the machine's routes and the overlapping subnets, as they were when the kernel was last programmed. */
   #siteKey = '';

@@ -53,7 +53,6 @@ describe("links between nodes' own programs", function () {
         index: index + 1,
         linkKey: keys[index] as string,
         linkPort,
-        linksNodes: true,
         ...place,
       }),
     );

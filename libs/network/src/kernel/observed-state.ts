@@ -137,7 +137,7 @@ export async function readKernelState(tag: string, markBase: number): Promise<Ke
   }
   for (const route of routes) {
     readBounds(state, route, markBase);
-    // Earlier versions kept their routes in the main table.
+    // Containers that have run since format 1 may have their routes in the main table.
     const isOld = route.table === undefined && (containers(route.dev) || state.parents.has(route.dev ?? ''));
     if (!(ours(route.dev) || isOld) || route.table === 'local') continue;
     const via = route.gateway === undefined ? '' : `via ${route.gateway} `;
@@ -168,7 +168,7 @@ function ruleText(rule: RuleJson, markBase: number): string | undefined {
     return outsideReplyRule(markBase);
   if (rule.goto !== undefined || rule.nop !== undefined)
     return passingRules(markBase).find((passing) => passing.startsWith(`${priority} `));
-  // A rule from earlier versions. It made the kernel dissect every packet before the route lookup.
+  // Recognized only to be removed: such a rule makes the kernel dissect every packet before the route lookup.
   if (priority === priorities.overlay && dport !== undefined)
     return `${priority} ipproto 17 dport ${dport} lookup main`;
   if (priority === priorities.overlay && fwmark !== undefined)

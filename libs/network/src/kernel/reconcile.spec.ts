@@ -205,7 +205,7 @@ describe('kernel objects of node-local networks', () => {
   });
 });
 
-describe('routes that an earlier version left in the main table', () => {
+describe('routes to containers in the main table', () => {
   it('are added to the container table before they are removed', () => {
     const old = emptyKernelState();
     old.routes.set('main 10.0.1.5', 'dev e1234-abc');

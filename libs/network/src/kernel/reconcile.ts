@@ -16,7 +16,7 @@ export interface KernelChanges {
 /**
  * The range of VXLAN source ports, excluding the upper bound. The kernel picks a port for each inner connection, so
  * that network cards and routers can spread the load. But conntrack on both nodes, and every firewall between them,
- * keeps an entry per port, so the range is small. Devices from earlier versions use any port, and are not recreated.
+ * keeps an entry per port, so the range is small. An existing device that uses any port is not recreated.
  */
 const sourcePorts = '49152 49216';
 
@@ -71,8 +71,8 @@ function parentLines(name: string, { vlan, bridge }: MadeDevice): string[] {
 const kept = 'protocol kernel';
 
 /**
- * Returns commands, by device, that copy an earlier version's routes to running containers from the main table to the
- * container table. The old routes are removed later, like any other unwanted route.
+ * Returns commands, by device, that copy the routes to running containers from the main table to the container
+ * table. The old routes are removed later, like any other unwanted route.
  */
 export function movedRoutes({ routes }: KernelState, containers: string, table: number): Map<string, string> {
   const moved = new Map<string, string>();

@@ -17,8 +17,7 @@ function hasRoomForJumps(markBase: number): boolean {
 
 /**
  * Returns rules that let unmarked forwarded packets, which are the majority, skip all of the node's rules in one jump.
- * Locally generated packets do not skip, because some rules are only for them. Each rule is harmless without the next,
- * and all are harmless to an earlier version, which leaves them in place.
+ * Locally generated packets do not skip, because some rules are only for them. Each rule is harmless without the next.
  */
 export function passingRules(markBase: number): string[] {
   if (!hasRoomForJumps(markBase)) return [];
@@ -87,7 +86,6 @@ export function peerPlace(markBase: number, nodeIndex: number): PeerPlace {
     way: [
       `${row + 1} nop`,
       jumpRule(range, { mark: row, mask: 2 ** 32 - rowLength }, row + 1),
-      // Placed after the priorities that earlier versions manage, so that they leave it in place.
       jumpRule(passed, { mark: range, mask: 2 ** 32 - highestBit }, range),
     ],
     encryptedReplies: row + 1,

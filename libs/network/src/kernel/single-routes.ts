@@ -11,8 +11,8 @@ import type { SingleRoutes } from './desired-state.js';
 
 /**
  * How long a route outlives its address. `drained`: the task has left the leader's list of draining tasks, so it has
- * ended. `unknown`: the task may still be draining, because leaders before 0.7.0 send no such list, so the route
- * outlasts any sensible stop grace period.
+ * ended. `unknown`: the task was never on that list and may still be draining, as after its service was removed, so
+ * the route outlasts any sensible stop grace period.
  */
 const lingerMs = { drained: 10_000, unknown: 15 * 60_000 };
 

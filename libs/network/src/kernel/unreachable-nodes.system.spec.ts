@@ -107,7 +107,7 @@ describe('unreachable nodes on the kernel', function () {
     expect(await cluster.backends(1)).to.deep.equal([1, 2]);
   });
 
-  it('keeps using a node of an earlier version, which has no rule for probes', async () => {
+  it('keeps using a node that has no rule for probes', async () => {
     await nft(cluster.node(2).namespace, 'flush chain ip enxame_web answer_probe');
     await expectNode2InUse();
     await cluster.restart(2);

@@ -59,7 +59,10 @@ export interface IssueReply {
   nodeId: string;
   certificatePem: string;
   rootCertificatePem: string;
-  /** When the issuing cluster was restored from a backup, or 0 if it never was. Older managers do not send this. */
+  /**
+   * When the issuing cluster was restored from a backup, or 0 if it never was.
+   * Optional so that 0 is sent too: the previous release takes an absent time as a match.
+   */
   restoredAtMs?: number | undefined;
 }
 

@@ -113,13 +113,11 @@ export interface Register {
   dataPathMtu: number;
   /** The WireGuard public key in base64. Empty if the node does not support encrypted links. */
   linkKey: string;
-  /** The node can also encrypt all traffic to individual nodes, not only whole networks. */
+  /** Always true, as are `reads_changes` and `unpacks`. Only the previous release checks them. */
   linksNodes: boolean;
   /** The source address of the node's IPv4 connections, if overlay traffic uses IPv6. Empty if there is none. */
   ipv4Address: string;
-  /** The agent supports `Assignment.changes`. */
   readsChanges: boolean;
-  /** The agent supports `Assignment.packed`. */
   unpacks: boolean;
   /** As in Stopping; empty unless the machine is shutting down. */
   stopping: string;
@@ -137,11 +135,10 @@ export interface HeldTls {
 
 export interface Registered {
   heartbeatPeriodMs: number;
-  /** Older managers do not send this. */
   history?:
     | History
     | undefined;
-  /** The leader supports ImageAccessQuery. */
+  /** Always true. Only the previous release checks it. */
   checksImageAccess: boolean;
 }
 
@@ -169,10 +166,7 @@ export interface Directives {
    * The key that seals the node's private key on disk. Managers get one while autolock is on. Empty means that the
    * private key is stored unencrypted, and absent means no change.
    */
-  unlockKey?:
-    | string
-    | undefined;
-  /** Absent from leaders before 0.3.0. */
+  unlockKey?: string | undefined;
   roster?: ManagerRoster | undefined;
 }
 
@@ -256,7 +250,7 @@ export interface Assignment {
    * order, after `put`.
    */
   changes: Buffer[];
-  /** The leader is not waiting for this assignment, so the node may skip its Applied message. Older agents ignore this. */
+  /** The leader is not waiting for this assignment, so the node may skip its Applied message. */
   silent: boolean;
   /**
    * Each holds the `put`, `changes` and `remove` of an Assignment, deflated (RFC 1951). Data for many nodes is
@@ -284,7 +278,7 @@ export interface UnknownTasks {
 export interface ImageList {
   images: ImageEntry[];
   tags: ImageTag[];
-  /** False from agents before 0.3.0. */
+  /** Always true. Only the previous release checks it. */
   listsTags: boolean;
 }
 
@@ -376,7 +370,7 @@ export interface ImageLocation {
   nodeId: string;
   address: string;
   enginePort: number;
-  /** As in the node's ImageList. */
+  /** Always true. Only the previous release checks it. */
   listsTags: boolean;
 }
 
@@ -426,9 +420,9 @@ export interface ImageCleanup {
   removableIds: string[];
   /** The queried volumes that a service mounts, or would mount after a rollback. */
   neededVolumes: string[];
-  /** False for leaders before 0.7.0, whose empty needed_volumes means nothing. */
+  /** Always true. Only the previous release checks it. */
   hasCheckedVolumes: boolean;
-  /** The queried images that no service uses, and that no rollback or undo can bring back. Empty for leaders up to 0.8.0. */
+  /** The queried images that no service uses, and that no rollback or undo can bring back. */
   oldBuildIds: string[];
 }
 

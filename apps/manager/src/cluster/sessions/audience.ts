@@ -18,7 +18,7 @@ export class Audience {
   /** `node` is undefined if the node was removed. Returns the nodes that may have entered or left the audience. */
   update(id: NodeId, node: Readonly<Node> | undefined): NodeId[] {
     const wasOpen = this.#preferred.size === 0;
-    if (node && this.#kind.audience?.(node)) this.#eligible.add(id);
+    if (node && (this.#kind.audience?.(node) ?? true)) this.#eligible.add(id);
     else this.#eligible.delete(id);
     if (node && this.#kind.prefers?.(node)) this.#preferred.add(id);
     else this.#preferred.delete(id);

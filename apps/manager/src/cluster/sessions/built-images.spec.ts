@@ -5,15 +5,12 @@ import { deployments, type NewDeployment } from '../../releases/deployments/depl
 import { builtImagesOf, builtImagesOfDeployment } from './built-images.js';
 
 describe('the built images of a service', () => {
-  const node = (
-    id: string,
-    { state = 'ready', architecture = 'x86_64', features = ['built-images'], isManager = false } = {},
-  ): Node =>
+  const node = (id: string, { state = 'ready', architecture = 'x86_64', isManager = false } = {}): Node =>
     ({
       id,
       spec: {},
       status: { state },
-      description: { hostname: id, features, platform: { architecture } },
+      description: { hostname: id, platform: { architecture } },
       ...(isManager && { manager: {} }),
     }) as Node;
   const version = (built: string, run = built): object => ({
@@ -43,11 +40,7 @@ describe('the built images of a service', () => {
   });
 
   it('are kept on two nodes that are up and can run them, managers first', () => {
-    const unfit = [
-      node('a', { state: 'down' }),
-      node('b', { architecture: 'aarch64' }),
-      node('c', { features: [] }),
-    ];
+    const unfit = [node('a', { state: 'down' }), node('b', { architecture: 'aarch64' })];
     const view = viewOf({ nodes: [...unfit, node('d'), node('e'), node('f', { isManager: true })] });
     expect(builtImagesOf(view, { spec: version('2'), previousSpec: version('1') } as Service)).to.deep.equal([
       { reference: 'web@2', keepers: ['f', 'd'] },

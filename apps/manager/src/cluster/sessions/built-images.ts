@@ -14,12 +14,9 @@ import type { ItemKind } from './item-kinds.js';
 
 const keepersPerImage = 2;
 
-const isSupportedBy = ({ description }: Readonly<Node>): boolean =>
-  description.features?.includes('built-images') === true;
-
 /** Managers come first, because images are built there. Undefined for a node that cannot keep images. */
 function rankOf(node: Readonly<Node> | undefined): number | undefined {
-  if (node === undefined || node.status.state === 'down' || !isSupportedBy(node)) return undefined;
+  if (node === undefined || node.status.state === 'down') return undefined;
   return node.manager === undefined ? 1 : 0;
 }
 
@@ -106,6 +103,5 @@ export function builtImageItems(): ItemKind {
       if (table === 'nodes' && rankOf(before) !== rankOf(after))
         for (const service of built) rebuild(service);
     },
-    audience: isSupportedBy,
   };
 }

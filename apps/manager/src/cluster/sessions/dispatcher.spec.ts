@@ -102,7 +102,7 @@ describe('the dispatcher', () => {
       fc.asyncProperty(steps, async (drawn) => {
         const { store, lead, time } = await newCluster(drawn.length % 2 === 0 ? 6 : 1_000);
         let leader = await lead();
-        const followers = nodes.map((id, index) => new Follower(leader, id as NodeId, index % 3 !== 0));
+        const followers = nodes.map((id) => new Follower(leader, id as NodeId));
         const exists = ({ nodeId }: Follower): boolean => store.view().nodes.get(nodeId) !== undefined;
         const propose = async (wanted: Change[]): Promise<void> => {
           if (wanted.length > 0) await store.propose(wanted);
@@ -155,10 +155,10 @@ describe('the dispatcher', () => {
     );
   });
 
-  it('sends a long list as a delta to nodes that support deltas', async () => {
+  it('sends a long list as a delta', async () => {
     const { store, lead } = await newCluster(1_000);
     const leader = await lead();
-    const followers = nodes.map((id, index) => new Follower(leader, id as NodeId, index % 2 === 0));
+    const followers = nodes.map((id) => new Follower(leader, id as NodeId));
     try {
       for (const follower of followers) follower.connect();
       await store.propose(step(store.view(), [1, 0, 0, 0]));
@@ -176,7 +176,7 @@ describe('the dispatcher', () => {
       await store.propose(stopped(store, 't3'));
       await settled(store, followers);
       const told = followers.map(({ changes }, index) => changes - before[index]!);
-      expect(told).to.deep.equal([1, 0, 1, 0, 1, 0, 1, 0]);
+      expect(told).to.deep.equal(nodes.map(() => 1));
     } finally {
       leader.stop();
     }
@@ -192,7 +192,7 @@ describe('the dispatcher', () => {
       const { store, lead, awayAgents, unheard } = await newCluster(1_000);
       const missing = why.includes('agent') ? awayAgents : unheard;
       const leader = await lead();
-      const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+      const followers = nodes.map((id) => new Follower(leader, id as NodeId));
       const [host, away] = [followers[0]!, followers[2]!];
       const told = () => host.items.find((item) => item.kind === 'task');
       try {
@@ -245,12 +245,11 @@ describe('the dispatcher', () => {
         kind: 'zoo/kept',
         ids: () => ['web'],
         build: (_view, id, kept) => kept && { kind: 'zoo/kept', id },
-        audience: () => true,
         reaches: () => [],
       };
       const { store, lead, awayAgents, unheard, time } = await newCluster(1_000, [notes, ofGateways]);
       let leader = await lead();
-      const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+      const followers = nodes.map((id) => new Follower(leader, id as NodeId));
       const [host, other] = [followers[0]!, followers[1]!];
       const told = () => host.items.find((item) => item.kind === 'task')?.desiredState;
       const endpoints = () =>
@@ -323,7 +322,7 @@ describe('the dispatcher', () => {
     const routes: ItemKind = { ...notes, audience: () => true, reaches: () => ['web' as never] };
     const { store, lead } = await newCluster(1_000, [routes]);
     const leader = await lead();
-    const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+    const followers = nodes.map((id) => new Follower(leader, id as NodeId));
     const [host, far] = [followers[0]!, followers[4]!];
     const has = (key: string): boolean => far.items.some((item) => keyOf(item) === key);
     const told = () => host.items.find((item) => item.kind === 'task');
@@ -374,7 +373,7 @@ describe('the dispatcher', () => {
       const routes: ItemKind = { ...notes, audience: () => true, reaches };
       const { store, lead, time, awayAgents } = await newCluster(1_000, [routes], 3_000);
       leader = await lead();
-      const followers = nodes.map((id) => new Follower(leader, id as NodeId, true));
+      const followers = nodes.map((id) => new Follower(leader, id as NodeId));
       const far = followers[4]!;
       let isFarAway = false;
       const hasEndpoints = (count: number) => () =>
@@ -491,7 +490,7 @@ describe('the dispatcher', () => {
     const tasks = ids.map((id) => plainTask(`of-${id}`, id, 'assigned', 'ready'));
     await store.propose(tasks.map((object) => ({ op: 'put', table: 'tasks', object })));
     const leader = await lead();
-    const followers = ids.map((id) => new Follower(leader, id as NodeId, true));
+    const followers = ids.map((id) => new Follower(leader, id as NodeId));
     const untold = (): Follower[] =>
       followers.filter(
         ({ items }) => !items.some((item) => item.kind === 'task' && item.desiredState === 'running'),

@@ -233,7 +233,7 @@ export class Dispatcher {
     if (of.reaches !== undefined)
       for (const serviceId of this.#routed.set(`${kind}:${id}`, item === undefined ? [] : of.reaches(item)))
         follow(serviceId, items.get(`balance:${serviceId}`)?.source);
-    if (of.audience !== undefined) needs.featureItem(kind, id, item !== undefined);
+    needs.featureItem(kind, id, item !== undefined);
     return items.set(`${kind}:${id}`, item);
   }
 

@@ -26,10 +26,9 @@ export class ImageDirectory {
     this.#options = options;
   }
 
-  set(nodeId: NodeId, { images, tags, listsTags }: session.ImageList): void {
+  set(nodeId: NodeId, { images, tags }: session.ImageList): void {
     this.#locations.set(nodeId, images);
-    if (listsTags) this.#tags.set(nodeId, tags);
-    else this.#tags.delete(nodeId);
+    this.#tags.set(nodeId, tags);
   }
 
   disconnect(nodeId: NodeId): void {
@@ -53,25 +52,14 @@ export class ImageDirectory {
       .managers()
       .filter(({ status }) => status.state !== 'down');
     const managerIds = managers.map(({ id }) => id);
-    // If the asker or a manager is older than 0.3.0, list that manager first. An old asker trusts the first holder that
-    // responds, and an old manager must be asked directly what its tags resolve to.
-    const first = managerIds.filter(
-      (id) => !(this.#tags.has(id) && this.#tags.has(asker)) && this.#locations.holds(id, reference),
-    );
     const locations: session.ImageLocation[] = [];
-    for (const nodeId of new Set([...first, ...this.#locations.holders(reference)])) {
+    for (const nodeId of this.#locations.holders(reference)) {
       const engine = nodeId === asker ? undefined : engineOf(nodeId);
       if (engine === undefined) continue;
-      locations.push({
-        nodeId,
-        address: engine.host,
-        enginePort: engine.port,
-        listsTags: this.#tags.has(nodeId),
-      });
+      locations.push({ nodeId, address: engine.host, enginePort: engine.port, listsTags: true });
     }
     const awaitsManagers = managers.some(
-      ({ id, manager }) =>
-        manager?.reachability !== 'unreachable' && !this.#tags.has(id) && !this.#locations.has(id),
+      ({ id, manager }) => manager?.reachability !== 'unreachable' && !this.#tags.has(id),
     );
     return { queryId, locations, tags: this.#tags.claims(reference, asker, managerIds), awaitsManagers };
   }

@@ -49,15 +49,6 @@ export class ImageLocations {
     this.#byNode.delete(nodeId);
   }
 
-  /** True once the node has sent its list. */
-  has(nodeId: NodeId): boolean {
-    return this.#byNode.has(nodeId);
-  }
-
-  holds(nodeId: NodeId, reference: string): boolean {
-    return this.#byNode.get(nodeId)?.has(comparableReference(reference)) === true;
-  }
-
   allHolders(reference: string): Iterable<NodeId> {
     return this.#byName.get(comparableReference(reference)) ?? [];
   }

@@ -39,8 +39,8 @@ export interface ItemKind {
   /** Like `onChange`, for sources outside the store. Returns a function that stops watching. */
   watch?(rebuild: (id: string) => void): () => void;
   /**
-   * Selects the nodes that receive all items of the kind. Absent for Swarm's kinds, which go to the nodes whose traffic
-   * needs them: see `NodeNeeds`.
+   * Selects the nodes that receive all items of a feature's kind. Defaults to all nodes. Swarm's kinds go to the nodes
+   * whose traffic needs them instead: see `NodeNeeds`.
    */
   audience?(node: Readonly<Node>): boolean;
   /** If this is true for any node, the audience is limited to such nodes. */

@@ -5,7 +5,7 @@ import type { ItemKey } from './assignment-items.js';
 import type { NodeNeeds, Topic } from './node-needs.js';
 import { OwnItems } from './own-items.js';
 import type { SharedItems } from './shared-items.js';
-import { removal, type Reading, type Topics } from './topics.js';
+import { removal, type Topics } from './topics.js';
 import { itemField } from './wire.js';
 
 /** Keeps a message well under the transport's limit. */
@@ -35,7 +35,7 @@ interface News {
   removes: Buffer[];
 }
 
-export interface FeedOptions extends Reading {
+export interface FeedOptions {
   /** Returns false if the stream is full. Nothing more is sent until it has drained. */
   send: (message: ReadyMessage) => boolean;
 }
@@ -157,7 +157,7 @@ export class NodeFeed {
       const place = this.#places.get(topic);
       const end = topics.endOf(topic);
       if (place === end) continue;
-      const fragment = topics.read(topic, place, this.#options);
+      const fragment = topics.read(topic, place);
       if (fragment === undefined) return undefined;
       news.puts.push(...fragment.puts);
       news.removes.push(...fragment.removes);
@@ -205,7 +205,6 @@ export class NodeFeed {
       parts.at(-1)?.push(put);
       partBytes += put.length;
     }
-    // Older agents read removals only from the last part.
     parts.at(-1)?.push(...removes);
     parts.forEach((fields, index) => {
       const more = index < parts.length - 1;

@@ -243,6 +243,7 @@ export class NodeNeeds {
     }
   }
 
+  /** Ignores Swarm's kinds. */
   featureItem(kind: AssignmentKind, id: string, exists: boolean): void {
     const keys = this.#featureItems.get(kind);
     if (exists) keys?.add(`${kind}:${id}`);

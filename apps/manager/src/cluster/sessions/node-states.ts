@@ -73,7 +73,7 @@ export const graceMissedPeriodsMax = 6;
 export const restartGraceMs = 10_000;
 /** The grace period for an agent that announced its restart. An upgrade on a slow machine takes longer. */
 export const announcedRestartGraceMs = 60_000;
-/** The stored message of a node that has announced its restart. A new leader reads it, also from older leaders. */
+/** The stored message of a node that has announced its restart. A new leader reads it, so never change it. */
 const restartingMessage = "the node's daemon is restarting";
 /** How long to wait for a rebooting machine. Tasks whose volumes are on it wait that long too. */
 export const rebootWaitMs = 5 * 60_000;

@@ -30,7 +30,7 @@ export function servedPorts(
   };
 }
 
-/** The spec whose targets apply to tasks that have none of their own. Nodes up to 0.9.0 know only these. */
+/** The spec whose targets apply to tasks that have none of their own. */
 function sharedSpecOf(view: ClusterView, service: Readonly<Service>): ServiceSpec {
   const { spec, previousSpec = spec } = service;
   return usesEarlierPorts(view, service) && hasSameClients(spec, previousSpec) ? previousSpec : spec;

@@ -324,8 +324,6 @@ export class SessionServer {
     stream.send({ $case: 'registered', registered });
     const feed = this.#dispatcher.attach(nodeId, {
       appliedGeneration: register.appliedGeneration,
-      readsChanges: register.readsChanges,
-      unpacks: register.unpacks,
       send: (message) => stream.sendReady(message),
     });
     const live: LiveSession = {

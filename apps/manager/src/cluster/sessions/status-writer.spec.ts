@@ -1,4 +1,4 @@
-import { type Node, type NodeId, type TaskId, type TaskState } from '#libs/model';
+import { type NodeId, type TaskId, type TaskState } from '#libs/model';
 import { viewOf } from '#libs/store';
 import { containerIdOf } from '#libs/rpc';
 import { expect } from 'chai';
@@ -23,16 +23,14 @@ describe('task statuses', () => {
     ['a task the cluster does not know', report('t9', 'a', 'ready'), 'unknown'],
     ["another node's task", report('t1', 'b', 'ready'), 'unknown'],
   ];
-  it('keep a known kind of failure once all managers support it', () => {
-    const written = (kind: string, features: string[]): string => {
+  it('keep only a known kind of failure', () => {
+    const written = (kind: string): string => {
       const sent = { taskId: 't1', status: { state: 'failed', failure: { kind, exitCode: 3 } } };
       const decoded = { ...decodeReport(Buffer.from(JSON.stringify(sent))), nodeId: 'a' as NodeId };
-      const managers = () => [{ description: { features } } as Node];
-      return JSON.stringify(acceptReports({ tasks: view.tasks, managers } as never, [decoded]).changes);
+      return JSON.stringify(acceptReports(view, [decoded]).changes);
     };
-    expect(written('exit', ['failure-kinds'])).to.include('"failure":{"kind":"exit","exitCode":3}');
-    for (const changes of [written('exit', []), written('newer', ['failure-kinds'])])
-      expect(changes).to.include('"failed"').and.not.include('failure');
+    expect(written('exit')).to.include('"failure":{"kind":"exit","exitCode":3}');
+    expect(written('newer')).to.include('"failed"').and.not.include('failure');
   });
 
   for (const [what, reported, expected] of table) {

@@ -8,7 +8,6 @@ import {
   hasVolumeNews,
   isEnxameError,
   isWanted,
-  managersWithout,
   mayFollow,
   waitingForPorts,
   type Change,
@@ -58,7 +57,7 @@ export function acceptReports(view: ClusterView, reports: Iterable<ReportedStatu
       op: 'patch',
       table: 'tasks',
       id: taskId,
-      fields: { status: storable(view, withoutBlame(view, task, status)) },
+      fields: { status: withoutBlame(view, task, status) },
     });
   }
   return accepted;
@@ -76,12 +75,6 @@ function withoutBlame(view: ClusterView, task: Readonly<Task>, status: TaskStatu
     hasLostLease({ ...task, status }) ||
     (!isWanted(task) && [...promotions.rows(view).all()].some(isReplaced));
   return wasFenced ? { ...status, failure: { ...failure, kind: 'container-lost' } } : status;
-}
-
-function storable(view: Pick<ClusterView, 'managers'>, status: TaskStatus): TaskStatus {
-  if (status.failure === undefined || managersWithout(view, 'failure-kinds').length === 0) return status;
-  const { failure: _unsupported, ...rest } = status;
-  return rest;
 }
 
 /** The key includes the node, so that a report about another node's task cannot displace that node's own report. */

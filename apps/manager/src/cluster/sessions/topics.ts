@@ -14,12 +14,6 @@ export interface Fragment {
   readonly removes: readonly Buffer[];
 }
 
-/** The encodings that a node supports in addition to whole items. */
-export interface Reading {
-  readsChanges: boolean;
-  unpacks: boolean;
-}
-
 interface CachedFragment {
   plain: Fragment;
   /** Created for the second reader, because packing for a single reader costs more than it saves. */
@@ -37,7 +31,7 @@ interface TopicLog {
   from: number;
   entries: Entry[];
   /** Cached by the reader's position. Cleared by every new entry. */
-  fragments: Map<string, CachedFragment>;
+  fragments: Map<number | undefined, CachedFragment>;
 }
 
 const entriesMaxDefault = 32 * 1024;
@@ -96,17 +90,16 @@ export class Topics {
   }
 
   /** `place` is undefined for a new reader. Returns undefined if the reader is too far behind to continue. */
-  read(topic: Topic, place: number | undefined, { readsChanges, unpacks }: Reading): Fragment | undefined {
+  read(topic: Topic, place: number | undefined): Fragment | undefined {
     const log = this.#logOf(topic);
     if (place !== undefined && place < log.from) return undefined;
-    const name = place === undefined ? 'all' : `${place} ${String(readsChanges)}`;
-    const cached = log.fragments.get(name);
-    if (cached !== undefined) return unpacks ? (cached.packed ??= packed(cached.plain)) : cached.plain;
+    const cached = log.fragments.get(place);
+    if (cached !== undefined) return (cached.packed ??= packed(cached.plain));
     const plain =
       place === undefined
         ? { puts: joined(this.#all(topic)), removes: [] }
-        : this.#since(topic, log.entries.slice(place - log.from), readsChanges);
-    log.fragments.set(name, { plain });
+        : this.#since(topic, log.entries.slice(place - log.from));
+    log.fragments.set(place, { plain });
     return plain;
   }
 
@@ -124,7 +117,7 @@ export class Topics {
     }
   }
 
-  #since(topic: Topic, entries: readonly Entry[], readsChanges: boolean): Fragment {
+  #since(topic: Topic, entries: readonly Entry[]): Fragment {
     const puts: Buffer[] = [];
     const removes: Buffer[] = [];
     const changes = new Map<ItemKey, number>();
@@ -135,8 +128,7 @@ export class Topics {
       // Send a removal only for an item that no longer exists. If it merely left the topic, each member's feed decides
       // whether to remove it.
       if (item === undefined) removes.push(removal(key));
-      else if (this.#needs.isIn(topic, key))
-        puts.push(...(readsChanges ? shortest(item, count) : [item.put]));
+      else if (this.#needs.isIn(topic, key)) puts.push(...shortest(item, count));
     }
     return { puts: joined(puts), removes: joined(removes) };
   }

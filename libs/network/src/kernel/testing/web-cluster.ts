@@ -203,7 +203,7 @@ export class WebCluster {
       index: n,
       address: this.address(n),
       ...(down.includes(n) ? { isDown: true } : {}),
-      ...(this.#keys.has(n) ? { linkKey: this.#keys.get(n)!, linkPort: 2378, linksNodes: true } : {}),
+      ...(this.#keys.has(n) ? { linkKey: this.#keys.get(n)!, linkPort: 2378 } : {}),
     });
     const { isEncrypted } = this.#options;
     return {

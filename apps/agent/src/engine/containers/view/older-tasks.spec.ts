@@ -2,7 +2,7 @@ import type { ContainerConfig, ContainerState } from '#libs/runtime';
 import { expect } from 'chai';
 import { presentContainer } from './container-view.js';
 
-/** A task's config as version 0.1.0 wrote it. */
+/** A task's config in format 1. */
 const config = {
   id: 'c'.repeat(64),
   name: 'web.1.t1',
@@ -26,7 +26,7 @@ const config = {
   log: { fileBytesMax: 1, filesMax: 1 },
 } as unknown as ContainerConfig;
 
-describe('task containers created by an earlier version', () => {
+describe('task containers without an inspect document', () => {
   it('are shown with the fields in their record', () => {
     const state = { config, phase: 'running', pid: 7, health: { status: 'none' } } as ContainerState;
     const shown = presentContainer(state, {

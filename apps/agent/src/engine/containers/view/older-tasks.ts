@@ -1,6 +1,6 @@
 /**
- * Task containers created by version 0.1.0 have no inspect document in their record, and keep running until their
- * service is updated. These functions derive the document from fields that every record has.
+ * In format 1, a task container's record may have no inspect document, and the container keeps running until its service
+ * is updated. These functions derive the document from fields that every record has.
  */
 import type { ContainerConfig } from '#libs/runtime';
 import { shownConfig, shownHostConfig, type Shown } from '../request/shown-config.js';

@@ -9,7 +9,6 @@ import type { Dispatcher, Feed } from '../dispatcher.js';
 export class Follower {
   #dispatcher: Dispatcher;
   readonly nodeId: NodeId;
-  readonly #readsChanges: boolean;
   #feed: Feed | undefined;
   #items = new Map<string, AssignmentItem>();
   #generation = 0;
@@ -17,18 +16,15 @@ export class Follower {
   changes = 0;
   #busyTasks: string[] = [];
 
-  constructor(dispatcher: Dispatcher, nodeId: NodeId, readsChanges: boolean) {
+  constructor(dispatcher: Dispatcher, nodeId: NodeId) {
     this.#dispatcher = dispatcher;
     this.nodeId = nodeId;
-    this.#readsChanges = readsChanges;
   }
 
   connect(): void {
     this.isFull = false;
     const feed = this.#dispatcher.attach(this.nodeId, {
       appliedGeneration: this.#generation,
-      readsChanges: this.#readsChanges,
-      unpacks: this.#readsChanges,
       send: (message) => this.#take(message),
     });
     this.#feed = feed;
@@ -68,13 +64,11 @@ export class Follower {
     const { body } = session.LeaderMessage.decode(bytes);
     if (body?.$case !== 'assignment') throw new Error('not an assignment');
     const { generation, complete, put, changes, remove, more, silent } = unpackedAssignment(body.assignment);
-    if (body.assignment.packed.length > 0) expect(this.#readsChanges).to.equal(true);
     expect(more).to.equal(false);
     expect(generation).to.be.above(this.#generation);
     this.#generation = generation;
     if (complete) this.#items.clear();
     for (const { kind, id, body: text } of put) this.#items.set(`${kind}:${id}`, JSON.parse(text.toString()));
-    if (changes.length > 0) expect(this.#readsChanges).to.equal(true);
     for (const text of changes) {
       const change = JSON.parse(text.toString()) as ItemChange;
       const key = keyOf(change);
