@@ -1,4 +1,4 @@
-import { supportedFeatures, type ServiceSpec, type Task } from '#libs/model';
+import { type ServiceSpec, type Task } from '#libs/model';
 import { expect } from 'chai';
 import { consequenceNotes } from '../releases/deployments/consequences.js';
 import type { NewDeployment } from '../releases/deployments/deployment-table.js';
@@ -15,8 +15,6 @@ describe("the plans that the dashboard's dialogs show", function () {
 
   before(async () => {
     api = await new TokenApi().start();
-    const description = { ...view().nodes.get(managerId)!.description, features: [...supportedFeatures] };
-    await api.local.store.propose([{ op: 'patch', table: 'nodes', id: managerId, fields: { description } }]);
   });
   after(() => api.close());
 

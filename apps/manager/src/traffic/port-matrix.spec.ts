@@ -180,14 +180,13 @@ describe('a task that serves and then stops', () => {
     });
   }
 
-  for (const options of [{ isPublished: true }, { hasOldAgents: true }] as const)
-    it(`is rolled back within seconds if it closes, with ${JSON.stringify(options)}`, async () => {
-      const cluster = await running('both', { ...options, replicas: 3 });
-      expect(await cluster.release('closes3'))
-        .to.match(lapses.closes)
-        .and.match(/^rolled-back/);
-      expect(cluster.tookS).to.be.below(45);
-    });
+  it('is rolled back within seconds if it closes a published port', async () => {
+    const cluster = await running('both', { isPublished: true, replicas: 3 });
+    expect(await cluster.release('closes3'))
+      .to.match(lapses.closes)
+      .and.match(/^rolled-back/);
+    expect(cluster.tookS).to.be.below(45);
+  });
 });
 
 describe('a sole task that listens on a new port instead of the one that was served', () => {

@@ -35,7 +35,7 @@ export function parseQuestion(received: Buffer): Question | undefined {
   return { kind, checkId: subject, method, target, headers, ...clientIn(client) };
 }
 
-/** The client's address is missing if the request came through a Unix socket or from an older HAProxy worker. */
+/** The client's address is missing if the request came through a Unix socket. */
 function clientIn([address, port, gatewayPort]: readonly string[]): { client?: ClientConnection } {
   return address ? { client: { address, port: Number(port), gatewayPort: Number(gatewayPort) } } : {};
 }

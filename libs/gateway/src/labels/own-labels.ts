@@ -28,7 +28,7 @@ export function ownRoutes(serviceName: string, spec: Labelled): DeclaredRoute[] 
     certificateNames: [...new Set(served.map(({ host }) => host))].filter((host) => host !== anyHost),
     middlewares: [],
   });
-  // An earlier version may have stored a value that this version rejects.
+  // A stored value may be invalid.
   if (error !== undefined) {
     const isGuarded = labels.auth.isSetOn(spec) || labels.allow.isSetOn(spec);
     return [isGuarded ? { ...routeFor(sites), error, hasBrokenGuard: true } : { ...routeFor([]), error }];

@@ -69,7 +69,7 @@ export function parseEntryPoints(options: Options): EntryPoint[] {
   for (const scheme of schemes) {
     const usual = customary[scheme];
     // Prefer the entry point on the scheme's usual port. Fall back to one with a customary name, such as `web` on port
-    // 8080, because options that earlier versions stored may rely on that.
+    // 8080, because stored options may rely on that.
     const found =
       all.find(({ address = '' }) => publicPortOf(address) === usual.port) ??
       all.find((each) => !each.scheme && usual.names.test(each.name) && publicPortOf(each.address ?? ':1'));

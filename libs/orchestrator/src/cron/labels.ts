@@ -37,7 +37,7 @@ const labels = serviceLabels.cron;
 const theirs = 'swarm.cronjob.';
 const none: Reading = {};
 
-/** A label that an earlier version stored without checking may be invalid. Such a service is not scheduled, and `error` says why. */
+/** A stored label may be invalid. Such a service is not scheduled, and `error` says why. */
 export function readCron(view: ClusterView, spec: ServiceSpec): Reading {
   if (labels.schedule.isSetOn(spec)) return ownReading(spec);
   const setting = spec.Labels?.[`${theirs}enable`] === undefined ? undefined : swarmCronjobSetting(view);

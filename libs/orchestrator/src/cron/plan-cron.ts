@@ -6,7 +6,6 @@
 import {
   formatDuration,
   isWanted,
-  managersWithout,
   taskHistoryRetentionDefault,
   type Change,
   type ClusterView,
@@ -23,7 +22,6 @@ import { RunHistory, runsKeptMax } from './history.js';
 import { readCron, type CronJob } from './labels.js';
 import { hasLostSchedule, removalMark } from './removed-schedule.js';
 import {
-  cronFeature,
   cronPauses,
   cronRuns,
   cronStarts,
@@ -54,7 +52,7 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   }
   // Remove the tasks from before the service had a schedule.
   for (const task of board.tasks()) board.desire(task, 'remove');
-  if (job === undefined || managersWithout(input.view, cronFeature).length > 0) return true;
+  if (job === undefined) return true;
 
   const history = new RunHistory(input, service, job);
   for (const run of history.running) {

@@ -2,8 +2,6 @@
 import { FeatureTable, type ClusterView, type ObjectMeta, type ServiceId } from '#libs/model';
 import { formatInstant } from './times.js';
 
-export const cronFeature = 'cron';
-
 export const runStates = ['running', 'succeeded', 'failed', 'replaced', 'skipped'] as const;
 export const runTriggers = ['schedule', 'manual'] as const;
 

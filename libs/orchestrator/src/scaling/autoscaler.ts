@@ -88,9 +88,6 @@ export class Autoscaler {
     const open = openRequestsOf(reports);
     const trafficGap = trafficGapOf(view, gateways.silentGateways());
     const noGateway = reports.length === 0 ? 'no gateway is reporting' : undefined;
-    const olderNode = [...view.nodes.all()].find(
-      ({ status, description }) => status.state !== 'down' && !description.features?.includes('waking'),
-    )?.description.hostname;
     const changes: Change[] = [];
     for (const [id, scaled] of this.#scaled) {
       const service = view.services.get(id)!;
@@ -111,7 +108,6 @@ export class Autoscaler {
           awaitsPorts(service) ||
           retriesFailure(service) ||
           usesEarlierPorts(view, service),
-        olderNode: isCallable ? olderNode : undefined,
         openRequests: open.get(id) ?? 0,
         // A cluster without routes runs no gateway, so missing reports are normal for a service that containers call.
         trafficGap: trafficGap ?? (isCallable ? undefined : noGateway),

@@ -17,8 +17,6 @@ export interface Observation extends Tasks {
   openRequests: number;
   /** Set to the reason if there may be open requests that no gateway has reported. */
   trafficGap: string | undefined;
-  /** A node of an earlier version, which neither reports its containers' calls nor wakes the service for them. */
-  olderNode?: string;
 }
 
 export interface Verdict {
@@ -68,7 +66,7 @@ export class ServiceScaler {
       return { replicas, reason: 'scaled to zero, waiting for a request', readings: [] };
     }
     const readings = this.#read(now);
-    if (now.olderNode !== undefined || isActive(now, readings)) this.noteActivity(nowMs);
+    if (isActive(now, readings)) this.noteActivity(nowMs);
     if (settings.range.min === 0 && nowMs - this.#activeAtMs >= settings.idleMs)
       return { replicas: 0, reason: `no requests for ${formatDuration(settings.idleMs)}`, readings };
     return { ...this.#follow(now, readings), readings };
@@ -114,8 +112,6 @@ export class ServiceScaler {
             : 'waiting for the last change to take effect',
       };
     if (hold !== undefined) return { replicas, reason: `not scaling down: ${hold}` };
-    if (replicas === 1 && range.min === 0 && now.olderNode !== undefined)
-      return { replicas, reason: `not scaling to zero until node ${now.olderNode} is upgraded` };
     if (needed === replicas) return { replicas, reason: 'steady' };
     const enough = withinRange(range, this.#needs[0]!.replicas);
     if (enough >= replicas || sinceChangeMs < Math.min(pauseMs, downAfterMs))

@@ -31,7 +31,7 @@ export interface ScaleSettings {
 
 const labels = serviceLabels.scale;
 
-/** Undefined for a service that is not autoscaled. A service with an invalid label, which earlier versions stored unchecked, keeps its count. */
+/** Undefined for a service that is not autoscaled. A service whose stored label is invalid keeps its count. */
 export function scaleSettingsOf(spec: ServiceSpec): ScaleSettings | undefined {
   const range = scaleRangeOf(spec);
   const { error, cpu, memory, requests, url, urlTarget, downAfterMs, idleMs } = settingsOf(spec).scale;

@@ -23,7 +23,7 @@ export const linkLifeMs = 10 * 60_000;
 export const sessionLifeMs = 12 * 3_600_000;
 const codeBytes = 16;
 
-/** No token's hash has this prefix, so even an older manager does not accept a link as a token. */
+/** No token's hash has this prefix, so a link is never accepted as a token. */
 const hashOfLink = (code: string): string => `link:${hashApiToken(code)}`;
 
 @Injectable()

@@ -1,13 +1,6 @@
-import {
-  hostConfigLabel,
-  runLabel,
-  stackLabel,
-  supportedFeatures,
-  type Service,
-  type TaskState,
-} from '#libs/model';
+import { hostConfigLabel, runLabel, stackLabel, type Service, type TaskState } from '#libs/model';
 import { expect } from 'chai';
-import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
+import { MemoryStore, smallCluster } from '../../api/testing/test-api.js';
 import { World } from '../../cluster/leader/testing/world.js';
 import { checkRestore } from '../../data/volume-backups/restore-rules.js';
 import { applyRules } from '../../objects/services/admission/admit.js';
@@ -36,21 +29,17 @@ const spec: Service['spec'] = {
 };
 
 describe('the job of a run', () => {
-  async function jobWith(managerFeatures: readonly string[]): Promise<Service['spec']> {
-    const objects = await smallCluster();
-    objects.nodes![0]!.description.features = [...managerFeatures];
+  it("has the replica's data read-only, and none of its names, ports and schedule", async () => {
+    const view = new MemoryStore(await smallCluster()).view();
     const service = { id: 'db', revisionId: 'first', spec } as Service;
-    return runSpecOf(new MemoryStore(objects).view(), service, { command: ['sh'], env: ['A=2'] }, 'abcdef');
-  }
-
-  it("has the replica's data read-only, none of its names, ports and schedule, and avoids older nodes", async () => {
-    const { Labels, EndpointSpec, TaskTemplate: task } = await jobWith(supportedFeatures);
+    const job = runSpecOf(view, service, { command: ['sh'], env: ['A=2'] }, 'abcdef');
+    const { Labels, EndpointSpec, TaskTemplate: task } = job;
     const marks = { [stackLabel]: 'shop', [runLabel]: 'shop_db' };
     expect([Labels, EndpointSpec, task.Networks, task.Placement]).to.deep.equal([
       marks,
       {},
       [{ Target: 'net' }],
-      { Constraints: [`node.id!=${workerId}`] },
+      { Constraints: [] },
     ]);
     expect(task.ContainerSpec).to.not.have.property('Hostname');
     expect(task.ContainerSpec).to.deep.include({
@@ -62,10 +51,6 @@ describe('the job of a run', () => {
         { Type: 'tmpfs', Target: '/tmp' },
       ],
     });
-  });
-
-  it('is refused while a manager is older', async () => {
-    expect(await jobWith([]).catch(String)).to.include('manager node-1 needs Enxame 0.6.0');
   });
 
   function runningDatabase(): { world: World; db: Readonly<Service> } {

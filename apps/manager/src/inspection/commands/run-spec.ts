@@ -4,11 +4,9 @@
  */
 import {
   EnxameError,
-  features,
   hostConfigLabel,
   invalidArgument,
   isTerminal,
-  managersWithout,
   runLabel,
   runTerminalLabel,
   serviceLabels,
@@ -58,12 +56,6 @@ export function runSpecOf(
   const { Name: name, Labels: labels, TaskTemplate: template } = service.spec;
   const { ContainerSpec: container, Placement: placement, Resources: resources } = template;
   if (container === undefined) throw invalidArgument(`service ${name} runs a plugin, not a container`);
-  const [behind] = managersWithout(view, 'commands');
-  if (behind !== undefined)
-    throw new EnxameError(
-      'failed-precondition',
-      `manager ${behind.description.hostname} needs Enxame ${features.commands} or newer for this command. Run "enxame upgrade"`,
-    );
   requireOneServer(view, service, asked);
   const owners = Object.entries(labels ?? {}).filter(
     ([label]) => label === stackLabel || label === tokenStackLabel,
@@ -71,10 +63,6 @@ export function runSpecOf(
   const marks = { [runLabel]: name, ...Object.fromEntries(owners) };
   const replica = chooseTask(view, service.id) ?? firstReplicaOf(service);
   const dataNode = hasData(container) ? dataNodeOf(view, replica) : undefined;
-  // Avoid older agents, which would start the command before its client is attached.
-  const older = [...view.nodes.all()].filter(
-    ({ description }) => !description.features?.includes('commands'),
-  );
   return {
     Name: `${name.slice(0, namePrefixLengthMax)}-run-${randomId.slice(-6)}`,
     Labels: { ...marks, ...(isPerNode(service.spec) && { [serviceLabels.volumes.policy.name]: 'per-node' }) },
@@ -97,7 +85,6 @@ export function runSpecOf(
         Constraints: [
           ...(placement?.Constraints ?? []),
           ...(dataNode === undefined ? [] : [`node.id==${dataNode}`]),
-          ...older.map(({ id }) => `node.id!=${id}`),
         ],
       },
     },

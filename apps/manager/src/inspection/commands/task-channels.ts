@@ -4,7 +4,6 @@ import { connectTo, findService } from '#libs/docker-api';
 import { send, upgrade } from '#libs/http';
 import {
   EnxameError,
-  features,
   scaleRangeOf,
   wakePath,
   type ChannelRequest,
@@ -109,11 +108,7 @@ export class TaskChannels {
     json: ChannelRequest,
   ): Promise<void> {
     const node = this.store.view().nodes.get(nodeId ?? '');
-    if (!node?.description.features?.includes('commands'))
-      throw new EnxameError(
-        'failed-precondition',
-        `node ${node?.description.hostname ?? nodeId} needs Enxame ${features.commands} or newer for this command. Run "enxame upgrade"`,
-      );
+    if (node === undefined) throw new EnxameError('not-found', `node ${nodeId} is not part of this cluster`);
     client.gone.throwIfAborted();
     const connection = await connectTo(this.engines.target(node.id), nodeTimeoutMs);
     const path = `/containers/${encodeURIComponent(status.container?.id ?? '')}/channel`;

@@ -24,7 +24,7 @@ describe('searching the logs of all nodes', () => {
     return answer;
   }
   const whole = (...batches: LogBatch[]) => sending({}, { services }, ...batches, { caughtUp: true }).end();
-  const older = () => Object.assign(sending(), { statusCode: 404 });
+  const broken = () => Object.assign(sending(), { statusCode: 500 });
 
   async function search(
     nodes: Record<string, (asked: LogSearch) => PassThrough>,
@@ -68,19 +68,19 @@ describe('searching the logs of all nodes', () => {
     expect(await search(nodes, { query: { tail: 2 } })).to.deep.equal(['3', '4']);
   });
 
-  it('names the nodes that are too old, stop responding or disconnect', async () => {
+  it('names the nodes that fail, stop responding or disconnect', async () => {
     const silent = () => sending({ services }, line('1'));
     const cut = () => sending({ services }, line('2')).end();
-    expect(await search({ older, silent, cut, well: () => whole(line('3')) })).to.deep.equal([
-      'older: it runs an Enxame older than 0.6.0. Upgrade it, or use "docker service logs"',
+    expect(await search({ broken, silent, cut, well: () => whole(line('3')) })).to.deep.equal([
+      'broken: it returned HTTP status 500',
       '1',
       '2',
       '3',
       'silent: it stopped answering',
       'cut: it closed the connection',
     ]);
-    expect(await search({ older }).catch(String)).to.include(
-      'no logs of one were found (not searched: older)',
+    expect(await search({ broken }).catch(String)).to.include(
+      'no logs of one were found (not searched: broken)',
     );
   });
 

@@ -80,8 +80,6 @@ export class NodeSearch {
       setTimeout(() => answer.destroy(new Error('it stopped answering')), silenceMsMax);
     let silence = watch();
     try {
-      if (answer.statusCode === 404)
-        throw new Error('it runs an Enxame older than 0.6.0. Upgrade it, or use "docker service logs"');
       if (answer.statusCode !== 200) throw new Error(`it returned HTTP status ${answer.statusCode}`);
       for await (const batch of jsonLines<LogBatch>(answer)) {
         // Pause the timer: time spent waiting for a slow client does not count as the node's silence.

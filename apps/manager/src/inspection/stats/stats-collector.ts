@@ -57,7 +57,6 @@ export class StatsCollector {
       this.#requestChanged = () => rebuild('request');
       return () => (this.#requestChanged = undefined);
     },
-    audience: ({ description }) => description.features?.includes('stats') === true,
   };
 
   constructor(options: StatsCollectorOptions) {
@@ -100,9 +99,7 @@ export class StatsCollector {
     this.#requestChanged?.();
   }
 
-  /** An empty report is from an agent of 0.2.0 or earlier. */
   receive(nodeId: NodeId, bytes: Buffer): void {
-    if (bytes.length === 0) return;
     const { store, clock } = this.#options;
     const report = decodeReport(bytes, nodeId, store.view());
     this.#current.set(nodeId, report, clock.nowMs());

@@ -37,9 +37,7 @@ function itemKind(
     onChange({ table }, _view, rebuild) {
       if (tables.includes(table)) rebuild('hosts');
     },
-    audience: ({ description, manager }) =>
-      description.features?.includes('outside-hosts') === true &&
-      (kind === 'outside-hosts/nodes' || manager !== undefined),
+    audience: ({ manager }) => kind === 'outside-hosts/nodes' || manager !== undefined,
   };
 }
 

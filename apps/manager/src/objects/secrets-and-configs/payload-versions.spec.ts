@@ -1,5 +1,5 @@
 import { eventually } from '#libs/concurrency/testing';
-import { supportedFeatures, type ServiceId } from '#libs/model';
+import { type ServiceId } from '#libs/model';
 import { pastSpecs } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { openTestApi, smallCluster, type TestApi } from '../../api/testing/test-api.js';
@@ -10,9 +10,7 @@ const base64 = (text: string): string => Buffer.from(text).toString('base64');
 describe("versions of a stack's secrets and configs", () => {
   let api: TestApi;
   before(async () => {
-    const cluster = await smallCluster();
-    for (const { description } of cluster.nodes!) description.features = [...supportedFeatures];
-    api = await openTestApi(cluster);
+    api = await openTestApi(await smallCluster());
   });
   after(() => api.close());
 

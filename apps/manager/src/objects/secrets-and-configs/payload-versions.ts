@@ -1,7 +1,6 @@
 /**
  * Versions of a stack's secrets and configs. New content is a new object that takes over the name, so running tasks and
- * earlier specs keep the content they had. The old object is renamed to `NAME@ID`, which no user can choose. Only a
- * name changes, so older managers compute the same state. Pure.
+ * earlier specs keep the content they had. The old object is renamed to `NAME@ID`, which no user can choose. Pure.
  */
 import type { Change, ClusterView, Config, PayloadSpec, Secret } from '#libs/model';
 import { stackLabel } from '../../api/routing/index.js';

@@ -56,7 +56,7 @@ export function payloadGuards(container: Partial<ContainerSpec> | undefined): Ch
 
 /**
  * Throws if either end of an unfinished update needs the object, in a task or for a route. The store itself only refuses to
- * delete what a current spec mounts. It cannot check more, because older managers must reach the same result.
+ * delete what a current spec mounts. It cannot check more, because a stored log must replay with the same result.
  */
 export function requireNotHeld(
   view: ClusterView,

@@ -3,7 +3,6 @@ import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
 import { restoreQuietUntilMs } from '#libs/restic';
 import type { Notice, Subject } from './notice.js';
 
-export const chatKinds = ['teams', 'telegram', 'mattermost'] as const;
 export const destinationKinds = [
   'webhook',
   'slack',
@@ -11,7 +10,9 @@ export const destinationKinds = [
   'ntfy',
   'email',
   'heartbeat',
-  ...chatKinds,
+  'teams',
+  'telegram',
+  'mattermost',
 ] as const;
 export type DestinationKind = (typeof destinationKinds)[number];
 
@@ -41,10 +42,7 @@ export const destinations = new FeatureTable<Destination, 'name'>({
   unique: { name: ({ name }) => name },
 });
 
-/**
- * Has a row for each of `chatKinds` that was ever added. Writing a row marks the feature as used, which keeps older
- * managers out of the cluster. They would send these alerts in the wrong format.
- */
+/** Nothing reads or writes these rows. */
 export const usedChatKinds = new FeatureTable<ObjectMeta & { id: string }>({ name: 'chat-alerts/kind' });
 
 /** A problem whose alert was sent, or soon will be. Written by the alert loop. */
@@ -57,7 +55,7 @@ export interface OpenAlert extends ObjectMeta {
   sentAtMs: Record<string, number>;
   /**
    * The severity rank that each destination was last notified of, by its ID, and by `ID/KEY` for each outage that the
-   * problem has caused. Absent before 0.7.0.
+   * problem has caused. Absent in format 5.
    */
   sentRanks?: Record<string, number>;
   /**

@@ -18,15 +18,7 @@ import {
 import { authorOf, Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import { describeAddition, describeMute, describeTest } from './action-plans.js';
-import {
-  chatKinds,
-  destinations,
-  everything,
-  mutes,
-  openAlerts,
-  usedChatKinds,
-  type Destination,
-} from './alert-tables.js';
+import { destinations, everything, mutes, openAlerts, type Destination } from './alert-tables.js';
 import {
   AddAlertDestinationDto,
   AddedAlertDestinationDto,
@@ -104,9 +96,7 @@ export class AlertsController {
     const { fields, warnings } = newDestination(view, body);
     const secret =
       kind === 'webhook' ? secretPrefix + Buffer.from(randomBytes(32)).toString('base64') : undefined;
-    const isFirstOfKind = chatKinds.some((each) => each === kind) && !usedChatKinds.rows(view).get(kind);
     await store.propose([
-      ...(isFirstOfKind ? [usedChatKinds.put({ id: kind })] : []),
       destinations.put({
         id: newId<never>(),
         ...fields,

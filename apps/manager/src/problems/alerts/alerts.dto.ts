@@ -88,12 +88,8 @@ export class MuteAlertsDto extends MuteTargetDto {
 
 export class AlertTestDto {
   @Field('boolean', { description: 'The server accepted the message' }) delivered!: boolean;
-  @Field('string', {
-    optional: true,
-    values: ['passed', 'failed', 'not-tested'],
-    description: 'Omitted before 0.7.0',
-  })
-  result?: 'passed' | 'failed' | 'not-tested';
+  @Field('string', { values: ['passed', 'failed', 'not-tested'] })
+  result!: 'passed' | 'failed' | 'not-tested';
   @Field('string', { optional: true, description: 'What the test could not show' }) note?: string;
   @Field('string', { optional: true }) error?: string;
 }

@@ -158,7 +158,7 @@ describe('planning alerts', () => {
     expect([...story.pass(100, deadNode), ...story.pass(200, deadNode, db)]).to.deep.equal([]);
   });
 
-  it('takes over an alert of an earlier version without repeating it', () => {
+  it('takes over an alert that has no stored rank without repeating it', () => {
     const story = new Story();
     story.nowMs = 100_000;
     story.apply([openAlerts.put({ id: 'web', subject: degraded, sinceMs: 0, sentAtMs: { ops: 60_000 } })]);

@@ -155,7 +155,7 @@ class Pass {
       trend.note(rankOf(worst), nowMs);
       const [lastMs, rank] = [sentAtMs[id], trend.lowestSince(nowMs - afterMs)];
       if (lastMs !== undefined) {
-        // A manager before 0.7.0 stored no rank.
+        // An alert in format 5 has no rank.
         const sent = sentRanks[id] ?? (stored?.subject.message === subject.message ? rankOf(worst) : 0);
         // A rank counts as sent if the problem had reached it by the last message, and has held it since. The sent rank
         // drops once the problem has improved, so that a relapse is reported again.

@@ -23,7 +23,7 @@ export class QuorumPeers {
     @Inject(SelfNode) private readonly self: SelfNode,
   ) {}
 
-  /** Omits managers that do not respond, or whose version lacks the route. */
+  /** Omits managers that do not respond. */
   async ask(): Promise<QuorumPeer[]> {
     const view = this.store.view();
     const ownId = this.self.idIn(view) ?? '';

@@ -39,8 +39,7 @@ export function describeRollback(
     `enxame logs ${name} --tail 50`,
   ];
   if (state === 'rollback_completed' && !isStart) {
-    // A leader before 0.7.0 keeps no rollout records. Replaying its log must not send alerts for old rollbacks.
-    const alert = after.rollouts && { key, commands, resolvesSinceMs: rollback.startedAtMs };
+    const alert = { key, commands, resolvesSinceMs: rollback.startedAtMs };
     return { level: 'info', message: `The rollback of ${name} is complete.`, alert };
   }
   const hasFailed = state === 'rollback_paused';
@@ -48,7 +47,7 @@ export function describeRollback(
   const what = hasFailed
     ? `The rollback of ${name} failed too, and is paused`
     : `The update of ${name} failed${state === 'rollback_started' ? ', and its rollback has started' : ' and was rolled back'}`;
-  const alert = isStart || after.rollouts ? { key, commands, task } : undefined;
+  const alert = { key, commands, task };
   return { level: 'problem', message: text ? `${what}: ${text.replace(/\.$/, '')}.` : `${what}.`, alert };
 }
 

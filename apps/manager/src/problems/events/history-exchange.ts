@@ -115,9 +115,6 @@ export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
 
 function hasCopy(node: Readonly<Node> | undefined): boolean {
   return (
-    node?.manager !== undefined &&
-    node.manager.reachability !== 'unreachable' &&
-    node.status.state !== 'down' &&
-    node.description.features?.includes('event-history') === true
+    node?.manager !== undefined && node.manager.reachability !== 'unreachable' && node.status.state !== 'down'
   );
 }

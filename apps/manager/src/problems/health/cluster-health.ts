@@ -48,7 +48,7 @@ export async function gatherNodes(
   probesLinks: boolean,
 ): Promise<GatheredHealth[]> {
   const notYetValid = new Set<string>();
-  /** Returns undefined if the node is down, does not respond, or is too old to have the route. */
+  /** Returns undefined if the node is down or does not respond. */
   async function ask(node: Readonly<Node>, isCheck = false): Promise<GatheredHealth['health']> {
     const path = isCheck ? `${nodeHealth}?check=1` : nodeHealth;
     const askedAtMs = clock.nowMs();

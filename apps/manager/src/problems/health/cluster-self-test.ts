@@ -56,10 +56,8 @@ export async function testCluster(
 async function start(node: Readonly<Node>, client: Client): Promise<Started> {
   const result = { name: node.description.hostname, address: node.status.address, failures: [] };
   try {
-    const answer = await post<NodeSelfTest>(client, node, `${selfTestStart}?keep=1`, {});
-    if (answer === undefined) return { node, result: { ...result, isTooOld: true } };
-    const { failures, steps, kept } = answer;
-    return { node, result: { ...result, failures, ...(steps && { steps }) }, kept };
+    const { failures, steps, kept } = await post<NodeSelfTest>(client, node, `${selfTestStart}?keep=1`, {});
+    return { node, result: { ...result, failures, steps }, kept };
   } catch (error) {
     return { node, result: { ...result, error: describeError(error) } };
   }
@@ -70,19 +68,13 @@ async function reach(from: Started, to: Started, client: Client): Promise<void> 
   const request = { id: from.kept?.id, target: { address: to.result.address, port, id } };
   try {
     const answer = await post<SelfTestReach>(client, from.node, selfTestReach, request);
-    if (answer !== undefined) to.result.reached = { ...answer, from: from.result.name, port };
+    to.result.reached = { ...answer, from: from.result.name, port };
   } catch (error) {
     from.result.error = describeError(error);
   }
 }
 
-/** Undefined if the node does not have the route: earlier versions forbid private routes that they do not know. */
-async function post<T>(
-  client: Client,
-  node: Readonly<Node>,
-  path: string,
-  body: object,
-): Promise<T | undefined> {
+async function post<T>(client: Client, node: Readonly<Node>, path: string, body: object): Promise<T> {
   const answer = await client.call(
     node.id,
     'POST',
@@ -93,7 +85,5 @@ async function post<T>(
   );
   if (answer.status === 200) return answer.body as T;
   const { message = `status ${answer.status}` } = (answer.body ?? {}) as { message?: string };
-  // A node that is too old for this route does not let managers call it.
-  if (answer.status === 403) return undefined;
   throw new Error(message);
 }

@@ -5,7 +5,6 @@
 import type { Log } from '#libs/log';
 import {
   describeError,
-  isEnxameError,
   type AppliedChange,
   type ClusterView,
   type Gauge,
@@ -210,8 +209,6 @@ export class ProblemWatch extends LeaderLoop {
         return { findings: findings.map(toObservation), restarts: term?.crashes.restarts(view, nowMs) ?? [] };
       });
     } catch (error) {
-      // Leaders before 0.6.0 do not have the route.
-      if (isEnxameError(error) && error.code === 'not-found') return { findings: [], restarts: [] };
       const found = problem(
         `Cannot ask the leader about failing requests, crashes, standbys and backups: ${describeError(error)}`,
         'docker node ls',

@@ -1,4 +1,4 @@
-import { loadReportKind, supportedFeatures, type ServiceSpec } from '#libs/model';
+import { loadReportKind, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { managerId, openTestApi, smallCluster, workerId, type TestApi } from '../../api/testing/test-api.js';
 import { NodeReports } from '../../cluster/sessions/index.js';
@@ -36,12 +36,7 @@ describe('autoscaling in the API', () => {
     ((await api.call('GET', '/enxame/v1/autoscaling')).body as AutoscalingPageDto).items;
 
   beforeEach(async () => {
-    const cluster = await smallCluster();
-    const nodes = cluster.nodes?.map((node) => ({
-      ...node,
-      description: { ...node.description, features: [...supportedFeatures] },
-    }));
-    api = await openTestApi({ ...cluster, nodes }, undefined, { reports });
+    api = await openTestApi(await smallCluster(), undefined, { reports });
   });
   afterEach(() => api.close());
 

@@ -17,5 +17,4 @@ export const loadRequests: ItemKind = {
   onChange({ table, id, before, after }, _view, rebuild) {
     if (table === 'services' && before?.spec !== after?.spec) rebuild(id);
   },
-  audience: ({ description }) => description.features?.includes('autoscaling') === true,
 };

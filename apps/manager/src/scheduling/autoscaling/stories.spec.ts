@@ -73,17 +73,6 @@ class Stage {
       gateway: () => (load.isGatewaySilent = words[0] === 'silent'),
       silent: () => world.agents.disconnect(world.view, words[0] as NodeId),
       returns: () => world.reviveNode(words[0] as NodeId),
-      upgrade: () => {
-        const { id, description } = world.view.nodes.get(words[0]!)!;
-        world.commit([
-          {
-            op: 'patch',
-            table: 'nodes',
-            id,
-            fields: { description: { ...description, features: ['waking'] } },
-          },
-        ]);
-      },
       status: () => {
         const count = `${serving(world.view, web)}/${wantedReplicas(world.service(web))}`;
         this.#lines.push(`${count} ${load.autoscaler.verdictOf(web)?.reason}`);

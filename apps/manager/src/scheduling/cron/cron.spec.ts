@@ -1,4 +1,3 @@
-import { supportedFeatures } from '#libs/model';
 import { expect } from 'chai';
 import { openTestApi, smallCluster, type TestApi } from '../../api/testing/test-api.js';
 import type { CronJobListDto } from './cron.dto.js';
@@ -6,12 +5,7 @@ import type { CronJobListDto } from './cron.dto.js';
 describe('the cron API', () => {
   let api: TestApi;
   before(async () => {
-    const cluster = await smallCluster();
-    const nodes = cluster.nodes!.map((node) => ({
-      ...node,
-      description: { ...node.description, features: [...supportedFeatures] },
-    }));
-    api = await openTestApi({ ...cluster, nodes });
+    api = await openTestApi(await smallCluster());
   });
   after(() => api.close());
 

@@ -1,4 +1,4 @@
-import { isWanted, supportedFeatures, type NodeId, type NodeSpec, type ServiceSpec } from '#libs/model';
+import { isWanted, type NodeId, type NodeSpec, type ServiceSpec } from '#libs/model';
 import { standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { imageVolume } from '../../cluster/leader/testing/agents.js';
@@ -17,21 +17,15 @@ const onSsd = { Placement: { Constraints: ['node.labels.disk==ssd'] } };
 describe('the plan of a change to a node', () => {
   let world: World;
 
-  function addNode(name: string): void {
-    const id = world.addNode(name);
-    const description = { ...world.view.nodes.get(id)!.description, features: [...supportedFeatures] };
-    world.commit([{ op: 'patch', table: 'nodes', id, fields: { description } }]);
-  }
-
   /** Starts the service on n1, and then adds n2. */
   function start(more: Partial<ServiceSpec> = {}, container: object = {}, template: object = {}): void {
     world = new World({ prepareMs: () => 1, startMs: () => 1, stopMs: () => 1, lifeMs: () => 1 });
-    addNode(n1);
+    world.addNode(n1);
     world.patchNode(n1, { spec: active });
     const TaskTemplate = { ContainerSpec: { Image: 'demo:1', ...container }, ...template };
     world.createService({ Name: 'app', Mode: { Replicated: { Replicas: 1 } }, TaskTemplate, ...more });
     world.runFor(10_000);
-    addNode('n2');
+    world.addNode('n2');
     world.patchNode('n2' as NodeId, { spec: { ...active, Labels: {} } });
     world.runFor(10_000);
   }
@@ -79,10 +73,7 @@ describe('the plan of a change to a node', () => {
     world.commit([standbys.put({ id: 's', volumes: ['data'], epoch: 1, node, copy })]);
     expect(plan(drained)).to.deep.equal({
       effects: [noNewTasks, 'Tasks move: app to n2.'],
-      warnings: [
-        'the anonymous volumes of app are copied whole while it is down, unless a node is too old for that',
-        briefly,
-      ],
+      warnings: ['the anonymous volumes of app are copied whole while it is down', briefly],
     });
   });
 

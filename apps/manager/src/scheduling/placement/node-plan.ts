@@ -227,7 +227,7 @@ function dataWarnings(
     const hasAnonymous = task.status.container?.hasAnonymousVolumes && carriesAnonymousVolumes(view, task);
     const anonymous =
       hasStandby && !needsSeveralNodes(spec)
-        ? `the anonymous volumes of ${spec.Name} are copied whole while it is down, unless a node is too old for that`
+        ? `the anonymous volumes of ${spec.Name} are copied whole while it is down`
         : `${without} in its anonymous volumes`;
     return [
       ...volumes.map(

@@ -9,14 +9,7 @@ import {
   type AcmeClient,
   type AcmeOrder,
 } from '#libs/acme';
-import {
-  describeError,
-  managersWithout,
-  type Challenge,
-  type ClusterStore,
-  type Draft,
-  type IdSource,
-} from '#libs/model';
+import { describeError, type Challenge, type ClusterStore, type Draft, type IdSource } from '#libs/model';
 import {
   coversName,
   createCertificateRequest,
@@ -112,7 +105,7 @@ export class NameOrder {
   }
 
   async #fail(errors: readonly unknown[], addresses: string | undefined): Promise<string> {
-    const { clock, store } = this.#context;
+    const { clock } = this.#context;
     const last = errors.at(-1);
     const refusal = last instanceof AcmeError ? last : undefined;
     // After any other error, keep the order and its challenge: the CA may be validating, or may have issued the
@@ -126,10 +119,7 @@ export class NameOrder {
         retryAfterMs: refusal?.retryAfterMs,
         remainingMs: this.#current && this.#current.notAfterMs - clock.nowMs(),
       });
-    const mayMove =
-      last instanceof ValidationFailure &&
-      addresses !== undefined &&
-      managersWithout(store.view(), 'certificate-moves').length === 0;
+    const mayMove = last instanceof ValidationFailure && addresses !== undefined;
     const failedAddresses = mayMove
       ? [...new Set(this.row?.failedAddresses).add(addresses)].slice(-failedAddressesMax)
       : undefined;

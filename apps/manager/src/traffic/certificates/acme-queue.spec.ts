@@ -1,5 +1,4 @@
 /** Tests CA behaviour that Pebble cannot simulate. Successful orders are tested in `e2e/gateway/https.e2e.ts`. */
-import { supportedFeatures } from '#libs/model';
 import {
   createCertificateRequest,
   createRootCa,
@@ -68,7 +67,7 @@ describe('the queue of ACME orders', () => {
     store = new MemoryStore(await smallCluster());
     const [node] = store.view().nodes.all();
     const { keyPem } = await createCertificateRequest();
-    const description = { ...node!.description, features: [...supportedFeatures], gateway: { ports: [80] } };
+    const description = { ...node!.description, gateway: { ports: [80] } };
     // No challenge waits for this node to answer it.
     const spec = { ...node!.spec, Labels: { 'enxame.gateway': 'false' } };
     await store.propose([

@@ -2,7 +2,6 @@
 import type { Log } from '#libs/log';
 import {
   defaultCertificateId,
-  managersWithout,
   type AppliedChange,
   type Change,
   type ClusterStore,
@@ -52,12 +51,6 @@ const watchedTables = new Set<string>([
 
 function affectsPlan({ table, before, after }: AppliedChange): boolean {
   if (table === 'services') return !isDeepStrictEqual(before?.spec.Labels ?? {}, after?.spec.Labels ?? {});
-  // Replan when a manager's features change, because it may have been the last one without certificate support.
-  if (table === 'nodes')
-    return (
-      !isDeepStrictEqual(before?.description.features, after?.description.features) &&
-      (before ?? after)?.manager !== undefined
-    );
   // A wildcard's order affects the plan, because the names that it covers wait for that order until it fails.
   if (table === orderTable.name) return after?.id.startsWith('*.') === true;
   return watchedTables.has(table);
@@ -108,9 +101,8 @@ export class CertificateLoop extends LeaderLoop {
     const view = store.view();
     const sites = sitesIn(view);
     const settings = acmeSettingsOf(view);
-    // A cluster that never had a route stores nothing, so that it can still be downgraded.
-    const isUnused = sites === undefined && gatewayCaOf(view) === undefined;
-    if (isUnused || managersWithout(view, 'certificates').length > 0) return restAfter(startedAtMs);
+    // A cluster that never had a route needs no gateway CA.
+    if (sites === undefined && gatewayCaOf(view) === undefined) return restAfter(startedAtMs);
     const plan = planCertificates({
       sites: sites ?? [],
       certificates: [...certificateTable.rows(view).all()],

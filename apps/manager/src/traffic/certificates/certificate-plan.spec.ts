@@ -59,7 +59,7 @@ describe('the plan of certificates', () => {
     expect(plan({ sites: [{ names }], acme })).to.deep.equal({ issued, acmeNames: ['a.test'] });
   });
 
-  it('orders private names from a private CA, but not with settings from an earlier version', () => {
+  it('orders private names from a private CA, but not with settings in format 3', () => {
     const sites = [{ names: ['db.internal', 'intranet', 'demo.localhost', '10.0.0.1'] }];
     const orderedFrom = (url: string) =>
       plan({ sites, acme: { ...acme, directory: url, ordersPrivateNames: true } }).acmeNames;

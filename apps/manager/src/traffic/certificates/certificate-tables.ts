@@ -30,7 +30,7 @@ export interface AcmeSettings extends ObjectMeta, AcmeAccount {
   /** The DNS server for checking that names resolve. Defaults to the machine's resolver. */
   resolver?: string;
   dns?: { provider: string; credentials: Record<string, string> };
-  /** Absent in settings from before 0.5.0: clients of names such as `db.internal` may trust only the gateway CA. */
+  /** Absent in settings that were saved in format 3: clients of names such as `db.internal` may trust only the gateway CA. */
   ordersPrivateNames?: true;
 }
 

@@ -3,7 +3,6 @@ import {
   describeError,
   EnxameError,
   invalidArgument,
-  managersWithout,
   type ClusterStore,
   type Draft,
   type IdSource,
@@ -92,13 +91,7 @@ export class CertificatesController {
     if (given.dns !== undefined) await this.#checkDns(given.dns);
     // Reusing the key keeps the account, with its validated names and the rate limits that it was granted.
     const { keyPem } = await createCertificateRequest(before?.keyPem);
-    const isUpgraded = managersWithout(this.store.view(), 'certificate-moves').length === 0;
-    const settings: Draft<AcmeSettings> = {
-      id: 'acme',
-      ...given,
-      keyPem,
-      ...(isUpgraded && { ordersPrivateNames: true }),
-    };
+    const settings: Draft<AcmeSettings> = { id: 'acme', ...given, keyPem, ordersPrivateNames: true };
     // The leader would register too, but registering here tells the user at once if a setting is wrong.
     const outcome = await new AcmeClient(settings, AbortSignal.timeout(registrationMsMax))
       .register(external)
@@ -177,14 +170,7 @@ export class CertificatesController {
     @Caller() access: Access,
     @Body() { pem }: ImportCertificateDto,
   ): Promise<ImportedCertificateDto> {
-    const view = this.store.view();
-    const [old] = managersWithout(view, 'certificate-moves');
-    if (old !== undefined)
-      throw new EnxameError(
-        'conflict',
-        `manager ${old.description.hostname} is too old for imported certificates. Upgrade it first`,
-      );
-    const { changes, ...result } = planImport(view, pem, this.clock.nowMs(), this.newId);
+    const { changes, ...result } = planImport(this.store.view(), pem, this.clock.nowMs(), this.newId);
     access.audit.object = `certificate ${result.names[0] ?? '(not imported)'}`;
     if (changes.length > 0) await this.store.propose(changes);
     return result;

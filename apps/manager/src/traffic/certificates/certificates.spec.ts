@@ -1,11 +1,10 @@
 /** The certificate loop and its API, through the real controllers. Orders are in `acme-queue.spec.ts`. */
 import { eventually } from '#libs/concurrency/testing';
-import { supportedFeatures, type CertificateItem } from '#libs/model';
+import { type CertificateItem } from '#libs/model';
 import { createRootCa, issueSiteCertificate } from '#libs/pki';
 import { expect } from 'chai';
 import { X509Certificate } from 'node:crypto';
 import { stackLabel } from '../../api/routing/index.js';
-import { managerId } from '../../api/testing/test-api.js';
 import { TokenApi } from '../../access/tokens/testing/token-api.js';
 import { certificateItemKinds } from './certificate-items.js';
 import { certificateStatus } from './certificate-status.js';
@@ -21,8 +20,6 @@ describe('certificates in the manager', function () {
 
   beforeEach(async () => {
     api = await new TokenApi().start();
-    const description = { ...view().nodes.get(managerId)!.description, features: [...supportedFeatures] };
-    await api.local.store.propose([{ op: 'patch', table: 'nodes', id: managerId, fields: { description } }]);
   });
   afterEach(() => api.close());
 
@@ -59,12 +56,7 @@ describe('certificates in the manager', function () {
     const items = [...kind.ids(view())].map((id) => kind.build(view(), id) as CertificateItem);
     expect(items.map(({ names }) => names)).to.have.deep.members([[], ['shop.test'], ['*.shop.test']]);
     expect(items.every(({ pem }) => new X509Certificate(pem).verify(ca.publicKey))).to.equal(true);
-    expect(
-      kind.audience?.({
-        spec: { Labels: { 'enxame.gateway': 'false' } },
-        description: { features: supportedFeatures },
-      } as never),
-    ).to.equal(false);
+    expect(kind.audience?.({ spec: { Labels: { 'enxame.gateway': 'false' } } } as never)).to.equal(false);
   });
 
   it('warns of a missing secret, and serves its certificate once it exists', async () => {

@@ -6,7 +6,7 @@ function node(address: string, ports: number[] | undefined, more: { state?: stri
   return {
     spec: { Labels: more.label === undefined ? {} : { 'enxame.gateway': more.label } },
     status: { address, state: more.state ?? 'ready' },
-    description: { features: ['gateway'], gateway: ports && { ports } },
+    description: { gateway: ports && { ports } },
   };
 }
 

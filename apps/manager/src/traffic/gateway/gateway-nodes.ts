@@ -1,6 +1,6 @@
 /**
  * Which nodes are gateways: those with the label `enxame.gateway=true`, or, if none has it, all nodes without
- * `enxame.gateway=false`. A node without the `gateway` feature is never one.
+ * `enxame.gateway=false`.
  */
 import type { ClusterView, Node } from '#libs/model';
 import type { ItemKind } from '../../cluster/sessions/index.js';
@@ -13,7 +13,7 @@ function labelOf({ spec }: Readonly<Node>): string | undefined {
 
 /** For item kinds that only gateways may receive. */
 export const gatewayAudience = {
-  audience: (node) => node.description.features?.includes('gateway') === true && labelOf(node) !== 'false',
+  audience: (node) => labelOf(node) !== 'false',
   prefers: (node) => labelOf(node) === 'true',
 } satisfies Partial<ItemKind>;
 

@@ -3,7 +3,6 @@
  * for the nodes.
  */
 import {
-  supportedFeatures,
   type AssignmentItem,
   type Change,
   type Node,
@@ -93,7 +92,6 @@ describe('the gateway on a manager', function () {
     api = await new TokenApi().start();
     const [admin, deployer] = [await api.token('admin'), await api.token('deployer')];
     tokens = { admin, deployer, shop: await api.token('deployer', { stacks: ['shop'] }) };
-    for (const id of [managerId, workerId]) await changeNode(id, { features: [...supportedFeatures] });
   });
   after(() => api.close());
   afterEach(async () => {
@@ -178,11 +176,8 @@ describe('the gateway on a manager', function () {
       [{ ...site, 'enxame.http.auth': 'me:password' }, 'auth=...: expected the name of a secret'],
       [{ ...site, 'enxame.http.redirect-from': 'A.test' }, 'a.test is also in enxame.http'],
       [{ 'enxame.http': '*', 'enxame.http.redirect-from': 'a.test' }, 'to redirect to'],
-      [{ ...site, 'enxame.http.allow': '::1' }, 'first upgrade the gateways on node-2'],
     ];
-    await changeNode(workerId, { features: ['gateway'] });
     for (const [labels, reason] of refusals) expect((await deploy('web', labels)).message).to.include(reason);
-    await changeNode(workerId, { features: [...supportedFeatures] });
   });
 
   describe("reading Traefik's service", () => {

@@ -136,7 +136,7 @@ export function gatewayProblems(view: ClusterView): GatewayProblemDto[] {
   if (all.length === 0)
     return [
       {
-        message: `no node is a gateway: the nodes are either excluded by the node label ${gatewayNodeLabel} or need a newer version of Enxame`,
+        message: `no node is a gateway: the node label ${gatewayNodeLabel} excludes them all`,
         nodes: [],
       },
     ];

@@ -46,15 +46,13 @@ export interface Options {
   hasTwoNodes?: true;
   constraint?: string;
   monitorS?: number;
-  /** The nodes run version 0.9.0, which does not test plain HTTP. */
-  hasOldAgents?: true;
   /** Long waits pass in large steps. */
   hurries?: true;
 }
 
 export interface Events {
   newLeaderAtS?: number;
-  /** The earlier leader ran version 0.8.0. */
+  /** The earlier leader stored the rollout in format 7. */
   isUpgrade?: true;
   silentForS?: number;
   /** The release is left as it is at this time. */
@@ -104,7 +102,6 @@ export class Cluster {
       portsOf: async (task, greetings) => {
         if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
         const tag = this.#tagOf(task);
-        if (this.#options.hasOldAgents) return { listeners: this.#listeners(task), speaks: {} };
         const speaks = this.#greet(task, greetings);
         const spoke = this.#spoke.get(task.id);
         const isConnected = /^(lock|stuck)/.test(tag);

@@ -1,6 +1,6 @@
 /**
  * Records changes and refused requests in the replicated store and in this manager's log. Nothing is recorded in a cluster
- * without tokens: there every caller is root, and writing the table would rule out a downgrade.
+ * without tokens, where every caller is root.
  */
 import { Reconciler } from '#libs/concurrency';
 import type { Exchange } from '#libs/docker-api';

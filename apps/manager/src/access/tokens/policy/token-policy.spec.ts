@@ -3,7 +3,6 @@ import {
   clusterHealth,
   plainVolumeLabel,
   serviceLabels,
-  supportedFeatures,
   tokenStackLabel,
   type ServiceSpec,
 } from '#libs/model';
@@ -520,9 +519,6 @@ describe('what a token may write', function () {
   });
 
   it('protects the images of older specs in the history, because an undo can bring them back', async () => {
-    const { id, description } = api.local.store.view().managers()[0]!;
-    const fields = { description: { ...description, features: [...supportedFeatures] } };
-    await api.local.store.propose([{ op: 'patch', table: 'nodes', id, fields }]);
     await asRoot('/services/create', spec({ Image: 'tools:1', ...bindMounts }));
     for (const Image of ['other:1', 'other:2']) await asRoot(updatePath(), spec({ Image, ...bindMounts }));
     expectRefusal(await api.call(deployer, 'POST /build?t=tools:1'), 'service shop_web uses it');

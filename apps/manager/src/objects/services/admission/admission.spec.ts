@@ -2,7 +2,7 @@
  * Tests admission through the real controllers: compares the dry run with real writes, and checks stored specs against
  * newer rules.
  */
-import { declaredLabels, stackLabel, supportedFeatures, type ServiceSpec } from '#libs/model';
+import { declaredLabels, stackLabel, type ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { Agent } from 'node:https';
@@ -66,16 +66,6 @@ describe('admission', function () {
   beforeEach(async () => {
     api = await new TokenApi().start();
     admin = await api.token('admin');
-    const { store } = api.local;
-    for (const { id, description } of store.view().managers())
-      await store.propose([
-        {
-          op: 'patch',
-          table: 'nodes',
-          id,
-          fields: { description: { ...description, features: [...supportedFeatures] } },
-        },
-      ]);
   });
   afterEach(() => {
     agent.destroy();

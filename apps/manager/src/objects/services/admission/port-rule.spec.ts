@@ -34,7 +34,7 @@ describe('private ports', () => {
     ['a port with an invalid stored label', specOf({ [allow]: 'office' }), []],
     ['a port that was removed with its label', specOf({}, { EndpointSpec: {} }), []],
   ] as const)
-    it(`hides from older nodes ${what}`, () => {
+    it(`leaves ${what} out of the public ports`, () => {
       const item = splitPorts(
         { spec, previousSpec: limited },
         { mode: 'vip', virtualIps: [], ports: [port] },
@@ -44,7 +44,6 @@ describe('private ports', () => {
 
   for (const [spec, expected] of [
     [specOf({}), 'port 30000/tcp would become public without the label enxame.ports.allow=10.0.0.0/8'],
-    [limited, 'Warning: node node-1 keeps private ports closed'],
     [{ ...limited, EndpointSpec: {} }, 'Warning: .* publishes no ports'],
     [{ ...limited, TaskTemplate: { Networks: [{ Target: 'host' }] } }, 'invalid label .* host network'],
     [specOf({ [bind]: '10.8.0.1:80' }), 'invalid label .* does not publish port 80/tcp'],

@@ -3,7 +3,6 @@
  */
 import {
   bindingKey,
-  features,
   hasPrivatePorts,
   hostNetwork,
   invalidArgument,
@@ -18,7 +17,7 @@ import {
 const labels = serviceLabels.ports;
 const everybody = ['0.0.0.0/0', '::/0'];
 
-export function* privatePortRule({ view, spec, before }: RuleInput): Objections {
+export function* privatePortRule({ spec, before }: RuleInput): Objections {
   const ports = spec.EndpointSpec?.Ports ?? [];
   if (settingsOf(spec).ports.error !== undefined) return;
   if (before !== undefined) yield* openingRefusal(before.spec, spec);
@@ -37,11 +36,6 @@ export function* privatePortRule({ view, spec, before }: RuleInput): Objections 
       spec,
       `the service does not publish port ${unused}, and its port ${unbound} would be open on every address`,
     );
-  const older = [...view.nodes.all()].find(
-    ({ description }) => !description.features?.includes('private-ports'),
-  );
-  if (older !== undefined)
-    yield `node ${older.description.hostname} keeps private ports closed to everybody until it has Enxame ${features['private-ports']}. Run "enxame upgrade"`;
 }
 
 /**

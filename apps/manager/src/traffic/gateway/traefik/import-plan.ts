@@ -4,7 +4,7 @@
  */
 import { findService } from '#libs/docker-api';
 import { attempt, traefikSetup, type TraefikConfig } from '#libs/gateway';
-import { invalidArgument, managersWithout, type ClusterView, type ServiceSpec } from '#libs/model';
+import { invalidArgument, type ClusterView, type ServiceSpec } from '#libs/model';
 import { inScope } from '../../../api/routing/index.js';
 import { tokenTable } from '../../../access/tokens/token-table.js';
 import { gatewaySettings, traefikConfig, type KeptTraefik } from '../gateway-settings.js';
@@ -59,17 +59,14 @@ export function planImport(
   };
 }
 
-/**
- * Called when Traefik's labels are turned on without an import, as an older client does. Throws if that could expose a
- * protected site.
- */
+/** Throws if turning on Traefik's labels before its options were imported could expose a protected site. */
 export function requireTraefikRead(view: ClusterView): void {
   if (traefikConfig(view).service !== undefined) return;
   for (const spec of traefikServices(specsIn(view))) {
     const { value } = attempt(() => read(view, spec, []));
     if (value === undefined || value.risks.length > 0 || guardsAllRouters(value.config))
       throw invalidArgument(
-        `the configuration of service ${spec.Name} has not been read, so sites that it protects could open to everyone. Once all managers and this client are up to date, run "enxame gateway enable --traefik-service ${spec.Name}". To go on without it, add --force`,
+        `the configuration of service ${spec.Name} has not been read, so sites that it protects could open to everyone. Run "enxame gateway enable --traefik-service ${spec.Name}". To go on without it, add --force`,
       );
   }
 }
@@ -92,7 +89,7 @@ function reasonToSkip(view: ClusterView, spec: ServiceSpec, hasFiles: boolean): 
   const before = traefikConfig(view);
   const advice = `To read it anyway, add --traefik-service ${spec.Name}`;
   if (spec.Name !== before.service?.name) {
-    // Match by name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
+    // Match by name too, because a service that a token deployed in formats 2 to 5 may have no owner label.
     const named = { Name: spec.Name, Labels: spec.Labels };
     const token = [...tokenTable.rows(view).all()].find(
       ({ role, stacks }) => role === 'deployer' && stacks && inScope({ role, stacks, audit: {} }, named),
@@ -104,8 +101,6 @@ function reasonToSkip(view: ClusterView, spec: ServiceSpec, hasFiles: boolean): 
   }
   if (hasFiles) return undefined;
   if (before.isEdited) return `that would replace options from --traefik-config or --set. ${advice}`;
-  if (managersWithout(view, 'sites').length > 0)
-    return 'some managers run an older version of Enxame. Upgrade them and run this command again';
   return undefined;
 }
 

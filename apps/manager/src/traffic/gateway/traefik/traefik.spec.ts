@@ -219,7 +219,7 @@ describe('moving from Traefik', () => {
     expect(served(config, site({ 'routers.r.entrypoints': 'public' }))).to.equal('http');
   });
 
-  it('moves an entry point to port 80 by its name only if an earlier version did, and says so', () => {
+  it('moves an entry point to port 80 by its name only if the stored options rely on that, and says so', () => {
     const options = { 'entryPoints.web.address': ':8080', 'entryPoints.http.address': ':8081' };
     expect(served(editedConfig(unknown, Object.entries(options), []), site())).to.match(/^refused: /);
     const stored = editedConfig({ options }, [['core.defaultRuleSyntax', 'v2']], []);

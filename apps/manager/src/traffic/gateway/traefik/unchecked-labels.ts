@@ -1,6 +1,6 @@
 /**
- * Finds Traefik labels that were never checked against a token's permissions. Earlier versions skipped that check while
- * the gateway ignored the labels. Pure.
+ * Finds Traefik labels that were never checked against a token's permissions. A stored service may have been
+ * admitted without that check, while the gateway ignored the labels. Pure.
  */
 import { borrowedMiddlewares, hasTraefikLabels, traefikSetup, type TraefikConfig } from '#libs/gateway';
 import type { ClusterView, Service } from '#libs/model';
@@ -30,7 +30,7 @@ export function uncheckedLabels(view: ClusterView, config: TraefikConfig): strin
     const access: Access = { role, stacks, audit: {} };
     const scope = role !== 'viewer' && new Ownership(view, access).routeScope();
     if (!scope) continue;
-    // Match by name too, because before 0.7.0 a token could deploy every service with its stack's prefix.
+    // Match by name too, because a service that a token deployed in formats 2 to 5 may have no owner label.
     for (const service of labelled.filter(({ spec: { Name, Labels } }) =>
       inScope(access, { Name, Labels }),
     )) {
