@@ -6,7 +6,6 @@ import {
   statsPeriodMs,
   supportedFeatures,
   type StatsRequestItem,
-  type TaskId,
   type TaskItem,
   type TaskState,
 } from '#libs/model';
@@ -35,6 +34,11 @@ export interface NodeWatcher {
 interface HeldTask {
   item: TaskItem;
   state: TaskState | undefined;
+  /** When it entered that state. */
+  sinceMs: number;
+  /** How long it has run, as last reported. */
+  upMs?: number;
+  uptimeTimer?: NodeJS.Timeout;
 }
 
 type AgentBody = NonNullable<session.AgentMessage['body']>;
@@ -47,7 +51,7 @@ let rootCertificatePem: string | undefined;
 export class SimulatedNode {
   readonly #watcher: NodeWatcher;
   readonly #tasks = new Map<string, HeldTask>();
-  readonly #reports = new Map<TaskId, TaskState>();
+  readonly #reports = new Set<HeldTask>();
   #client: session.AgentSessionClient | undefined;
   #stream: ClientDuplexStream<session.AgentMessage, session.LeaderMessage> | undefined;
   #heartbeat: NodeJS.Timeout | undefined;
@@ -138,8 +142,7 @@ export class SimulatedNode {
           platform: { os: 'linux', architecture: 'x86_64' },
           resources,
           engine: { version: '0.2.0', labels: {} },
-          // These tasks do not report how long they have run, so the leader must time them.
-          features: supportedFeatures.filter((feature) => feature !== 'rollout-records'),
+          features: supportedFeatures,
         }),
         address,
         enginePort: 2378,
@@ -207,8 +210,7 @@ export class SimulatedNode {
     if (body?.$case === 'registered') {
       this.#beatEvery(body.registered.heartbeatPeriodMs);
       this.isRegistered = true;
-      for (const { item, state } of this.#tasks.values())
-        if (state !== undefined) this.#reports.set(item.id, state);
+      for (const task of this.#tasks.values()) if (task.state !== undefined) this.#reports.add(task);
       this.#tellSoon();
     }
     if (body?.$case !== 'assignment') return;
@@ -249,7 +251,7 @@ export class SimulatedNode {
   }
 
   #take(item: TaskItem): void {
-    const task = this.#tasks.get(item.id) ?? { item, state: undefined };
+    const task = this.#tasks.get(item.id) ?? { item, state: undefined, sinceMs: 0 };
     if (!this.#tasks.has(item.id)) this.#watcher.placed(item);
     this.#tasks.set(item.id, task);
     task.item = item;
@@ -260,18 +262,41 @@ export class SimulatedNode {
     } else if (desiredState === 'running' || desiredState === 'complete') {
       if (task.state === undefined || task.state === 'ready') this.#report(task, 'running');
     } else if (task.state !== 'shutdown' && task.state !== 'failed') this.#report(task, 'shutdown');
+    this.#reportUptime(task);
+  }
+
+  /** Reports the task's uptime whenever it passes one of `reportAfterMs`, because a rollout waits for that. */
+  #reportUptime(task: HeldTask): void {
+    clearTimeout(task.uptimeTimer);
+    if (this.#isDead || task.state !== 'running') return;
+    const upMs = Date.now() - task.sinceMs;
+    const open = (task.item.reportAfterMs ?? []).filter((ms) => ms > (task.upMs ?? 0));
+    if (open.some((ms) => ms <= upMs)) {
+      task.upMs = upMs;
+      this.#reports.add(task);
+      this.#tellSoon();
+    }
+    const later = open.filter((ms) => ms > upMs);
+    if (later.length > 0)
+      task.uptimeTimer = setTimeout(() => this.#reportUptime(task), Math.min(...later) - upMs).unref();
   }
 
   #forget(id: string): void {
-    if (this.#tasks.get(id)?.state === 'running') this.running--;
+    const task = this.#tasks.get(id);
+    clearTimeout(task?.uptimeTimer);
+    if (task?.state === 'running') this.running--;
     this.#tasks.delete(id);
   }
 
   #report(task: HeldTask, state: TaskState): void {
-    if (task.state === 'running') this.running--;
+    if (task.state === 'running') {
+      this.running--;
+      task.upMs = Date.now() - task.sinceMs;
+    }
     if (state === 'running') this.running++;
     task.state = state;
-    this.#reports.set(task.item.id, state);
+    task.sinceMs = Date.now();
+    this.#reports.add(task);
     this.#tellSoon(state === 'failed' ? 0 : startWaitMs);
   }
 
@@ -279,8 +304,8 @@ export class SimulatedNode {
     this.#flush ??= setTimeout(() => {
       this.#flush = undefined;
       if (!this.isRegistered || this.#reports.size === 0) return;
-      const reports = [...this.#reports].map(([taskId, reported]) =>
-        json({ taskId, status: { state: reported, atMs: Date.now(), message: reported } }),
+      const reports = [...this.#reports].map(({ item, state, sinceMs, upMs }) =>
+        json({ taskId: item.id, status: { state, atMs: sinceMs, message: state, upMs } }),
       );
       this.#reports.clear();
       this.#send({ $case: 'statuses', statuses: { reports } });
