@@ -111,7 +111,6 @@ const tables: Readonly<Record<string, Bound>> = {
   tasks: { limit: 'taskHistoryRetentionDefault' },
   tokenTable: { onePer: 'token' },
   traefikTable: onePerCluster,
-  usedChatKinds: { onePer: 'kind of chat destination' },
   volumeHomes: { onePer: 'volume' },
   volumeLocations: { onePer: 'volume and replica' },
   volumeLocks: { onePer: 'volume' },

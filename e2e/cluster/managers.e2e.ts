@@ -246,7 +246,7 @@ describe('docker swarm and docker node', function () {
   async function restoreElsewhere(): Promise<void> {
     const [file, folder] = ['cluster.backup', 'restored'].map((name) => join(cluster.stateDir, name));
     const socket = `/run/enxame/${cluster.name}/node-${first}/manager.sock`;
-    const made = await enxame('cluster', 'backup', '--manager-socket', socket, '--output', file!);
+    const made = await enxame('backup', '--manager-socket', socket, '--output', file!);
     expect(made.code, made.stderr).to.equal(0);
     mkdirSync(folder!);
     const config = JSON.parse(
@@ -256,7 +256,7 @@ describe('docker swarm and docker node', function () {
       join(folder!, 'config.json'),
       JSON.stringify({ ...config, apiSocket: join(folder!, 'node.sock') }),
     );
-    const restored = await enxame('cluster', 'restore', file!, '--state-dir', folder!);
+    const restored = await enxame('restore', file!, '--state-dir', folder!);
     expect(restored.code, restored.stderr).to.equal(0);
     expect(restored.stdout).to.match(/the manager at \S+ responded.* stays isolated/);
   }

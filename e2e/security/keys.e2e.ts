@@ -216,7 +216,7 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     const before = await cluster.docker(['info', '-f', '{{.Swarm.Cluster.ID}}']);
     const file = join(cluster.stateDir, 'cluster.backup');
     const socket = `/run/enxame/${cluster.name}/node-1/manager.sock`;
-    const made = await enxame('cluster', 'backup', '--manager-socket', socket, '--output', file);
+    const made = await enxame('backup', '--manager-socket', socket, '--output', file);
     expect(made.code, made.stderr).to.equal(0);
     expect(statSync(file).mode & 0o777).to.equal(0o600);
     await cluster.docker(['service', 'rm', 'kept']);
@@ -224,13 +224,13 @@ configs: { motd: { file: ./motd, template_driver: golang } }
     const dev = (...args: string[]) => enxame('dev', ...args, '--name', cluster.name);
     expect((await dev('down')).code).to.equal(0);
     const node = `${cluster.stateDir}/node-1`;
-    const restore = () => enxame('cluster', 'restore', file, '--state-dir', node);
+    const restore = () => enxame('restore', file, '--state-dir', node);
     expect((await restore()).stderr).to.contain('restore into an empty state directory');
     for (const name of readdirSync(node)) {
       if (name !== 'config.json') rmSync(join(node, name), { recursive: true });
     }
     writeFileSync(`${file}.cut`, readFileSync(file).subarray(0, -30));
-    const cut = await enxame('cluster', 'restore', `${file}.cut`, '--state-dir', node);
+    const cut = await enxame('restore', `${file}.cut`, '--state-dir', node);
     expect(cut.stderr).to.match(/cluster\.backup\.cut: the backup (is truncated|is damaged)/);
     const restored = await restore();
     expect(restored.code, restored.stderr).to.equal(0);

@@ -305,25 +305,17 @@ describe('sessions', () => {
     expect(node?.spec.Role).to.equal('worker');
     const { requestPem } = await createCertificateRequest(identity.keyPem);
     const token = store.view().cluster?.joinTokens.worker ?? '';
-    const again = await membership.join({
-      requestPem,
-      token,
-      hostname: 'worker',
-      address: '10.9.9.9',
-      availability: '',
-      features: supportedFeatures,
-    });
+    const joiner = { address: '10.9.9.9', availability: '', features: supportedFeatures };
+    const again = await membership.join({ ...joiner, requestPem, token, hostname: 'worker' });
     expect(again.nodeId).to.equal(identity.identity.nodeId);
     expect(store.view().nodes.size).to.equal(2);
     const other = await createCertificateRequest();
     const refused = await membership
       .join({
+        ...joiner,
         requestPem: other.requestPem,
         token: `${token.slice(0, -1)}${token.endsWith('0') ? '1' : '0'}`,
         hostname: 'x',
-        address: '10.9.9.9',
-        availability: '',
-        features: supportedFeatures,
       })
       .catch((error: unknown) => error);
     expect(refused).to.be.instanceOf(EnxameError).with.property('code', 'unauthorized');

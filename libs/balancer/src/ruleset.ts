@@ -304,7 +304,7 @@ ${overlayEntry(program.devicePrefix.overlay)}
   chain from_container {
     ip saddr . ip daddr @same_network accept
     ct status dnat ct original ip daddr != @vips accept
-    # Containers must not send VXLAN packets to other nodes. overlay_guard drops those on arrival, but not before 0.3.0.
+    # Containers must not send VXLAN packets to other nodes.
     udp dport ${program.dataPathPort} ip daddr @peers drop
     # Only containers have these addresses, so do not send the packet to the outside network.
     ip daddr @exclusive_subnets jump refuse

@@ -16,7 +16,7 @@ export interface RevisionTraffic {
   latency: HistogramState;
   /** Requests that are open now. Absent: none. */
   open?: number;
-  /** Of the open requests: those without response headers yet, and for a revision those with them. Gateways before 0.5.0 report neither. */
+  /** Of the open requests: those without response headers yet, and for a revision those with them. */
   waiting?: number;
   streaming?: number;
   /** Of the `requests`: those whose client left before the response headers. */

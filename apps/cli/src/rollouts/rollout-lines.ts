@@ -26,7 +26,7 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
   // Show the rollout record's state if it is `untried`, or `failed` without a pause, because the service's `state`
   // cannot express those outcomes.
   const shownState =
-    record?.state === 'untried' || (record?.state === 'failed' && !message.includes('paused due to'))
+    record.state === 'untried' || (record.state === 'failed' && !message.includes('paused due to'))
       ? record.state
       : state;
   const left = stepEndsAt && `, ${Math.max(0, Math.ceil((Date.parse(stepEndsAt) - nowMs) / 1000))}s left`;
@@ -43,11 +43,11 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
         'Service:',
         `${service}, revision ${number}${restores === undefined ? '' : ` (same as revision ${restores})`}`,
       ],
-      ...(record === undefined ? [] : [['Rollout:', record.id]]),
+      ['Rollout:', record.id],
       ['State:', shownState.replace('-', ' ')],
       ['Message:', printable(message)],
-      ...(record?.failedTask?.error ? [['Error:', printable(record.failedTask.error)]] : []),
-      ...(record?.unconfirmed ?? []).map((doubt) => ['Not confirmed:', printable(doubt)]),
+      ...(record.failedTask?.error ? [['Error:', printable(record.failedTask.error)]] : []),
+      ...(record.unconfirmed ?? []).map((doubt) => ['Not confirmed:', printable(doubt)]),
       ['Tasks:', `${rollout.updatedTasks} updated, ${rollout.oldTasks} old`],
       ...(percent === undefined ? [] : [['Traffic:', `${percent}% to the new version`]]),
     ]),

@@ -50,7 +50,7 @@ export async function showRollout(service: string, options: Watched & { watch: b
     if (named !== undefined) process.exitCode = exitCodeOf(named, undefined) ?? 0;
     return print(rollout, named, json);
   }
-  const watched = id ?? (rollout && (await retryDuringOutage(() => watchedId(client, rollout))));
+  const watched = id ?? (await retryDuringOutage(() => watchedId(client, rollout!)));
   await watch(client, rollout ?? { service }, { id: watched, json, untilPromotion });
 }
 
@@ -58,8 +58,8 @@ export async function showRollout(service: string, options: Watched & { watch: b
  * If the latest rollout undoes an update that did not succeed, returns that update's ID, because the user wants to know
  * whether the update worked.
  */
-async function watchedId(client: ApiClient, { record }: Rollout): Promise<string | undefined> {
-  if (record?.undoes === undefined) return record?.id;
+async function watchedId(client: ApiClient, { record }: Rollout): Promise<string> {
+  if (record.undoes === undefined) return record.id;
   const { id, state } = await client.call('getRolloutRecord', { params: { id: record.undoes } });
   return state === 'rolled-back' || state === 'failed' ? id : record.id;
 }
@@ -86,7 +86,7 @@ async function command(
 ): Promise<void> {
   const client = apiClient();
   const params = { service };
-  // Check the ID first, because an older manager would ignore it.
+  // Check the ID first, so that one of another service is named as such.
   if (id !== undefined) await namedRecord(client, await client.call('getRollout', { params }), id);
   report(action, await client.call(operation, { params, query: { id } }), json);
 }
@@ -97,49 +97,39 @@ export async function undo(
 ): Promise<void> {
   const client = apiClient();
   const rollout = await client.call('undoRollout', { params: { service }, body: { to } });
-  if (detach || rollout.record === undefined) return report('Rolling back', rollout, json);
+  if (detach) return report('Rolling back', rollout, json);
   for (const warning of rollout.warnings ?? []) warn(warning);
   if (!json) console.log(headline('Rolling back', rollout));
   const ended = await watch(client, rollout, { id: rollout.record.id, json });
-  if (!json && ended?.state === 'rolled-back')
+  if (!json && ended.state === 'rolled-back')
     console.log(
       `Another undo may try the same revision. To choose one, see "enxame rollout history ${service}" and add --to.`,
     );
 }
 
 async function namedRecord(client: ApiClient, latest: Rollout, id: string): Promise<RolloutRecord> {
-  if (latest.record === undefined)
-    throw new UserError('--id needs Enxame 0.7.0 or newer on the manager. Run "enxame upgrade"');
   const record = await client.call('getRolloutRecord', { params: { id } });
   if (record.service !== latest.service)
     throw new UserError(`rollout ${id} belongs to service ${record.service}, not to ${latest.service}`);
   return record;
 }
 
-/** Prints the service's progress until the rollout `id` and its rollback, if any, have ended. Managers before 0.7.0 give no ID. */
+/** Prints the service's progress until the rollout `id` and its rollback, if any, have ended. */
 async function watch(
   client: ApiClient,
   first: Pick<Rollout, 'service'>,
-  { id, json, untilPromotion }: Watched,
-): Promise<RolloutRecord | undefined> {
+  { id, json, untilPromotion }: Watched & { id: string },
+): Promise<RolloutRecord> {
   const params = { service: first.service };
   for (let shown = ''; ; await sleep(pollMs)) {
-    const own =
-      id === undefined
-        ? undefined
-        : await retryDuringOutage(() => client.call('getRolloutRecord', { params: { id } }));
+    const own = await retryDuringOutage(() => client.call('getRolloutRecord', { params: { id } }));
     const latest = await retryDuringOutage(() => client.call('getRollout', { params })).catch(
       (error: unknown) => {
-        if (own === undefined || !(error instanceof ApiError) || error.status !== 404) throw error;
+        if (!(error instanceof ApiError) || error.status !== 404) throw error;
         return undefined;
       },
     );
-    const exitCode =
-      untilPromotion && awaitsPromotion(own, latest)
-        ? 0
-        : own === undefined
-          ? exitCodesOfOlder[latest!.state]
-          : exitCodeOf(own, latest);
+    const exitCode = untilPromotion && own.waitsFor === 'promotion' ? 0 : exitCodeOf(own, latest);
     if (exitCode !== undefined) {
       process.exitCode = exitCode;
       print(latest, own, json);
@@ -151,20 +141,10 @@ async function watch(
   }
 }
 
-function awaitsPromotion(own: RolloutRecord | undefined, latest: Rollout | undefined): boolean {
-  return own === undefined ? latest?.state === 'waiting' && !latest.undecided : own.waitsFor === 'promotion';
-}
-
-const exitCodesOfOlder: Partial<Record<Rollout['state'], number>> = {
-  completed: 0,
-  'rolled-back': 1,
-  paused: 1,
-};
-
 function exitCodeOf({ id, state }: RolloutRecord, latest: Rollout | undefined): number | undefined {
   const isGoingBack =
     (state === 'rolled-back' || state === 'failed') &&
-    latest?.record?.undoes === id &&
+    latest?.record.undoes === id &&
     latest.record.state === 'running';
   if (state === 'running' || isGoingBack) return undefined;
   return state === 'succeeded' || state === 'untried' ? 0 : 1;
@@ -174,7 +154,7 @@ function exitCodeOf({ id, state }: RolloutRecord, latest: Rollout | undefined): 
 function print(latest: Rollout | undefined, own: RolloutRecord | undefined, json: boolean): void {
   if (json) return printJson({ ...latest, ...(own && { record: own }) });
   const lines = latest === undefined ? [] : rolloutLines(latest, Date.now());
-  if (own !== undefined && own.id !== latest?.record?.id)
+  if (own !== undefined && own.id !== latest?.record.id)
     lines.push(...(latest ? [''] : []), outcomeLine(own));
   console.log(lines.join('\n'));
 }
@@ -182,9 +162,8 @@ function print(latest: Rollout | undefined, own: RolloutRecord | undefined, json
 function report(action: string, rollout: Rollout, json: boolean): void {
   for (const warning of rollout.warnings ?? []) warn(warning);
   if (json) return printJson(rollout);
-  const id = rollout.record === undefined ? '' : ` --id ${rollout.record.id}`;
   console.log(
-    `${headline(action, rollout)} To follow the progress: enxame rollout status --watch ${rollout.service}${id}`,
+    `${headline(action, rollout)} To follow the progress: enxame rollout status --watch ${rollout.service} --id ${rollout.record.id}`,
   );
 }
 

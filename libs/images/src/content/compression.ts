@@ -45,6 +45,8 @@ export function compressionOf(attrs: Readonly<Record<string, string>>): Compress
     throw new EnxameError('not-implemented', 'compression=estargz is not available in this version');
   if (type !== 'gzip' && type !== 'zstd' && type !== 'uncompressed')
     throw new EnxameError('invalid-argument', `unsupported compression type ${type}`);
+  if (type === 'zstd' && !('createZstdCompress' in zlib))
+    throw new EnxameError('not-implemented', 'compression=zstd needs Node.js 22.15 or newer on this node');
   if (!/^\d{0,2}$/.test(level))
     throw new EnxameError('invalid-argument', `non-integer value ${level} specified for compression-level`);
   return {

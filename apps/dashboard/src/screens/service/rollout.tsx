@@ -93,7 +93,7 @@ function RolloutActions({
   rollout: Rollout;
 }) {
   // The requests name the rollout, so that one that begins while the dialog is open is left alone.
-  const request = { params: { service: id }, query: { id: record?.id } };
+  const request = { params: { service: id }, query: { id: record.id } };
   const promote = (): void =>
     askWhenPlanned(
       api.call('planRolloutPromotion', request).then((plan) => ({

@@ -61,7 +61,7 @@ export class CommandsController {
     const program = asked.entrypoint || asked.command[0] || 'its own command';
     access.audit.object += `: ${program}${asked.write ? ', with --write' : ''}`;
     const view = this.store.view();
-    const { service, notice } = versionToRun(view, stored, asked);
+    const { service, notice } = versionToRun(stored, asked);
     requireEnterable(view, access, service.revisionId);
     const spec = runSpecOf(view, service, asked, this.newId());
     const login = view.revisions.get(service.revisionId)?.registryAuth;

@@ -33,7 +33,6 @@ const namePrefixLengthMax = 52;
  * code against live data.
  */
 export function versionToRun(
-  view: ClusterView,
   service: Readonly<Service>,
   { latest }: Pick<RunCommandDto, 'latest'>,
 ): { service: Readonly<Service>; notice?: string } {

@@ -42,9 +42,6 @@ export const destinations = new FeatureTable<Destination, 'name'>({
   unique: { name: ({ name }) => name },
 });
 
-/** Nothing reads or writes these rows. */
-export const usedChatKinds = new FeatureTable<ObjectMeta & { id: string }>({ name: 'chat-alerts/kind' });
-
 /** A problem whose alert was sent, or soon will be. Written by the alert loop. */
 export interface OpenAlert extends ObjectMeta {
   /** The problem's key. */

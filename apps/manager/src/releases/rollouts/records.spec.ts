@@ -169,7 +169,7 @@ describe('rollout records', () => {
       send(specOf('demo:1', { UpdateConfig }), seconds);
       send(specOf('demo:crash', { UpdateConfig }), 10);
       const chosen = (asked: { latest?: boolean }) =>
-        versionToRun(world.view, world.service(web), asked).service.spec.TaskTemplate.ContainerSpec?.Image;
+        versionToRun(world.service(web), asked).service.spec.TaskTemplate.ContainerSpec?.Image;
       expect([chosen({}), chosen({ latest: true })]).to.deep.equal(['demo:1', 'demo:crash']);
     });
   }

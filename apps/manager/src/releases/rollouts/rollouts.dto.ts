@@ -106,11 +106,7 @@ export class RolloutDto {
   })
   undecided?: boolean;
   @Field('string') message!: string;
-  @Field(RolloutRecordDto, {
-    optional: true,
-    description: 'The ID and the outcome. Omitted before Enxame 0.7.0',
-  })
-  record?: RolloutRecordDto;
+  @Field(RolloutRecordDto, { description: 'The ID and the outcome' }) record!: RolloutRecordDto;
   @Field('string', { optional: true, values: ['canary', 'blue-green'] }) strategy?: string;
   @Field('integer', { optional: true, description: "The new version's share while the traffic is split" })
   percent?: number;

@@ -41,7 +41,7 @@ export interface Report {
 }
 
 export class Agents {
-  /** A digit that stands for the image that tags mean now. Until it is set, tasks report no image, as before 0.8.0. */
+  /** A digit that stands for the image that tags mean now. Until it is set, tasks report no image. */
   taggedImage: string | undefined;
   /** Tags that worked once, and how they behave from now on: an image is deleted, or no longer fits the data. */
   readonly spoiled = new Map<string, Behaviour>();
