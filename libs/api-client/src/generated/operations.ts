@@ -81,8 +81,7 @@ export interface AlertMute {
 export interface AlertTest {
   /** The server accepted the message */
   delivered: boolean;
-  /** Omitted before 0.7.0 */
-  result?: 'passed' | 'failed' | 'not-tested';
+  result: 'passed' | 'failed' | 'not-tested';
   /** What the test could not show */
   note?: string;
   error?: string;
@@ -1187,8 +1186,8 @@ export interface Rollout {
   /** True while the rollout waits because the new version had errors that neither pass nor fail it */
   undecided?: boolean;
   message: string;
-  /** The ID and the outcome. Omitted before Enxame 0.7.0 */
-  record?: RolloutRecord;
+  /** The ID and the outcome */
+  record: RolloutRecord;
   strategy?: 'canary' | 'blue-green';
   /** The new version's share while the traffic is split */
   percent?: number;
