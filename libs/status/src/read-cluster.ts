@@ -121,7 +121,7 @@ export function machineFacts(
   gathered: ClusterHealth,
   spec: { CAConfig?: { NodeCertExpiry?: number } } | undefined,
 ): Omit<ClusterFacts, 'nowMs' | 'services'> {
-  const { backup, targetBackup, rootEndsAtMs, encryption } = gathered;
+  const { backup, targetBackup, rootEndsAtMs, encryption = 'off' } = gathered;
   return {
     kind: 'cluster',
     nodes: (nodes === undefined

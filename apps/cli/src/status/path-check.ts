@@ -35,7 +35,7 @@ export function checkResult(facts: ClusterFacts, login = 'root'): CheckResult {
   return {
     paths: { passed, failed, notTested: Math.max(0, nodes.length * (nodes.length - 1) - passed - failed) },
     notTested: Array.from(namesByReason, ([reason, names]) => `From ${shortList(names)}: ${reason}.`),
-    isIncomplete: nodes.some(({ health }) => Boolean(health?.links?.untested.length)),
+    isIncomplete: nodes.some(({ health }) => Boolean(health?.links?.untested?.length)),
     silent: nodes
       .filter(({ name, health }) => health?.links === undefined && !known.has(name))
       .map(({ name }) => name),
@@ -45,7 +45,7 @@ export function checkResult(facts: ClusterFacts, login = 'root'): CheckResult {
 
 function* gapsOf(links: NonNullable<NodeFacts['health']>['links'], others: number): Generator<string> {
   if (links === undefined || others === 0) return;
-  const { tried, untested } = links;
+  const { tried, untested = [] } = links;
   if (tried === 0) return yield 'no overlay network leads to the other nodes yet';
   for (const { reason } of untested) yield `the overlay test could not run (${reason})`;
   if (tried < others) yield `only ${tried} of the other ${others} nodes were tried`;
