@@ -122,6 +122,45 @@ describe('connections', function () {
     expect(answers).to.deep.equal(changes.map(([name]) => `${name}: hello\nanswer\n`));
   });
 
+  it('sends connections to a new task only once it passes its check, and sends no other request', async () => {
+    const server =
+      'mkdir /w; echo $V >/w/index.html; [ $V = slow ] || touch /w/ready; exec httpd -f -vv -p 7000 -h /w';
+    await cluster.docker([
+      ...'service create -d --no-resolve-image --init --name site -p 18261:7000 -e V=first'.split(' '),
+      ...'--update-order start-first --label enxame.check=/ready'.split(' '),
+      ...on(1),
+      busyboxImage,
+      'sh',
+      '-c',
+      server,
+    ]);
+    const page = async (): Promise<string> =>
+      (
+        await fetch(`http://${cluster.addressOf(1)}:18261/index.html`, { headers: { connection: 'close' } })
+      ).text();
+    await eventually('the first version', waitMs, async () => (await page().catch(() => '')) === 'first\n');
+
+    await cluster.docker(['service', 'update', '-d', '--no-resolve-image', '--env-add', 'V=slow', 'site']);
+    const waiting = await eventually('a task that fails its check', waitMs, async () =>
+      (await cluster.tasks('site')).find(({ Status }) =>
+        Status.Message.endsWith('GET /ready got status 404'),
+      ),
+    );
+    expect(waiting.Status.State).to.equal('starting');
+    for (let count = 0; count < 10; count++) expect(await page()).to.equal('first\n');
+
+    const container = await cluster.docker([
+      'ps',
+      '-q',
+      '-f',
+      `label=com.docker.swarm.task.id=${waiting.ID}`,
+    ]);
+    await cluster.docker(['exec', container, 'touch', '/w/ready']);
+    await eventually('the second version', waitMs, async () => (await page()) === 'slow\n');
+    const { stderr } = await cluster.tryDocker(['logs', container]);
+    expect([...new Set(stderr.match(/url:\S+/g))]).to.have.members(['url:/ready', 'url:/index.html']);
+  });
+
   it('does not let a stream keep the only task, or a host-mode port, from being replaced', async () => {
     const services = {
       single: ['-p', '18211:7000'],

@@ -14,7 +14,6 @@ import {
   type FaultDomains,
   type NodeConfig,
   type NodeId,
-  type Task,
   joinHostPort,
 } from '#libs/model';
 import { identityFromSubject, managerServerName, openIdentity, readStoredIdentity } from '#libs/pki';
@@ -44,9 +43,9 @@ import { certificateItemKinds } from './traffic/certificates/certificate-items.j
 import { EventHistory } from './problems/events/event-history.js';
 import { EventPublisher } from './problems/events/event-publisher.js';
 import { stackNames } from './releases/deployments/stack-names.js';
-import { BackEndChecks, calledPortsOf } from './releases/deployments/back-end-checks.js';
+import { sendCheck } from './traffic/ask-check.js';
 import { PortAdviser } from './traffic/awaited-ports.js';
-import { askPorts } from './traffic/gateway/route-listeners.js';
+import { askListeners } from './traffic/gateway/route-listeners.js';
 import { PortWatch } from './traffic/port-watch.js';
 import { gatewayItemKinds } from './traffic/gateway/gateway-items.js';
 import {
@@ -215,7 +214,8 @@ export class Manager {
     });
     this.#traffic = new TrafficFeed({ store, reports: this.#reports, clock: steadyClock });
     const portWatch: PortWatch = new PortWatch({
-      portsOf: (task, greetings) => this.#portsOf(task, greetings),
+      listenersOf: async (task) => askListeners(await this.#engineClient(), task),
+      sendCheck: async (task, request) => sendCheck(await this.#engineClient(), task, request),
       replan: (serviceId, delayMs) => leaderLoops.replan(serviceId, delayMs),
       nowMs: clock.nowMs,
     });
@@ -229,13 +229,9 @@ export class Manager {
       onReport: (nodeId, report) => leaderLoops.noteUsage(nodeId, report),
     });
     this.#grantor = new LeaseGrantor({ store: leaderStore, raft: this.#raft, clock, steadyClock });
-    const backEnds = new BackEndChecks((task, greetings) => this.#portsOf(task, greetings));
     const ports = new PortAdviser({
-      calledPortsOf: (task) => calledPortsOf(store.view(), task),
-      greetingsFor: (task, exposedPort) => backEnds.greetingsFor(store.view(), task, exposedPort),
       view: () => store.view(),
-      listenersOf: async (task) => (await this.#portsOf(task)).listeners,
-      oldVersionOf: (service) => portWatch.oldVersionOf(service),
+      listenersOf: async (task) => askListeners(await this.#engineClient(), task),
     });
     this.#sessions = new SessionServer({
       accepts: (engine) =>
@@ -437,9 +433,9 @@ export class Manager {
     };
   }
 
-  async #portsOf(task: Readonly<Task>, greetings?: readonly string[]): ReturnType<typeof askPorts> {
+  async #engineClient() {
     const { EngineClient } = await import('./api/engine/engine-client.js');
-    return askPorts(new EngineClient(this.#engines()), task, greetings);
+    return new EngineClient(this.#engines());
   }
 
   #useCredentials(tls: ServerTls): void {

@@ -32,6 +32,7 @@ services:
       update_config: *rolling
       labels:
         enxame.http: ${SHOP_HOST:-shop.localhost}
+        enxame.check: /
 
   web:
     <<: *app
@@ -46,6 +47,9 @@ services:
     deploy:
       replicas: 2
       update_config: *rolling
+      labels:
+        # The health check shows that the program runs. This shows that it can serve a page from the database.
+        enxame.check: ":8000/"
 
   worker:
     <<: *app

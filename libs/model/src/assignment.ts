@@ -4,6 +4,7 @@
  * that it has applied.
  */
 import type { GuardedVolume } from './node-volumes.js';
+import type { CheckRequest } from './check.js';
 import type { NetworkSpec, TaskSpec } from './docker-spec.js';
 import type { GenericResources } from './generic-resources.js';
 import type {
@@ -36,9 +37,9 @@ export interface TaskItem {
    * for a task without `networks`, such as one on the host network, which binds its ports itself.
    */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
-  /** The task may join or replace others that serve. Without a health check, its node asks for its `AwaitedPorts`. */
+  /** The task may join or replace others that serve. Its node asks for its `AwaitedPorts`. */
   awaitsPorts?: true;
-  /** The task replaces one of another version, or is a first task of a stack's service. Its node asks also if it has a health check, or if no other task serves. */
+  /** The task replaces one of another version, or has a check. Its node asks also if no other task serves. */
   isUpdate?: true;
   /** As in `Task`. */
   reportAfterMs?: number[];
@@ -52,27 +53,34 @@ export interface TaskItem {
   };
 }
 
-/** The TCP ports that a starting task is expected to open, because a running task of its service listens on them. */
+/** What a starting task must do before it takes connections. */
 export interface AwaitedPorts {
-  /** The ports that routes and published ports lead to. */
+  /** The TCP ports that routes, published ports and its check lead to. */
+  requiredPorts: number[];
+  /** The same ports, for nodes of 0.9.0. */
   entryPorts: number[];
   /** The ports that only other containers may use. A new version may have dropped them. */
   otherPorts: number[];
-  /** All entry ports. */
-  requiredPorts: number[];
-  /** As for `NodeHealth.speaks`: the protocols of its routes if the task has `failsAfterMs`, or the checks of a back end. */
-  greetings: string[];
-  /**
-   * For a task of an update: it fails after this time if a required port is closed, or it has entry ports and all
-   * are closed. 0 for any other task.
-   */
+  /** How long it waits for `requiredPorts` if a rollout judges that wait, or else 0. A node of 0.9.0 then fails the task. */
   failsAfterMs: number;
+  check?: CheckRequest | undefined;
+  /** Its version is not proven, so it never runs without passing `check`. */
+  mustPass: boolean;
 }
 
-/** How the status message of a task begins while it waits for its `AwaitedPorts`. */
+/** How the status message of a task begins while it waits for its `AwaitedPorts`. Leaders of 0.9.0 read it. */
 export const waitingForPorts = 'waiting for its program to listen on';
-/** How the advice in the error begins when a node gives up on a task that has not opened its port, or not answered `GET /`. */
-export const portsGivenUp = 'If the program needs longer';
+
+/** Returns `TaskStatus.portWait`. A node of 0.9.0 reports only the message. */
+export function portWaitOf({ state, message, portWait }: Readonly<TaskStatus>): TaskStatus['portWait'] {
+  if (state !== 'starting') return undefined;
+  return portWait ?? (message.startsWith(waitingForPorts) ? {} : undefined);
+}
+
+/** True if a starting task has begun to wait for its ports, or waits for something else than before. */
+export function hasNewPortWait(before: Readonly<TaskStatus>, after: Readonly<TaskStatus>): boolean {
+  return portWaitOf(after) !== undefined && after.message !== before.message;
+}
 
 /** The short DNS names that a stack declares, also those of services that it has not created yet. The ID is the stack's name. */
 export interface StackNamesItem extends FeatureItem {

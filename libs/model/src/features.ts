@@ -53,7 +53,11 @@ const commonFeatures = {
  * Each feature with the first version that has it. `enxame upgrade` refuses to go below that version once the cluster uses
  * the feature, so a new entry needs a version that no earlier build has had. Names are stored: never change one.
  */
-export const features = { ...commonFeatures } as const satisfies Record<string, string>;
+export const features = {
+  ...commonFeatures,
+  // The stored counts of requests. On a node it also means that it runs `enxame.check`.
+  'rollout-checks': '0.10.0',
+} as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;
 

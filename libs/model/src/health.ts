@@ -54,30 +54,7 @@ export interface NodeHealth {
   pausedTasks?: string[];
   /** The TCP ports of the container that was named in `?listeners=ID`, if it runs. */
   listeners?: ListeningPort[];
-  /** That container has a TCP connection to another address than localhost, or had one in the last minute. */
-  isConnected?: boolean;
-  /**
-   * Whether that container speaks each `PROTOCOL:PORT` that was named in `&greet=`. A port that gave no clear answer is
-   * left out, and one that has so far stayed silent or hung up in every protocol is null. For `http`, which 0.9.0 ignores, `:HOST` may follow in the question. Absent before 0.9.0.
-   * After 0.9.0, `ready` or `works` in place of a protocol asks whether `GET /` gets a status below 500.
-   * Only `root` asks that of a container with a health check too, and `page`, for which the page must not be missing either.
-   */
-  speaks?: Record<string, boolean | null>;
-  /**
-   * Each `PROTOCOL:PORT` that the container has ever been seen to speak. Absent up to 0.9.0, where `speaks` repeats the
-   * first success instead of testing again.
-   */
-  spoke?: string[];
-  /** By port, the status behind the last answer to `root`. Absent up to 0.9.0. */
-  rootStatuses?: Record<string, number>;
 }
-
-/** Stands in `rootStatuses` for redirects that never end. HTTP has no such status. */
-export const redirectLoopStatus = 310;
-
-/** An empty web root gives 403, and a wrong list of hosts 400. A page behind a login or a rate limit is not missing. */
-export const isMissingPage = (status = 0): boolean =>
-  status === redirectLoopStatus || (status >= 400 && status < 500 && ![401, 429].includes(status));
 
 export interface ListeningPort {
   port: number;
@@ -106,11 +83,6 @@ export const chosenPortMin = 32_768;
 
 export function reachablePorts(listeners: readonly ListeningPort[]): number[] {
   return [...new Set(listeners.flatMap(({ port, isLoopback }) => (isLoopback ? [] : port)))];
-}
-
-/** The ports that a program offers on purpose, other than the `expected` ones. */
-export function strayPorts(listeners: readonly ListeningPort[], expected: readonly number[]): number[] {
-  return reachablePorts(listeners).filter((port) => port < chosenPortMin && !expected.includes(port));
 }
 
 /** A port that a service publishes, and that something else on this node uses too. */

@@ -318,6 +318,13 @@ export interface TaskStatus {
   failure?: TaskFailure;
   /** Set while the task waits in the state `preparing` for a pinned volume. */
   volumeFault?: VolumeFault;
+  /** Set while the task is `starting` and waits for its `AwaitedPorts`. Read it with `portWaitOf`. */
+  portWait?: {
+    /** As `CheckResult.text`, once it listens and has failed its check. */
+    checkFault?: string;
+  };
+  /** The task passed a health check or its `enxame.check` before it began to run. */
+  isChecked?: true;
   container?: {
     id: ContainerId;
     pid: number;

@@ -21,6 +21,10 @@ export type RolloutState = (typeof rolloutStates)[number];
  */
 export const rolloutKinds = ['create', 'update', 'retry', 'check', 'rollback'] as const;
 
+/** `checked`: its tasks passed a health check or `enxame.check`. `visited`: they answered visitors. `ran`: they only ran. */
+export const rolloutEvidence = ['checked', 'visited', 'ran'] as const;
+export type RolloutEvidence = (typeof rolloutEvidence)[number];
+
 /** The response header of Docker's create and update routes that holds the ID of the write's rollout. */
 export const rolloutHeader = 'Enxame-Rollout';
 
@@ -39,9 +43,6 @@ export interface RolloutEnd {
 /** Which tasks of a version listened on a port. `every` needs at least two. */
 export type ServedBy = 'every' | 'one' | 'some';
 
-/** The key in `Rollout.servedPorts` which says that an old task also answered a test connection there. */
-export const answeredKey = (key: string | number): string => `${key} answered`;
-
 /**
  * One attempt to bring a service to its spec. Its timestamps are for display and pacing, and never decide the outcome.
  */
@@ -56,15 +57,26 @@ export interface Rollout {
   state: RolloutState;
   /** Why it did not succeed. */
   reason?: string;
-  /** Set for a reason that code must recognise. `no-node`: no node meets a global service's constraints. */
-  code?: 'no-node';
+  /**
+   * Set for a reason that code must recognise. `no-node`: no node meets a global service's constraints. `requests`: the
+   * tasks run, but fail more requests than before.
+   */
+  code?: 'no-node' | 'requests';
+  /** A deployment ordered it, which gives it time limits. */
+  isDeployed?: true;
+  /** Its deployment accepts failed requests and checks, as for a maintenance page. */
+  allowsErrors?: true;
+  /** Since when a task has been unable to start. */
+  blockedSinceMs?: number | undefined;
+  /** Why it has passed a time limit of its deployment. It goes on until the deployment takes it back. */
+  overdue?: string | undefined;
+  /** Set once it has succeeded. */
+  evidence?: RolloutEvidence;
   /** The task that caused the failure. An automatic rollback starts with the failed task of the update. */
   failedTask?: { id: TaskId; error?: string };
   /** For a rollback: the ID of the rollout that it undoes. */
   undoes?: string;
-  /** For an update that only restarts a version which its deployment has failed: that version. */
-  restarts?: RevisionId;
-  /** Why a rollback was started, or a check that follows a crash. */
+  /** Why a rollback was started. */
   cause?: string;
   /**
    * Overrides a rollback's order: start-first if both versions update that way and the spec names no order for rollbacks,
@@ -91,14 +103,12 @@ export interface Rollout {
    * succeeded, these are the ports that its own tasks served.
    */
   servedPorts?: Record<string, ServedBy>;
+  /** Set while the rollout waits for a task to open this port, or to pass its check there. */
+  awaitedPort?: number | undefined;
   /** For a change that keeps the tasks, or joins a rollout: they serve the ports of the new spec, so the gateways may use those. */
   arePortsChecked?: true;
   /** What was not seen to work when the rollout succeeded, such as a published port that no task had opened. */
   unconfirmed?: string[];
-  /** The new tasks have failed every request at the gateways, so the rollout cannot succeed. */
-  failsRequests?: true | undefined;
-  /** Requests are waiting for the new version, which has answered none yet. */
-  awaitsAnswers?: true | undefined;
 }
 
 /** A spec's entry in the history of its service. */

@@ -25,7 +25,7 @@ export { containerMacAddress } from './kernel/names.js';
 export { findClosedPorts } from './kernel/closed-ports.js';
 export { hasDevice } from './kernel/observed-state.js';
 export { createNodeNetwork } from './kernel/node-network.js';
-export { hasOpenPort, isConnected, listeningPorts } from './waking/open-ports.js';
+export { hasOpenPort, listeningPorts } from './waking/open-ports.js';
 export { readServerSockets, type ServerSocket } from './kernel/server-sockets.js';
 export { heardByOverlay, tryOverlay, type OverlayResult } from './kernel/peer-links.js';
 export * from './contract.js';

@@ -119,17 +119,16 @@ function hasCaller(view: ClusterView, { id }: Readonly<Node>, task: Readonly<Tas
   );
 }
 
-/** While the new version is on trial or in doubt, the old task serves beside it, unless both would write the same data. */
+/** While the new version is on trial, the old task serves beside it, unless both would write the same data. */
 function staysForTrial(board: ServiceBoard, incoming: Readonly<Task>, outgoing: Readonly<Task>): boolean {
-  const { view, holdOnRollout } = board.input;
+  const { view } = board.input;
   return (
     [incoming, outgoing].every((task) => board.isRunning(task)) &&
     !board.isCurrent(outgoing) &&
     !board.mustLeave(outgoing) &&
     !isWriter(view, outgoing) &&
     !outgoing.status.container?.hasAnonymousVolumes &&
-    (holdOnRollout?.(view, board.service) !== undefined ||
-      isOnFirstTrial(board) ||
+    (isOnFirstTrial(board) ||
       isJustRestarted(board, incoming) ||
       (isPausedRescue(board.service) && !hasOutlivedMonitor(board, incoming)))
   );

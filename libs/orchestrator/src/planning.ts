@@ -41,10 +41,6 @@ export interface PlanningInput {
   entrancesOf?(view: ClusterView, service: Readonly<Service>): readonly Entrance[] | undefined;
   /** Supplied by the manager. True while an open deployment has a step for the service. */
   isBeingDeployed?(view: ClusterView, service: Readonly<Service>): boolean;
-  /** Supplied by the manager. */
-  holdOnRollout?(view: ClusterView, service: Readonly<Service>): RolloutHold | undefined;
-  /** True if waiting costs requests. A rollback then replaces all tasks at once, and a check allows only one try. */
-  isRolloutUrgent?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True for a job whose run a deployment is watching, such as a migration. */
   isDeployedJob?(view: ClusterView, service: Readonly<Service>): boolean;
   /** Supplied by the manager. True while such a job runs and depends on the service. */
@@ -63,9 +59,3 @@ export interface OrchestrationPlan extends Plan {
   /** Services that wait for another service: a task's exit, or a dependency. Plan them again after every change. */
   waiting: ServiceId[];
 }
-
-/**
- * Why a deployment keeps a rollout from succeeding. On `trial`, only the first tasks are replaced until they have had
- * requests. While those are `failing`, no task that serves is.
- */
-export type RolloutHold = 'trial' | 'failing';

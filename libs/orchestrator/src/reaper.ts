@@ -2,21 +2,12 @@
  * Deletes records that are no longer needed: stopped tasks beyond the history limit, tasks of removed slots and nodes,
  * stopped tasks of deleted services, and task templates that nothing refers to.
  */
-import {
-  isJob,
-  isWanted,
-  taskHistoryRetentionDefault,
-  type ClusterView,
-  type ServiceId,
-  type Task,
-} from '#libs/model';
+import { isJob, taskHistoryRetentionDefault, type ClusterView, type ServiceId, type Task } from '#libs/model';
 import type { Plan, PlanningInput } from './planning.js';
 import { restartRules } from './policy.js';
 import { pastSpecs } from './rollouts/history.js';
-import { crashLoop, isOfRollout } from './rollouts/proof.js';
-import { latestRollout } from './rollouts/record.js';
+import { isOfRollout, latestRollout } from './rollouts/record.js';
 import { requestCounts } from './rollouts/request-counts.js';
-import { startedAtMsOf } from './rollouts/uptime.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { mayWriteUntilMs } from './single-writer.js';
 import { nodeAvailability } from './node-availability.js';
@@ -78,28 +69,19 @@ function historyLimit(board: ServiceBoard): number {
   return maxAttempts > 0 ? Math.max(limit, maxAttempts + 1) : limit;
 }
 
-/**
- * Verdicts are read from ended tasks, so a low limit must not hide a crash. A deployment sees as much as it does by
- * default. At other times, a slot that may be in a crash loop keeps what the next check needs to recognise that.
- */
+/** Verdicts are read from ended tasks, so a low limit must not hide a crash from a rollout or a deployment. */
 function withRoomForEvidence(board: ServiceBoard, slot: Slot, limit: number): number {
   const { input, service } = board;
   if (limit >= taskHistoryRetentionDefault || board.run !== undefined) return limit;
   if (slot.tasks.length <= limit || !slot.tasks.some((task) => isPast(input.view, task))) return limit;
-  const room = limit < crashLoop.tasks && mayBeCrashing(board, slot) ? crashLoop.tasks : limit;
-  if (!input.isBeingDeployed?.(input.view, service)) return room;
-  // The end of a deployment changes nothing in the service, so nothing else would have it planned again.
-  board.waitsForOtherService = true;
-  return taskHistoryRetentionDefault;
-}
-
-function mayBeCrashing(board: ServiceBoard, { tasks }: Slot): boolean {
-  const successor = tasks.findLast(isWanted);
-  if (board.isJob || successor === undefined || !tasks.some(endedByItself)) return false;
-  if (successor.status.state !== 'running') return true;
-  const settledAtMs = startedAtMsOf(board, successor) + crashLoop.proofMsMax;
-  if (settledAtMs > board.input.nowMs) board.wakeAt(settledAtMs);
-  return settledAtMs > board.input.nowMs;
+  if (input.isBeingDeployed?.(input.view, service)) {
+    // The end of a deployment changes nothing in the service, so nothing else would have it planned again.
+    board.waitsForOtherService = true;
+    return taskHistoryRetentionDefault;
+  }
+  const isJudged =
+    !board.isJob && latestRollout(service).state === 'running' && slot.tasks.some(endedByItself);
+  return isJudged ? taskHistoryRetentionDefault : limit;
 }
 
 function isStillNeeded(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {

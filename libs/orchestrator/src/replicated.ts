@@ -30,23 +30,12 @@ export function planReplicas(board: ServiceBoard): void {
   const cause = board.slots.size === 0 ? 'create' : 'scale';
   const taken = new Set([...kept].map((slot) => slot.order));
   const goal = Math.min(replicas, taken.size + Math.max(slotsPerPass, taken.size / 8));
-  const { revisionId } = (taken.size < goal && taskInReserve(board)) || board.service;
+  const { revisionId } = board.service;
   for (let slot = 1; taken.size < goal; slot++) {
     if (taken.has(slot)) continue;
     taken.add(slot);
     board.create({ slot, cause, revisionId });
   }
-}
-
-const holdOf = ({ input, service }: ServiceBoard) => input.holdOnRollout?.(input.view, service);
-
-/** While a deployment doubts the new tasks, further replicas get the version of an old one that serves. */
-export function taskInReserve(board: ServiceBoard): Readonly<Task> | undefined {
-  if (holdOf(board) === undefined) return undefined;
-  const serving = board.tasks().filter((task) => isWanted(task) && board.isRunning(task));
-  return serving.some((task) => board.isCurrent(task))
-    ? serving.find((task) => !board.isCurrent(task))
-    : undefined;
 }
 
 /** Slots with an update's first tasks stay beside the others until their trial is over. */
@@ -66,10 +55,7 @@ function firstNewSlots(board: ServiceBoard, occupied: readonly Slot[]): Slot[] {
   if (onTrial.length > 0 || !isRolloutActive(board.service)) return onTrial;
   const serves = (task: Readonly<Task>): boolean => isWanted(task) && board.isRunning(task);
   const serving = board.tasks().filter(serves);
-  if (serving.every((task) => board.isCurrent(task))) return [];
-  const isJudged = holdOf(board) === 'trial';
-  const running = serving.find((task) => board.isCurrent(task));
-  if (running !== undefined) return isJudged ? [board.slotFor(running)] : [];
+  if (serving.length === 0 || serving.some((task) => board.isCurrent(task))) return [];
   const isStarting = (task: Readonly<Task>): boolean =>
     task.cause === 'update' && isLive(task) && board.isCurrent(task) && !isUnplaceable(task);
   return occupied.filter(({ tasks }) => tasks.some(isStarting) && !tasks.some(serves)).slice(0, 1);
@@ -78,7 +64,7 @@ function firstNewSlots(board: ServiceBoard, occupied: readonly Slot[]): Slot[] {
 /**
  * Sorts slots so that those to keep come first: running, then starting, then ended. Among running slots, every node's
  * first slot comes before any node's second. So scaling down first removes tasks that are not running, then tasks on
- * the nodes with the most replicas, highest slot first. Old tasks stay if the new version has failed, or a deployment doubts it.
+ * the nodes with the most replicas, highest slot first. Old tasks stay if the new version has failed.
  * Otherwise new ones do, because replacing the last old task may cost requests.
  */
 function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
@@ -87,7 +73,6 @@ function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const hasFailed =
     revisionId !== stableRevisionId &&
     rollouts.some(({ state, to }) => state === 'failed' && to.revisionId === revisionId);
-  const isHeld = hasFailed || holdOf(board) !== undefined;
   const ranked = slots.map((slot) => {
     const running = slot.tasks.findLast((task) => isWanted(task) && board.isRunning(task));
     const nodeId = running?.nodeId;
@@ -95,7 +80,7 @@ function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
     if (nodeId !== undefined) copiesOnNode.set(nodeId, copy + 1);
     const worth =
       running !== undefined
-        ? 2 + Number(isHeld !== board.isCurrent(running))
+        ? 2 + Number(hasFailed !== board.isCurrent(running))
         : Number(slot.tasks.some(isLive));
     return { slot, worth, copy };
   });

@@ -7,7 +7,7 @@
 import { isWanted, type Task } from '#libs/model';
 import { mayFinish } from './deployed-job.js';
 import { restartVerdict } from './restart-verdict.js';
-import { isOfRollout } from './rollouts/proof.js';
+import { isOfRollout } from './rollouts/record.js';
 import { needsStandIn } from './rollouts/stand-ins.js';
 import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';

@@ -231,8 +231,7 @@ export class ServiceBoard {
     const availability = nodeAvailability(this.input.view, task.nodeId);
     if (availability === 'drained')
       return (
-        !(this.#staysForHandover(task) || this.staysForJob(task) || this.#staysInReserve(task)) ||
-        mustFollowVolume(this.input.view, task)
+        !(this.#staysForHandover(task) || this.staysForJob(task)) || mustFollowVolume(this.input.view, task)
       );
     if (availability !== 'usable') return false;
     if (this.isCutOff(task) || mustFollowVolume(this.input.view, task)) return true;
@@ -247,17 +246,6 @@ export class ServiceBoard {
     const stays = awaitsHandover(this.input.view, task);
     this.waitsForOtherService ||= stays;
     return stays;
-  }
-
-  /** The slot's other task has a version that a deployment doubts, so nothing could take this one's place. */
-  #staysInReserve(task: Readonly<Task>): boolean {
-    const { view, holdOnRollout } = this.input;
-    if (this.isGlobal || !this.isRunning(task) || this.isCurrent(task)) return false;
-    return (
-      holdOnRollout?.(view, this.#service) !== undefined &&
-      view.nodes.get(task.nodeId ?? '')?.status.stopping === undefined &&
-      this.tasks().some((other) => other.slot === task.slot && isWanted(other) && this.isCurrent(other))
-    );
   }
 
   /** True while a drain must spare the task, as a database under its migration. A machine that shuts down cannot wait. */

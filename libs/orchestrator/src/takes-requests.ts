@@ -1,8 +1,17 @@
 /** Distinguishes servers, which must keep running, from programs that may exit when they are done. Pure. */
 import { hasTraefikLabels } from '#libs/gateway';
-import { isCommandRun, isJob, memoized, serviceLabels, type ClusterView, type Service } from '#libs/model';
+import {
+  hasCheck,
+  isCommandRun,
+  isJob,
+  memoized,
+  serviceLabels,
+  type ClusterView,
+  type Service,
+} from '#libs/model';
 import { isScheduled } from './cron/labels.js';
 import { dependenciesOf, findDependency } from './dependencies/label.js';
+import { exitsOnPurpose } from './policy.js';
 
 /**
  * True if clients expect the service to run, because it has a route or a published port. Even exit code 0 is then an
@@ -16,12 +25,22 @@ export function takesRequests(view: ClusterView, { spec }: Pick<Service, 'spec'>
 }
 
 /**
- * True if nothing is known to connect to the service. Such a worker may exit with code 0 after a time or a number of
+ * True without a port, a route, a health check or a dependent. Such a worker may exit with code 0 after a time or a number of
  * jobs, in order to be restarted.
  */
 export function isWorker(view: ClusterView, service: Readonly<Service>): boolean {
-  return !takesRequests(view, service) && !dependencyIdsIn(view).has(service.id);
+  const [test = 'NONE'] = service.spec.TaskTemplate.ContainerSpec?.Healthcheck?.Test ?? [];
+  return (
+    test === 'NONE' &&
+    !hasCheck(service.spec) &&
+    !takesRequests(view, service) &&
+    !dependencyIdsIn(view).has(service.id)
+  );
 }
+
+/** True if exit code 0 is no outage: the service is a worker, or takes no requests and is not restarted then. */
+export const mayExit = (view: ClusterView, service: Readonly<Service>): boolean =>
+  exitsOnPurpose(service.spec.TaskTemplate) ? !takesRequests(view, service) : isWorker(view, service);
 
 /** The services that another one depends on. Memoized, because `isWorker` is asked for each slot and task. */
 const dependencyIdsIn = memoized(

@@ -18,8 +18,10 @@ export function beginTerm(view: ClusterView, sinceMs: number): Term {
   };
   for (const { id, createdAtMs, updatedAtMs, runningAtMs, startGate, waited } of view.tasks.all())
     note(id, createdAtMs, updatedAtMs, runningAtMs, startGate?.waited?.atMs, waited?.atMs);
-  for (const { id, rollout, rollouts } of view.services.all())
-    note(id, rollout?.sinceMs, rollout?.windowMs, rollout?.waited?.atMs, rollouts?.at(-1)?.timedSinceMs);
+  for (const { id, rollout, rollouts } of view.services.all()) {
+    const { timedSinceMs, blockedSinceMs } = rollouts?.at(-1) ?? {};
+    note(id, rollout?.sinceMs, rollout?.windowMs, rollout?.waited?.atMs, timedSinceMs, blockedSinceMs);
+  }
   return { sinceMs, timesAhead };
 }
 

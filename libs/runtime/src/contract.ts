@@ -264,6 +264,8 @@ export interface ContainerHealth {
   startPeriodMs: number;
   startIntervalMs: number;
   retries: number;
+  /** Until the first success, more probes run between the scheduled ones. They count only if they pass. */
+  probesEarly?: true;
 }
 
 export type ContainerPhase = 'created' | 'running' | 'exited';

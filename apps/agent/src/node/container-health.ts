@@ -1,10 +1,16 @@
 /** Facts about running containers that only the node can see, for its health report. */
-import { reachablePorts, type ContainerId, type NodeHealth } from '#libs/model';
-import { isConnected } from '#libs/network';
+import {
+  EnxameError,
+  reachablePorts,
+  type CheckOrder,
+  type CheckResult,
+  type ContainerId,
+  type NodeHealth,
+} from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
-import { greet, rootStatusesOf, spokenBy } from './protocol-greeting.js';
+import { checkContainer } from './container-check.js';
 
 const containersPerTurn = 10;
 
@@ -27,22 +33,20 @@ export class ContainerHealth {
   }
 
   /** Has no `listeners` if the container's runtime may keep its sockets outside the kernel, as gVisor does. */
-  async listeners(
-    containerId: string,
-    greetings: string[] = [],
-  ): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'rootStatuses' | 'isConnected'>> {
+  async listeners(containerId: string): Promise<Pick<NodeHealth, 'listeners'>> {
     const container = this.#runtime.get(containerId as ContainerId);
     // The process may have exited.
     const listeners = container ? await listenersOf(this.#runtime, container).catch(() => []) : [];
     const mayBeHidden = container?.config.runtime !== undefined && reachablePorts(listeners).length === 0;
-    if (mayBeHidden) return {};
-    const seen = {
-      listeners,
-      isConnected: container?.pid ? await isConnected(container.pid).catch(() => false) : false,
-    };
-    if (container === undefined || greetings.length === 0) return seen;
-    const speaks = await greet(container, listeners, greetings, this.#source);
-    return { ...seen, speaks, spoke: spokenBy(container), rootStatuses: rootStatusesOf(container) };
+    return mayBeHidden ? {} : { listeners };
+  }
+
+  async check({ containerId, request }: CheckOrder): Promise<CheckResult> {
+    const container = this.#runtime.get(containerId as ContainerId);
+    if (container?.phase !== 'running')
+      throw new EnxameError('not-found', `container ${containerId} is not running`);
+    const listeners = await listenersOf(this.#runtime, container).catch(() => []);
+    return checkContainer(container, listeners, request, this.#source);
   }
 
   async report(): Promise<Pick<NodeHealth, 'memoryKills' | 'pausedTasks'>> {

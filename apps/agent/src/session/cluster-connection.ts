@@ -23,8 +23,8 @@ import {
   type StatsRequestItem,
   type VolumeOwnerItem,
 } from '#libs/model';
+import { checkContainer } from '../node/container-check.js';
 import { listenersOf } from '../node/container-listeners.js';
-import { greet } from '../node/protocol-greeting.js';
 import { hasOpenPort, readServerSockets, type NodeNetwork } from '#libs/network';
 import type { ContainerRuntime, NodePlugins, VolumeStore } from '#libs/runtime';
 import type { NodeEvents } from '../engine/events/node-events.js';
@@ -157,7 +157,7 @@ export class ClusterConnection {
       serverSockets: readServerSockets,
       hasOpenPort,
       listenersOf: (container) => listenersOf(runtime, container),
-      greet: (...whom) => greet(...whom, config.network.linkLocalGateway),
+      check: (...whom) => checkContainer(...whom, config.network.linkLocalGateway),
       awaitedPorts: (taskId, exposedPort) => this.#session.awaitedPorts(taskId, exposedPort),
       endedLeaseOf: ({ config: container }) => runtime.fences.endedFor(container),
       cluster: options.cluster,

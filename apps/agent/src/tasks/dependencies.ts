@@ -2,6 +2,8 @@
 import type { ImageStore } from '#libs/images';
 import type {
   AwaitedPorts,
+  CheckRequest,
+  CheckResult,
   BalanceItem,
   FaultDomains,
   ListeningPort,
@@ -43,12 +45,12 @@ export interface TaskDependencies {
   serverSockets(pid: number): Promise<readonly ServerSocket[]>;
   hasOpenPort(pid: number): Promise<boolean>;
   listenersOf(container: ContainerState): Promise<readonly ListeningPort[]>;
-  /** As `NodeHealth.speaks`. */
-  greet(
+  /** Sends the request once. Never rejects. */
+  check(
     container: ContainerState,
     listeners: readonly ListeningPort[],
-    greetings: readonly string[],
-  ): Promise<Record<string, boolean | null>>;
+    request: CheckRequest,
+  ): Promise<CheckResult>;
   /** Undefined if no leader answers. */
   awaitedPorts(taskId: TaskId, exposedPort: number | undefined): Promise<AwaitedPorts | undefined>;
   /** Looks up a secret or config that the leader has sent for this node's tasks. */

@@ -1,235 +1,108 @@
 import type { AwaitedPorts } from '#libs/model';
+import type { ContainerState } from '#libs/runtime';
 import { expect } from 'chai';
-import { PortWait, type PortVerdict } from './port-wait.js';
+import { PortWait } from './port-wait.js';
 
-describe("the wait for a new task's ports", () => {
-  type Look = [seconds: number, open: number[], verdict: PortVerdict['is']];
-  const stories: [what: string, ports: Partial<AwaitedPorts>, looks: Look[]][] = [
-    ['does not delay a program that never listens', {}, [[0, [], 'ready']]],
+describe("the wait for a new task's ports and check", () => {
+  const check = { port: 80, path: '/', protocol: 'http', host: '', statuses: [] };
+  const portsOf = (ports: Partial<AwaitedPorts>): AwaitedPorts => ({
+    entryPorts: [],
+    requiredPorts: [],
+    otherPorts: [],
+    failsAfterMs: 0,
+    mustPass: false,
+    ...ports,
+  });
+  interface Setting extends Partial<AwaitedPorts> {
+    health?: 'healthy';
+    runtime?: string;
+    othersServe?: true;
+  }
+  function begin({ health, runtime, othersServe, ...ports }: Setting) {
+    const container = { config: { runtime }, health: { status: health ?? 'none' } } as ContainerState;
+    const wait = new PortWait(portsOf(ports), container);
+    const sentAt: number[] = [];
+    const look = (seconds: number, open: number[], status = 500) =>
+      wait.look({
+        listeners: open.map((port) => ({ port, isLoopback: false })),
+        waitedMs: seconds * 1_000,
+        othersServe: othersServe ?? false,
+        check: async () => (
+          sentAt.push(seconds), { passes: status === 200, text: `GET / got status ${status}` }
+        ),
+      });
+    return { wait, look, sentAt };
+  }
+
+  /** The task may run after the last look, and not before. */
+  const stories: [what: string, Setting, ...looks: [seconds: number, open: number[], status?: number][]][] = [
+    ['does not delay a program that never listens', {}, [0, []]],
     [
-      'lasts until all entry ports are open',
-      { entryPorts: [80, 81] },
-      [
-        [0, [], 'waiting'],
-        [1, [80], 'waiting'],
-        [60, [80], 'waiting'],
-        [61, [80, 81], 'ready'],
-      ],
+      'lasts until all required ports are open',
+      { requiredPorts: [80, 81] },
+      [0, []],
+      [60, [80]],
+      [61, [80, 81]],
+    ],
+    ['needs them beside a health check too', { requiredPorts: [80], health: 'healthy' }, [0, []], [1, [80]]],
+    ['covers the ports behind the virtual IP', { otherPorts: [5432] }, [20, []], [21, [5432]]],
+    ['ends with any port, if the old ones are unknown', { otherPorts: [0] }, [1, []], [2, [5432]]],
+    [
+      'is short for a dropped port',
+      { requiredPorts: [80], otherPorts: [90] },
+      [30, [80]],
+      [59, [80]],
+      [60, [80]],
+    ],
+    ['leaves other ports to a health check', { otherPorts: [90], health: 'healthy' }, [0, []]],
+    ['ends after two minutes outside a rollout', { requiredPorts: [80] }, [119, []], [120, []]],
+    ['lasts as long as a rollout says', { requiredPorts: [80], failsAfterMs: 900_000 }, [899, []], [900, []]],
+    [
+      'lasts until the check passes',
+      { check, mustPass: true },
+      [0, [], 200],
+      [1, [80]],
+      [9_999, [80]],
+      [10_000, [80], 200],
+    ],
+    ['lets a proven version that fails it run alone', { check }, [119, [80]], [120, [80]]],
+    [
+      'keeps that version from others that serve',
+      { check, othersServe: true },
+      [999, [80]],
+      [1_000, [80], 200],
     ],
     [
-      'covers the ports behind the virtual IP',
-      { otherPorts: [5432] },
-      [
-        [20, [], 'waiting'],
-        [21, [5432], 'ready'],
-      ],
-    ],
-    [
-      'ends with any port, if the old ones are unknown',
-      { otherPorts: [0] },
-      [
-        [1, [], 'waiting'],
-        [2, [5432], 'ready'],
-      ],
-    ],
-    [
-      'is short for a port that a new version has dropped',
-      { entryPorts: [80], otherPorts: [9090] },
-      [
-        [30, [80], 'waiting'],
-        [44, [80], 'waiting'],
-        [45, [80], 'ready'],
-      ],
-    ],
-    [
-      'gives up after two minutes',
-      { entryPorts: [80] },
-      [
-        [119, [], 'waiting'],
-        [120, [], 'ready'],
-      ],
-    ],
-    [
-      'fails an update that would take a working route down',
-      { entryPorts: [80, 81], requiredPorts: [80], failsAfterMs: 300_000 },
-      [
-        [299, [81], 'waiting'],
-        [300, [81], 'failed'],
-      ],
-    ],
-    [
-      'fails an update that opens no published port',
-      { entryPorts: [80], failsAfterMs: 300_000 },
-      [
-        [299, [81], 'waiting'],
-        [300, [81], 'failed'],
-      ],
-    ],
-    [
-      'is short, and never fails, without a route or a published port',
-      { otherPorts: [80], failsAfterMs: 300_000 },
-      [
-        [29, [], 'waiting'],
-        [30, [], 'ready'],
-        [300, [], 'ready'],
-      ],
-    ],
-    [
-      'lets an update give up one of its published ports',
-      { entryPorts: [80, 81], failsAfterMs: 300_000 },
-      [[120, [80], 'ready']],
+      'is only for the check if the sockets are hidden',
+      { check, requiredPorts: [80], runtime: 'runsc' },
+      [0, []],
+      [1, [], 200],
     ],
   ];
-  for (const [what, ports, looks] of stories)
-    it(what, () => {
-      const wait = new PortWait({
-        entryPorts: [],
-        otherPorts: [],
-        requiredPorts: [],
-        greetings: [],
-        failsAfterMs: 0,
-        ...ports,
-      });
-      expect(
-        looks.map(([seconds, open]) => [seconds, open, wait.judge(open, seconds * 1_000).is]),
-      ).to.deep.equal(looks);
+  for (const [what, setting, ...looks] of stories)
+    it(what, async () => {
+      const { look } = begin(setting);
+      for (const each of looks)
+        expect((await look(...each)) === undefined, `after ${each[0]} s`).to.equal(each === looks.at(-1));
     });
 
-  it("waits for a route's protocol, also if the task is healthy, unless the port gives no answer", async () => {
-    const ports = {
-      entryPorts: [80],
-      otherPorts: [],
-      requiredPorts: [80],
-      greetings: ['h2c:80'],
-      failsAfterMs: 9,
-    };
-    const look = async (speaks: Record<string, boolean>, waitedMs = 0) =>
-      (await new PortWait(ports).look([{ port: 80, isLoopback: false }], true, waitedMs, async () => speaks))
-        .is;
-    const verdicts = [
-      look({ 'h2c:80': false }),
-      look({ 'h2c:80': false }, 9),
-      look({ 'h2c:80': true }),
-      look({}),
-    ];
-    expect(await Promise.all(verdicts)).to.deep.equal(['waiting', 'failed', 'ready', 'ready']);
+  it('sends one check a second once the port is open, and reports its fault', async () => {
+    const { look, sentAt } = begin({ check, requiredPorts: [80] });
+    const message = 'waiting for its program to listen on port 80';
+    expect(await look(0, [])).to.deep.equal({ message, portWait: {} });
+    for (const seconds of [1, 1.5, 2, 2.9]) await look(seconds, [80]);
+    expect(await look(3, [])).to.deep.equal({
+      message: `${message} and pass its check: GET / got status 500`,
+      portWait: { checkFault: 'GET / got status 500' },
+    });
+    expect(sentAt).to.deep.equal([1, 2, 3]);
   });
 
-  it('keeps a task waiting that has answered nothing', async () => {
-    const ports = { entryPorts: [80], otherPorts: [], requiredPorts: [80], greetings: [], failsAfterMs: 9e5 };
-    const wait = new PortWait(ports);
-    for (const ms of [0, 800_000]) {
-      const { is } = await wait.look([{ port: 80, isLoopback: false }], false, ms, async () => ({
-        'http:80': null,
-      }));
-      expect(is).to.equal('waiting');
-    }
+  it('follows a corrected port, and drops the check under a leader that knows none', async () => {
+    const { wait, look } = begin({ check, mustPass: true, requiredPorts: [81], failsAfterMs: 900_000 });
+    await wait.refresh(5_000, async () => undefined);
+    expect((await look(5, [80]))?.message).to.include('port 81');
+    await wait.refresh(10_000, async () => portsOf({ requiredPorts: [80], failsAfterMs: 900_000 }));
+    expect([await look(10, [80]), wait.hasPassed]).to.deep.equal([undefined, false]);
   });
-
-  it('follows a port that is corrected meanwhile', async () => {
-    const portsOf = (port: number, failsAfterMs = 9e5) => ({
-      entryPorts: [port],
-      otherPorts: [],
-      requiredPorts: [port],
-      greetings: [],
-      failsAfterMs,
-    });
-    const wait = new PortWait(portsOf(81));
-    const verdicts = [];
-    for (const [ms, ports] of [
-      [1_000, portsOf(80)],
-      [5_000, portsOf(80, 0)],
-      [10_000, portsOf(80)],
-    ] as const) {
-      await wait.refresh(ms, async () => ports);
-      verdicts.push(wait.judge([80], ms).is);
-    }
-    expect(verdicts).to.deep.equal(['waiting', 'waiting', 'ready']);
-  });
-
-  it('doubts a health check only if the program listens in the wrong place', () => {
-    const ports = {
-      entryPorts: [80],
-      otherPorts: [9090],
-      requiredPorts: [80],
-      greetings: [],
-      failsAfterMs: 1,
-    };
-    const isMisplaced = (open: number[], local: number[] = []): boolean =>
-      new PortWait(ports).isMisplaced(
-        [...open, ...local].map((port) => ({ port, isLoopback: local.includes(port) })),
-      );
-    expect([isMisplaced([], [80]), isMisplaced([8080])]).to.deep.equal([true, true]);
-    expect([isMisplaced([]), isMisplaced([9090, 40_000], [81]), isMisplaced([80, 8080])]).to.not.include(
-      true,
-    );
-  });
-
-  const checks: [what: string, answers: Record<string, boolean | null>, seconds: number, verdict: string][] =
-    [
-      ['answers', { 'ready:80': true, 'works:80': true }, 0, 'ready'],
-      ['answers 500', { 'ready:80': false, 'works:80': false }, 60, 'failed'],
-      ['answers 500, but must arrive', { 'ready:80': false }, 60, 'ready'],
-      ['hangs', { 'ready:80': null, 'works:80': null }, 300, 'failed'],
-      ['hangs, but must arrive', { 'ready:80': null }, 60, 'ready'],
-    ];
-  for (const [what, opensAt, isHealthy, end] of [
-    ['never listens', Infinity, false, [330, 'failed']],
-    ['listens late, and then answers with errors for a moment', 120, false, [125, 'ready']],
-    ['does not listen, but passes a health check of its image', Infinity, true, [0, 'ready']],
-  ] as const)
-    it(`ends as ${end[1]} after ${end[0]} s for a back end that ${what}`, async () => {
-      const greetings = ['ready:80:api', 'works:80:api'];
-      const ports = { entryPorts: [], otherPorts: [80], requiredPorts: [], greetings };
-      const wait = new PortWait({ ...ports, failsAfterMs: 900_000 });
-      const at = async (second: number) => {
-        const [listeners, works] = [
-          second < opensAt ? [] : [{ port: 80, isLoopback: false }],
-          second >= opensAt + 5,
-        ];
-        const greet = async (): Promise<Record<string, boolean>> =>
-          second < opensAt ? {} : { 'ready:80': works, 'works:80': works };
-        return (await wait.look(listeners, isHealthy, second * 1000, greet)).is;
-      };
-      let second = 0;
-      while ((await at(second)) === 'waiting') second++;
-      expect([second, await at(second)]).to.deep.equal(end);
-    });
-
-  for (const [kind, end] of [
-    ['root', 'failed'],
-    ['page', 'failed'],
-    ['ready', 'ready'],
-  ] as const)
-    it(`waits for ${kind} as long as the start period of a health check that passes`, async () => {
-      const ports = {
-        entryPorts: [80],
-        otherPorts: [],
-        requiredPorts: [],
-        greetings: [`${kind}:80:api`],
-        failsAfterMs: 0,
-      };
-      const wait = new PortWait(ports, 200_000);
-      const greet = async () => ({ [`${kind}:80`]: false });
-      const seen = [];
-      for (const second of [0, 199, 200])
-        seen.push((await wait.look([{ port: 80, isLoopback: false }], true, second * 1000, greet)).is);
-      expect(seen).to.deep.equal(['waiting', 'waiting', end]);
-    });
-
-  for (const [what, answers, seconds, verdict] of checks)
-    it(`ends as ${verdict} after ${seconds} s for a back end that ${what}`, async () => {
-      const wait = new PortWait({
-        entryPorts: [],
-        otherPorts: [80],
-        requiredPorts: [],
-        greetings: Object.keys(answers),
-        failsAfterMs: 900_000,
-      });
-      const at = async (second: number) =>
-        (await wait.look([{ port: 80, isLoopback: false }], false, second * 1000, async () => answers)).is;
-      let second = 0;
-      while ((await at(second)) === 'waiting') second++;
-      expect([second, await at(second)]).to.deep.equal([seconds, verdict]);
-    });
 });

@@ -329,10 +329,9 @@ export class TaskController {
     if (container.phase === 'exited') return this.#ended(container);
     switch (container.health.status) {
       case 'none':
-        return this.#awaitsPorts(container) ? this.#awaitPorts(container) : this.#awaitOpenPort(container);
+        return this.#awaitsPorts() ? this.#awaitPorts(container) : this.#awaitOpenPort(container);
       case 'healthy':
-        if (this.#task.isUpdate && this.#awaitsPorts(container)) return this.#awaitPorts(container);
-        return this.#report('running', 'started');
+        return this.#awaitsPorts() ? this.#awaitPorts(container) : this.#report('running', 'started');
       case 'starting':
         return 'wait';
       case 'unhealthy':
@@ -340,12 +339,14 @@ export class TaskController {
     }
   }
 
+  #awaitsPorts(): boolean {
+    const { awaitsPorts, isUpdate } = this.#task;
+    return awaitsPorts === true && !this.#portWait?.isEmpty && (isUpdate ?? this.#othersMayServe());
+  }
+
   /** True if other tasks may be serving or about to, so that nothing is gained by taking connections early. */
-  #awaitsPorts({ config }: ContainerState): boolean {
-    const { id, awaitsPorts, isUpdate, networks, serviceId } = this.#task;
-    // An external runtime may hide the sockets of this task, but not those of its predecessor.
-    if (!awaitsPorts || config.runtime !== undefined || this.#portWait?.isEmpty) return false;
-    if (isUpdate) return true;
+  #othersMayServe(): boolean {
+    const { id, networks, serviceId } = this.#task;
     const balance = this.#deps.balanceOf(serviceId);
     // Tasks on the host network are never endpoints, and the endpoints of others may arrive after the task.
     if (networks.length === 0 || balance === undefined) return true;
@@ -353,7 +354,7 @@ export class TaskController {
     return balance.endpoints.length > 0 || (balance.inactive ?? []).some(({ taskId }) => taskId !== id);
   }
 
-  /** Reports `running` once the program listens where the service's other tasks do. */
+  /** Reports `running` once the program listens and has passed its check. */
   async #awaitPorts(container: ContainerState): Promise<StepOutcome> {
     const waitedMs = performance.now() - (this.#portsAwaitedAtMs ??= performance.now());
     const [exposedPort, another] = exposedPortsOf(container);
@@ -362,29 +363,25 @@ export class TaskController {
       const ports = await ask();
       // Without a leader, nobody would hear that the task runs, so asking again delays nothing.
       if (ports === undefined) return sleep(portsPollMsMax, 'again');
-      this.#portWait = new PortWait(ports, container.config.health?.startPeriodMs);
+      this.#portWait = new PortWait(ports, container);
       return 'again';
     }
     await this.#portWait.refresh(waitedMs, ask);
     // The process may have exited, which the next step sees.
     const listeners = seenByClients(await this.#deps.listenersOf(container).catch(() => []), this.#task);
-    const greet = (greetings: readonly string[]) => this.#deps.greet(container, listeners, greetings);
-    const verdict = await this.#portWait.look(
+    const wait = await this.#portWait.look({
       listeners,
-      container.health.status === 'healthy',
       waitedMs,
-      greet,
-    );
-    if (verdict.is === 'ready') return this.#report('running', 'started');
-    if (verdict.is === 'failed') {
-      const { exitCode } = await this.#stopContainer();
-      return this.#report('failed', 'started', { error: verdict.error, failure: { kind: 'exit', exitCode } });
-    }
-    if (waitedMs >= portsNoticeMs && verdict.message !== this.#status.message && !this.#closed) {
-      this.#status = { ...this.#status, message: verdict.message };
+      othersServe: (this.#deps.balanceOf(this.#task.serviceId)?.endpoints.length ?? 0) > 0,
+      check: (request) => this.#deps.check(container, listeners, request),
+    });
+    // A check takes time, and the task may have been told to stop meanwhile.
+    if (wait === undefined) return this.#mustStop() ? 'again' : this.#report('running', 'started');
+    if (waitedMs >= portsNoticeMs && wait.message !== this.#status.message && !this.#closed) {
+      this.#status = { ...this.#status, ...wait };
       this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
     }
-    return sleep(verdict.pauseMs ?? Math.min(5 + waitedMs / 10, portsPollMsMax), 'again');
+    return sleep(Math.min(5 + waitedMs / 10, portsPollMsMax), 'again');
   }
 
   /**
@@ -547,11 +544,13 @@ export class TaskController {
   ): StepOutcome {
     if (this.#closed || !mayFollow(state, this.#status.state)) return 'wait';
     const container = this.#deps.runtime.get(this.#containerId);
+    const isChecked = container?.health.status === 'healthy' || this.#portWait?.hasPassed === true;
     this.#status = {
       state,
       atMs: this.#deps.nowMs(),
       message,
       ...(this.#status.state === 'running' && { upMs: this.#lifetimeMs(container?.exit, more.failure) }),
+      ...(state === 'running' && isChecked && { isChecked: true }),
       ...(more.error ? { error: more.error } : {}),
       ...(more.failure && { failure: more.failure }),
       ...(container && taskStateOrder[state] >= taskStateOrder.ready

@@ -47,7 +47,8 @@ describe('tasks of a node', () => {
   let pull: (reference: string, signal?: AbortSignal) => Promise<Image>;
   let pulled: object[];
   let worker: TaskWorker;
-  let program: { listeners: ListeningPort[]; looks: number };
+  /** With a `status`, the service has a check. */
+  let program: { listeners: ListeningPort[]; looks: number; status?: number };
   /** The service's tasks that already serve. */
   let others: EndpointItem[];
   let draining: EndpointItem[];
@@ -112,13 +113,14 @@ describe('tasks of a node', () => {
       serverSockets: async () => [],
       hasOpenPort: async () => false,
       listenersOf: async () => (++program.looks > 0 ? program.listeners : []),
-      greet: async () => ({}),
+      check: async () => ({ passes: program.status === 200, text: `GET / got status ${program.status}` }),
       awaitedPorts: async () => ({
         entryPorts: [80],
         otherPorts: [],
-        requiredPorts: [],
-        greetings: [],
+        requiredPorts: [80],
         failsAfterMs: 0,
+        check: program.status ? { port: 80, path: '/', protocol: 'http', host: '', statuses: [] } : undefined,
+        mustPass: true,
       }),
       cluster: { locateImage: async () => undefined },
       networkSettled: () => settled,
@@ -292,6 +294,16 @@ describe('tasks of a node', () => {
       change();
       await running();
     });
+
+  it('keeps a sole task starting until it passes its check, and reports that it did', async () => {
+    Object.assign(program, { listeners: [{ port: 80, isLoopback: false }], status: 500 });
+    assign({ ...taskOf('running'), awaitsPorts: true, isUpdate: true });
+    await eventually('several looks', () => program.looks > 2);
+    expect(last()?.state).to.equal('starting');
+    program.status = 200;
+    await running();
+    expect(last()).to.include({ isChecked: true }).and.not.have.property('portWait');
+  });
 
   it('goes through every state to running', async () => {
     assign(taskOf('running'));

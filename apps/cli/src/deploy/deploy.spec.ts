@@ -135,100 +135,28 @@ secrets: {pw: {environment: PW}}`,
       .and.not.include(btoa('hunter2!'));
   });
 
-  it('has a plan that says once for which services an open port is the only proof', () => {
+  it('has a plan that lists each request that the cluster will send', () => {
     const stack = stackOf({
       'compose.yaml': `services:
-  db: {image: a, ports: ["5432:5432"]}
-  off: {image: a, ports: ["81:80"], healthcheck: {disable: true}}
-  checked: {image: a, ports: ["82:80"], healthcheck: {test: "true"}}
-  routed: {image: a, ports: ["83:80"], deploy: {labels: {enxame.http: "a.test:80"}}}
-  dns: {image: a, ports: ["53:53/udp"]}
-  worker: {image: a}`,
+  site: {image: a, labels: {enxame.http: "a.test:80/app"}}
+  api: {image: a, labels: {enxame.check: ":8000/ready", enxame.check.status: "204,401"}}
+  off: {image: a, labels: {enxame.http: "b.test:80", enxame.check: none}}
+  db: {image: a, ports: ["5432:5432"]}`,
     });
     const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
     const plan = planStack(stack, { services: [], tasks: [], networks: [], payloads: [] }, images);
-    const lines = () =>
-      planLines({ stack, plan, buildCount: 0, prunes: false, warnings: [], fit: undefined }, false).filter(
-        (line) => line.includes('health check'),
-      );
-    expect(lines()).to.deep.equal([
-      'Without a health check, Enxame checks that the published ports of db, off are open, but may miss wrong answers.',
-    ]);
-    for (const each of plan.services) each.action = 'unchanged';
-    expect(lines()).to.deep.equal([]);
-  });
-
-  /** For a change from one Compose file to another. */
-  function planOf(before: string, after: string) {
-    const [old, stack] = [before, after].map((text) =>
-      stackOf({ 'compose.yaml': `${text}\nnetworks: {one: {}, two: {}}` }),
-    ) as [Stack, Stack];
-    const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
-    // A live service names its networks by their IDs.
-    const live = old.services.map(({ spec }) => ({ ID: spec.Name, Spec: spec }));
-    const services = JSON.parse(JSON.stringify(live).replaceAll('"Target":"', '"Target":"id-')) as never;
-    const networks = old.networks.map(({ spec }) => ({ ...spec, Id: `id-${spec.Name}` })) as never;
-    return { stack, plan: planStack(stack, { services, tasks: [], networks, payloads: [] }, images) };
-  }
-
-  function planText(before: string, after: string, prunes: boolean): string {
-    const { stack, plan } = planOf(before, after);
-    return planLines({ stack, plan, buildCount: 0, prunes, warnings: [], fit: undefined }, false).join('\n');
-  }
-
-  it('has a plan that warns of a pruned back end which a URL still names', () => {
-    const web = 'web: {image: a, environment: {API: "http://api:8000"}}';
-    const isWarned = (more: string): boolean =>
-      planText(`services: {${web}, api: {image: a}}`, `services: {${web}, ${more}}`, true).includes(
-        'shop_api is still named in a URL of shop_web',
-      );
-    expect([isWarned('next: {image: a}'), isWarned('next: {image: a, container_name: api}')]).to.deep.equal([
-      true,
+    const lines = planLines(
+      { stack, plan, buildCount: 0, prunes: false, warnings: [], fit: undefined },
       false,
+    );
+    expect(lines.filter((line) => line.includes('GET'))).to.have.members([
+      '  check site: GET /app, expecting 200-499 (enxame.check)',
+      '  check api: GET /ready on port 8000, expecting 204,401 (enxame.check)',
     ]);
   });
 
-  it('has a plan that warns of a caller which stays behind on a network', () => {
-    const file = (caller: string, from: string, to: string): string => `services:
-  ${caller}: {image: a, networks: [${from}], environment: {API: "http://api:8000"}}
-  api: {image: a, networks: [${to}]}`;
-    const isWarned = (next: string, prunes: boolean): boolean =>
-      /! leaves the network on which \S+_web calls it/.test(
-        planText(file('web', 'one', 'one'), next, prunes),
-      );
-    expect([
-      isWarned(file('web', 'one', 'two'), true),
-      isWarned(file('site', 'two', 'two'), false),
-      isWarned(file('site', 'two', 'two'), true),
-      isWarned(file('web', 'two', 'two'), false),
-    ]).to.deep.equal([true, true, false, false]);
-  });
-
-  for (const [change, directive, isWarned] of [
-    ['web: {image: a, networks: [two]}', '', true],
-    ['app: {image: a, networks: {one: {aliases: [web]}}}', '', true],
-    ['web: {image: a, networks: [one], deploy: {endpoint_mode: dnsrr}}', '', true],
-    ['web: {image: b, networks: [one, two]}', '', false],
-    ['web: {image: a, networks: [two]}', 'resolver 127.0.0.11;', false],
-  ] as const)
-    it(`has a plan that ${isWarned ? 'warns' : 'does not warn'} of a proxy's stale address: ${change} ${directive}`, () => {
-      const file = (backEnd: string): string => `services:
-  nginx: {image: a, networks: [one, two], configs: [site]}
-  ${backEnd}
-configs: {site: {content: "${directive} proxy_pass http://web:8000;"}}`;
-      const text = planText(file('web: {image: a, networks: [one]}'), file(change), true);
-      expect(text.includes('! the name web gets another address')).to.equal(isWarned);
-    });
-
-  it('has a plan that warns of unchecked back ends, and of a global service without a node', () => {
-    const stack = stackOf({
-      'compose.yaml': `services:
-  web: {image: a, depends_on: [checked, scaled], deploy: {labels: {enxame.http: "a.test:80"}}}
-  checked: {image: a, depends_on: [api], healthcheck: {test: "true"}}
-  scaled: {image: a}
-  api: {image: a}
-  agent: {image: a, deploy: {mode: global}}`,
-    });
+  it('has a plan that warns of a global service without a node', () => {
+    const stack = stackOf({ 'compose.yaml': 'services: {agent: {image: a, deploy: {mode: global}}}' });
     const images = { resolved: new Map(), fingerprints: new Map(), rebuilds: false };
     const plan = planStack(stack, { services: [], tasks: [], networks: [], payloads: [] }, images);
     const name = `${stack.name}_agent`;
@@ -240,13 +168,7 @@ configs: {site: {content: "${directive} proxy_pass http://web:8000;"}}`;
       planLines({ stack, plan, buildCount: 0, prunes: false, warnings: [], fit }, true).join('\n');
     expect(text())
       .to.include(`${name} does not fit`)
-      .and.not.match(/All tasks fit|health check/);
-    for (const each of plan.services)
-      Object.assign(each, {
-        action: 'update',
-        live: { Spec: each.service.key === 'scaled' ? each.spec : structuredClone(each.spec) },
-      });
-    expect(text()).to.include('a version of api that answers with errors');
+      .and.not.match(/All tasks fit/);
   });
 
   it("sends a registry's login only for its images, and only if asked to", () => {

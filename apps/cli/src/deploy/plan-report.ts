@@ -1,19 +1,13 @@
 /** Formats a plan as text and as JSON. Neither includes the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
-import {
-  cutOffLines,
-  jobWriterLines,
-  removalConsequences,
-  takeoverConsequences,
-} from '#libs/compose/changes';
+import { jobWriterLines, removalConsequences, takeoverConsequences } from '#libs/compose/changes';
 import { isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
+import { checkLines, checkTextOf } from './check-lines.js';
 import { dataLines } from './data-report.js';
 import { snapshotAdvice } from './snapshot-advice.js';
-import { staleAddressLines, strandedCallerLines } from './stale-addresses.js';
-import { uncheckedPortLines } from './unchecked-ports.js';
 
 export interface Report {
   stack: Stack;
@@ -105,7 +99,7 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
       (image) => `  image ${image} could not be checked for a newer version, and stays as it is`,
     ),
     ...(isDetailed || changesAnything(report) ? dataLines(plan.data) : []),
-    ...uncheckedPortLines(report.plan.services),
+    ...checkLines(plan.services),
     ...snapshotAdvice(plan, report.snapshot, changesAnything(report)),
     ...(isDetailed && fit && misfits.length === 0 ? ['All tasks fit.'] : misfits),
   ];
@@ -120,7 +114,7 @@ function dependentsOf(first: ServicePlan, all: readonly ServicePlan[]): string[]
   return [...reached].map(({ spec }) => spec.Name);
 }
 
-function consequencesIn({ stack, plan, prunes, fit }: Report): Map<ServicePlan['service'], string[]> {
+function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service'], string[]> {
   const changes = plan.services.map(({ live, spec }) => ({ before: live?.Spec, after: spec }));
   const all = [...changes, ...(prunes ? plan.departed.map((before) => ({ before })) : [])];
   return new Map(
@@ -131,11 +125,6 @@ function consequencesIn({ stack, plan, prunes, fit }: Report): Map<ServicePlan['
         own.push('is down while its only task is replaced, because no node has room for a second one');
       if (each.action !== 'unchanged' || each.needsBuild)
         own.push(...jobWriterLines(each.spec, all, dependentsOf(each, plan.services)));
-      own.push(
-        ...cutOffLines(changes[index]!, all),
-        ...strandedCallerLines(plan, prunes, each),
-        ...staleAddressLines(stack, each, plan.services, all),
-      );
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
     }),
   );
@@ -185,6 +174,7 @@ export function planDocument(report: Report): object {
       after: service.after.map(({ key }) => stack.services.find((each) => each.key === key)?.spec.Name),
       differences,
       consequences: consequences.get(service),
+      check: checkTextOf(spec),
       spec,
     })),
     networks: stack.networks.map((network) => ({

@@ -1,5 +1,4 @@
 import {
-  answeredKey,
   type AwaitedPorts,
   type NodeId,
   type RevisionId,
@@ -50,23 +49,24 @@ describe('the ports that a starting task waits for', () => {
               id: 'web.2',
               kind: 'update',
               state: 'running',
-              stage: 'replacing',
+              stage: fields.revisionId ? 'replacing' : 'watching',
               startedAtMs: 0,
               to: { number: 2, revisionId: web.revisionId },
-              servedPorts: { [answeredKey(80)]: 'one' },
+              servedPorts: {
+                80: 'one',
+                81: 'some',
+                ...(open?.some((port) => port >= 5000 && port < 6000) && { 5432: 'one' }),
+              },
             },
           ],
         },
       ],
     });
     const listenersOf = async () => open?.map((each) => ({ port: each, isLoopback: each === 2019 }));
-    return new PortAdviser({ view: () => view, listenersOf, oldVersionOf: () => undefined }).answer(
-      'a' as NodeId,
-      {
-        taskId: 'new',
-        exposedPort: 0,
-      },
-    );
+    return new PortAdviser({ view: () => view, listenersOf }).answer('a' as NodeId, {
+      taskId: 'new',
+      exposedPort: 0,
+    });
   }
   const table: [
     what: string,
@@ -82,7 +82,7 @@ describe('the ports that a starting task waits for', () => {
       [9000],
       true,
     ],
-    ['follow a published port that moves', () => ask([5000], update), [5432], [], true],
+    ['follow a published port that moves', () => ask([5000], update), [80, 5432], [], true],
     ['are required while another replica serves', () => ask([80], { ...update, slot: 2 }), [80], [], true],
     [
       "are required of the new version's second try",
@@ -107,24 +107,24 @@ describe('the ports that a starting task waits for', () => {
       [],
       false,
     ],
-    ['are none if the old task listens nowhere', () => ask([], update), [], [], false],
+    ['include a route that the old task does not serve', () => ask([], update), [80], [], true],
     ['are none if no other task runs', () => ask([80], update, 'shutdown'), [], [], false],
     [
-      "are all entry ports if the old task's node does not answer",
+      "include all published ports for a while if the old task's node does not answer",
       () => ask(undefined, update),
-      [80, 81, 5432],
-      [],
-      false,
+      [80],
+      [5432],
+      true,
     ],
   ];
   for (const [what, answer, entryPorts, otherPorts, mayFail] of table)
     it(what, async () =>
-      expect(await answer()).to.deep.equal({
+      expect(await answer()).to.deep.include({
         entryPorts,
         otherPorts,
         requiredPorts: entryPorts,
-        greetings: mayFail && entryPorts.includes(80) ? ['http:80:a.example.com'] : [],
-        failsAfterMs: mayFail ? 900_000 : 0,
+        failsAfterMs: mayFail ? 2 ** 31 - 1 : 0,
+        check: undefined,
       }),
     );
 });
@@ -154,6 +154,10 @@ describe('the ports that the task of an automatic rollback waits for', () => {
       const context = { view: world.view, nowMs: world.nowMs, newId: world.newId };
       world.commit(planAutomaticRollback(context, world.service(web), { reason: 'a crash' }).changes);
       world.settle();
+      const rollouts = world
+        .service(web)
+        .rollouts!.map((each) => ({ ...each, servedPorts: { 8080: 'every' as const } }));
+      world.commit([{ op: 'patch', table: 'services', id: web, fields: { rollouts } }]);
       const { view } = world;
       const task = view
         .tasksOfService(web)
@@ -161,7 +165,6 @@ describe('the ports that the task of an automatic rollback waits for', () => {
       const adviser = new PortAdviser({
         view: () => view,
         listenersOf: async () => open.map((port) => ({ port, isLoopback: false })),
-        oldVersionOf: () => undefined,
       });
       expect(await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 })).to.deep.include({
         entryPorts: [8080],

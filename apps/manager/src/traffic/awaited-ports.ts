@@ -1,11 +1,11 @@
 /**
- * Tells a starting task's node which ports to wait for. A task without a health check would otherwise count as running,
- * take connections and displace its predecessor before its program listens.
+ * Tells a starting task's node which ports and which check to wait for. The task would otherwise count as running, take
+ * connections and displace its predecessor before its program is ready.
  */
 import {
-  answeredKey,
   anyPort,
   isWanted,
+  publishedTargetsOf,
   reachablePorts,
   type AwaitedPorts,
   type ClusterView,
@@ -14,31 +14,22 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isRescue, isWriter, portSpecOf, stableVersion } from '#libs/orchestrator';
-import { greetingsOf, portsLike, usualPortsOf, type Model } from './entry-ports.js';
+import { isRescue, latestRollout, portSpecOf } from '#libs/orchestrator';
+import { checkRequestOf, skipsCheck } from './check-request.js';
+import { keyOf, portsLike, routedTargets, type Model } from './entry-ports.js';
 
 /** The tasks that start together share one answer from the running task's node. */
 const answerLifeMs = 1_000;
-const none: AwaitedPorts = {
-  entryPorts: [],
-  otherPorts: [],
-  requiredPorts: [],
-  greetings: [],
-  failsAfterMs: 0,
-};
-/** Longer than the rollout's own limits (`rollouts/ports.ts`), so a node gives up only on a task that no rollout judges. */
-const failsAfterMs = { usual: 900_000, writer: 4_500_000, backEnd: 300_000 };
+/** As `failsAfterMs`. The rollout ends the wait, so the node never does. */
+const untilJudgedMs = 2 ** 31 - 1;
+
+type Ports = Pick<AwaitedPorts, 'requiredPorts' | 'otherPorts' | 'failsAfterMs'>;
+const none: Ports = { requiredPorts: [], otherPorts: [], failsAfterMs: 0 };
 
 export interface PortAdviserOptions {
   view(): ClusterView;
   /** Asks the task's node. Undefined, or rejects, if the node cannot say. */
   listenersOf(task: Readonly<Task>): Promise<readonly ListeningPort[] | undefined>;
-  /** What the version served that the service's rollout replaces, if that is known. */
-  oldVersionOf(service: Readonly<Service>): Model | undefined;
-  /** The ports on which a deployment's other services will call the task. */
-  calledPortsOf?(task: Readonly<Task>): number[];
-  /** The greetings that a deployment adds. */
-  greetingsFor?(task: Readonly<Task>, exposedPort: number): Promise<string[]>;
 }
 
 export class PortAdviser {
@@ -54,115 +45,69 @@ export class PortAdviser {
     const view = this.#options.view();
     const task = view.tasks.get(query.taskId);
     const service = task?.nodeId === nodeId ? view.services.get(task.serviceId) : undefined;
-    if (task === undefined || service === undefined) return none;
-    const [ports, more = []] = await Promise.all([
-      task.cause === 'create' ? none : this.#portsOf(view, service, task, query),
-      this.#options.greetingsFor?.(task, query.exposedPort),
-    ]);
-    const named = this.#options.calledPortsOf?.(task) ?? [];
-    // A renamed site has no caller, but must open the ports on which it is greeted.
-    const isHeir = named.length === 0 && task.cause !== 'update' && stableVersion(service) === undefined;
-    const called = isHeir ? [...new Set(more.map((greeting) => Number(greeting.split(':')[1])))] : named;
-    const limitMs = called.length === 0 ? 0 : this.#listenLimitMs(view, service, task);
-    return { ...withCalledPorts(ports, called, limitMs), greetings: [...ports.greetings, ...more] };
-  }
-
-  /** How long a back end may listen nowhere before it fails. 0 unless it is new, or its earlier version listened. */
-  #listenLimitMs(view: ClusterView, service: Readonly<Service>, task: Readonly<Task>): number {
-    const mustListen = stableVersion(service) === undefined || this.#options.oldVersionOf(service);
-    if (!mustListen || isRescue(service)) return 0;
-    return failsAfterMs[isWriter(view, task) ? 'writer' : 'backEnd'];
-  }
-
-  async #portsOf(
-    view: ClusterView,
-    service: Readonly<Service>,
-    task: Readonly<Task>,
-    query: { exposedPort: number },
-  ): Promise<AwaitedPorts> {
-    // A task of an earlier version, as beside a canary, must not wait for the ports of the new one.
-    const isEarlier =
-      task.cause !== 'update' &&
-      task.revisionId !== service.revisionId &&
-      portSpecOf(view, service, task) !== service.spec;
-    const peer = peerOf(view, task, isEarlier);
-    // A sole task runs at once, because the gateways hold its requests until it listens.
-    const isSole = !view.tasksOfService(service.id).some((other) => other.id !== task.id && isWanted(other));
-    const old =
-      task.cause === 'update' && (peer || !isSole) ? this.#options.oldVersionOf(service) : undefined;
-    const model = old ?? (peer && (await this.#modelOf(peer, service)));
-    if (model?.open && task.cause === 'update')
-      model.open = usualPortsOf(view, service, model.task, model.open);
-    if (model === undefined || model.open?.length === 0) return none;
-    const { routed, published, others } = portsLike(view, service, model, {
-      exposedPort: query.exposedPort,
-      side: isEarlier ? 'before' : 'after',
-    });
-    // A replica of the same version shows nothing, because it may be the elected one.
-    const isUpdate = task.cause !== 'drain' && model.task.revisionId !== task.revisionId;
-    const mayFail = isUpdate && peer !== undefined && isWanted(peer) && model.open !== undefined;
-    // The last old task may be the elected one, and only the record shows that the others did not listen.
-    const { servedPorts: served = {}, kind } = service.rollouts?.at(-1) ?? {};
-    const isElected = (port: number): boolean =>
-      (served[port] ?? (port === query.exposedPort && served['exposed'])) === 'some';
-    const entryPorts = [...new Set([...routed, ...published])].filter(
-      (port) => !isUpdate || !isElected(port),
-    );
-    // A rescue must arrive, also if one of the earlier routes never worked.
-    const mayGreet = mayFail && !isRescue(service);
-    const greetings = greetingsOf(view, service, ({ port: named, protocol }) => {
-      const port = named ?? query.exposedPort;
-      // A server of plain HTTP may ignore the test requests, so it must answer only if its predecessors did.
-      const mustAnswer = protocol !== 'http' || answeredKey(named ?? 'exposed') in served;
-      return mayGreet && mustAnswer && entryPorts.includes(port) ? port : undefined;
-    });
-    // A version that has failed may have opened ports that the one before it never had.
-    const followsFailure = isUpdate && kind === 'rollback' && service.previousSpec === undefined;
-    // A back end has no entry port, and would take connections at once while its peer's agent restarts.
-    const isUnknown = task.cause === 'update' && model.open === undefined && task.networks.length > 0;
-    if (isUnknown && entryPorts.length === 0) others.push(anyPort);
-    return {
-      entryPorts,
-      otherPorts: followsFailure && entryPorts.length > 0 ? [] : others,
-      requiredPorts: entryPorts,
-      greetings,
-      failsAfterMs: mayFail ? failsAfterMs[isWriter(view, task) ? 'writer' : 'usual'] : 0,
-    };
+    if (task === undefined || service === undefined) return { ...none, entryPorts: [], mustPass: false };
+    // A task of an earlier version, as beside a canary, must not wait for the ports or the check of the new one.
+    const isCurrent = task.revisionId === service.revisionId;
+    const spec = isCurrent || task.cause === 'update' ? service.spec : portSpecOf(view, service, task);
+    const check = skipsCheck(service, task)
+      ? undefined
+      : checkRequestOf(spec, query.exposedPort || undefined);
+    const isEarlier = spec !== service.spec;
+    const peer = task.cause === 'create' ? undefined : peerOf(view, task, isEarlier);
+    const model = peer && (await this.#modelOf(peer, service));
+    const ports = portsOf(view, service, task, { model, isEarlier, exposedPort: query.exposedPort });
+    const requiredPorts = [...new Set([...ports.requiredPorts, ...(check ? [check.port] : [])])];
+    const mustPass = isCurrent && service.stableRevisionId !== service.revisionId;
+    return { ...ports, requiredPorts, entryPorts: requiredPorts, check, mustPass };
   }
 
   async #modelOf(task: Readonly<Task>, { revisionId }: Readonly<Service>): Promise<Model> {
-    const listeners = await this.#listenersOf(task);
-    return { task, open: listeners && reachablePorts(listeners), isEarlier: task.revisionId !== revisionId };
-  }
-
-  #listenersOf(task: Readonly<Task>): Promise<readonly ListeningPort[] | undefined> {
     let answer = this.#answers.get(task.id);
     if (answer === undefined) {
       answer = this.#options.listenersOf(task).catch(() => undefined);
       this.#answers.set(task.id, answer);
       void answer.then(() => setTimeout(() => this.#answers.delete(task.id), answerLifeMs).unref());
     }
-    return answer;
+    const listeners = await answer;
+    return { task, open: listeners && reachablePorts(listeners), isEarlier: task.revisionId !== revisionId };
   }
 }
 
-/**
- * A back end that is new, or changes its port, has no predecessor to show where it will listen. It needs one of the called
- * ports. A URL without a port may get it from another variable, so any port will do in place of 80.
- */
-function withCalledPorts(ports: AwaitedPorts, called: number[], limitMs: number): AwaitedPorts {
-  const known = [...ports.entryPorts, ...ports.otherPorts];
-  if (called.includes(anyPort)) return known.length === 0 ? { ...ports, entryPorts: called } : ports;
-  if (called.length === 0 || called.some((port) => known.includes(port))) return ports;
-  return {
-    ...ports,
-    ...(known.length === 0 &&
-      ports.failsAfterMs === 0 && {
-        entryPorts: limitMs === 0 || called.includes(80) ? [anyPort] : called,
-        failsAfterMs: limitMs,
-      }),
-    otherPorts: called,
-  };
+/** A task of an update waits for the ports that its rollout judges. Any other task waits for those of `model`. */
+function portsOf(
+  view: ClusterView,
+  service: Readonly<Service>,
+  task: Readonly<Task>,
+  { model, isEarlier, exposedPort }: { model: Model | undefined; isEarlier: boolean; exposedPort: number },
+): Ports {
+  // A sole task runs at once, because the gateways hold its requests until it listens.
+  const isSole = !view.tasksOfService(service.id).some((other) => other.id !== task.id && isWanted(other));
+  if (task.cause === 'create' || (isSole && model === undefined)) return none;
+  const like =
+    model && portsLike(view, service, model, { exposedPort, side: isEarlier ? 'before' : 'after' });
+  const { routed = [], published = [], others = [] } = like ?? {};
+  const entries = [...routed, ...published];
+  // A back end has no entry port, and would take connections at once while its peer's agent restarts.
+  const isUnknown = task.cause === 'update' && model && model.open === undefined && task.networks.length > 0;
+  const otherPorts = isUnknown && entries.length === 0 ? [anyPort] : others;
+  const { id, stage, servedPorts = {} } = latestRollout(service);
+  // A rollback adopts a starting task that differs only in its constraints.
+  const isOfRollout = task.revisionId === service.revisionId || task.rolloutId === id;
+  if (!isOfRollout || (stage !== 'replacing' && stage !== 'paused'))
+    return { requiredPorts: entries, otherPorts, failsAfterMs: 0 };
+  const requiredPorts: number[] = [];
+  for (const target of [...routedTargets(view, service), ...publishedTargetsOf(service.spec)]) {
+    const port = typeof target === 'number' ? target : (target.port ?? exposedPort);
+    const servedBy = servedPorts[keyOf(target)];
+    // With `some`, only an elected replica listens.
+    if (port === 0 || servedBy === 'some') continue;
+    // A rescue must arrive, also if one of its routes never worked.
+    if (servedBy || (typeof target !== 'number' && !isRescue(service))) requiredPorts.push(port);
+    else if (entries.includes(port)) otherPorts.push(port);
+  }
+  // A version that has failed may have opened ports that the one before it never had.
+  const followsFailure = isRescue(service) && requiredPorts.length > 0;
+  return { requiredPorts, otherPorts: followsFailure ? [] : otherPorts, failsAfterMs: untilJudgedMs };
 }
 
 const isInSlotOf = (task: Readonly<Task>, other: Readonly<Task>): boolean =>

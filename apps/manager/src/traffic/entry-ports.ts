@@ -1,15 +1,13 @@
 /** The TCP ports on which clients reach a service's tasks: those that routes and published ports lead to. Pure. */
+import { declarationOf, hasListener, isOwnRoute, targetFor, type Route, type Target } from '#libs/gateway';
 import {
-  declarationOf,
-  hasListener,
-  hostsOf,
-  isOwnRoute,
-  targetFor,
-  type GatewayEndpoint,
-  type Route,
-  type Target,
-} from '#libs/gateway';
-import { chosenPortMin, type ClusterView, type Service, type ServiceSpec, type Task } from '#libs/model';
+  chosenPortMin,
+  type ClusterView,
+  type ServedBy,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import { keepsTasks, rolloutsAround, specOfRevision, TemplateComparison } from '#libs/orchestrator';
 import { readingOf, routesIn } from './gateway/cluster-routes.js';
 import { changedListenersOf, previousListenersOf } from './gateway/gateway-endpoints.js';
@@ -24,26 +22,6 @@ export function routedTargets(view: ClusterView, { id }: Readonly<Service>): Tar
     return status.target?.serviceId === id && status.state !== 'closed' && !isUnused ? status.target : [];
   });
   return [...new Set(targets)];
-}
-
-/** The questions for `NodeHealth.speaks`, one for each protocol and port of the routes that `portOf` gives a port. */
-export function greetingsOf(
-  view: ClusterView,
-  service: Readonly<Service>,
-  portOf: (target: Target) => number | undefined,
-  listeners?: GatewayEndpoint['listeners'],
-): string[] {
-  const { routes = [] } = routesIn(view).get(service.id) ?? {};
-  const greetings = new Map<string, string>();
-  for (const target of routedTargets(view, service)) {
-    const [{ port }, { protocol }] = [target, targetFor(target, { listeners })];
-    if (portOf(target) === undefined) continue;
-    const rules = routes.flatMap((route) => (route.target?.port === port ? route.rules : []));
-    const host = target.host ?? rules.flatMap(({ match }) => hostsOf(match))[0]?.replace('*', 'www');
-    const key = `${protocol}:${portOf(target)}`;
-    greetings.set(key, protocol === 'http' && host ? `${key}:${host}` : key);
-  }
-  return [...greetings.values()];
 }
 
 /** Traefik demands a port even for a router that only redirects, so people make one up. */
@@ -61,18 +39,19 @@ export function routedPortOf(
   task: Readonly<Task>,
   listeners = changedListenersOf(view, task),
 ): number | undefined {
-  const [exposedPort, another] = task.status.container?.exposedPorts ?? [];
-  return targetFor(target, { listeners }).port ?? (another === undefined ? exposedPort : undefined);
+  return targetFor(target, { listeners }).port ?? exposedPortOf(task);
+}
+
+/** Undefined unless the task's image exposes exactly one port. */
+export function exposedPortOf({ status }: Readonly<Task>): number | undefined {
+  const [exposedPort, another] = status.container?.exposedPorts ?? [];
+  return another === undefined ? exposedPort : undefined;
 }
 
 function tcpPortsOf(spec: ServiceSpec): { target: number; published: number }[] {
   return (spec.EndpointSpec?.Ports ?? []).flatMap(({ Protocol = 'tcp', TargetPort, PublishedPort = 0 }) =>
     Protocol === 'tcp' && TargetPort ? { target: TargetPort, published: PublishedPort } : [],
   );
-}
-
-export function publishedTargetsOf(spec: ServiceSpec): number[] {
-  return [...new Set(tcpPortsOf(spec).map(({ target }) => target))];
 }
 
 /** True if the last change of the spec kept the tasks, but sends their clients to other ports. */
@@ -98,7 +77,7 @@ export function movedTargetsOf(view: ClusterView, service: Readonly<Service>): (
 }
 
 /** For an update that replaces the stable version: what that served when it succeeded, as in `Rollout.servedPorts`. */
-export function provenPortsOf(view: ClusterView, service: Readonly<Service>): Record<string, unknown> {
+export function provenPortsOf(view: ClusterView, service: Readonly<Service>): Record<string, ServedBy> {
   const { rollouts, revisionId, previousRevisionId, stableRevisionId } = service;
   if (previousRevisionId === revisionId || previousRevisionId !== stableRevisionId || keepsTasks(service))
     return {};
@@ -107,29 +86,14 @@ export function provenPortsOf(view: ClusterView, service: Readonly<Service>): Re
   return last?.servedPorts ?? {};
 }
 
-/**
- * The ports that an old task stands for. One that has just started or exited listens nowhere, like one that has lost an
- * election, so it counts with the ports that all tasks of its version have served.
- */
-export function usualPortsOf(
-  view: ClusterView,
-  { rollouts }: Readonly<Service>,
-  { revisionId, status }: Readonly<Task>,
-  open: readonly number[],
-): readonly number[] {
-  if (open.length > 0) return open;
-  const all = rolloutsAround(view, rollouts?.at(-1)?.id ?? '')?.rollouts ?? [];
-  const last = all.findLast(({ state, to }) => state === 'succeeded' && to.revisionId === revisionId);
-  return Object.entries(last?.servedPorts ?? {}).flatMap(([key, servedBy]) => {
-    const port = key === 'exposed' ? status.container?.exposedPorts?.[0] : Number(key);
-    return port && servedBy === 'every' ? port : [];
-  });
-}
+/** The key of a route's or a published port's target in `Rollout.servedPorts`. */
+export const keyOf = (target: Target | number): string =>
+  String(typeof target === 'number' ? target : (target.port ?? 'exposed'));
 
 /** The key in `Rollout.servedPorts` that a route's or a published port's target had in the previous spec. */
 export function formerKeyOf(view: ClusterView, service: Readonly<Service>, target: Target | number): string {
   if (typeof target !== 'number')
-    return String(targetFor(target, { listeners: previousListenersOf(view, service) }).port ?? 'exposed');
+    return keyOf(targetFor(target, { listeners: previousListenersOf(view, service) }));
   const { spec, previousSpec = spec } = service;
   const published = tcpPortsOf(spec).find((port) => port.target === target)?.published || undefined;
   return String(tcpPortsOf(previousSpec).find((port) => port.published === published)?.target ?? target);
@@ -148,8 +112,6 @@ export interface Model {
   task: Readonly<Task>;
   /** If they are unknown, the task is assumed to serve all routes and published ports. */
   open: readonly number[] | undefined;
-  /** Those on which it has answered a test connection. */
-  answering?: readonly number[];
   /** It stands for the service as it was before the last change. */
   isEarlier: boolean;
 }
@@ -159,16 +121,6 @@ function formerListenersOf(view: ClusterView, service: Readonly<Service>, task: 
   const isPrevious =
     keepsTasks(service) || new TemplateComparison(view).runsButForConstraints(task, previousRevisionId);
   return (isPrevious ? previousListenersOf(view, service) : undefined) ?? changedListenersOf(view, task);
-}
-
-/** The question for `NodeHealth.speaks` about each route, as an earlier task has served it. */
-export function formerGreetingsOf(
-  view: ClusterView,
-  service: Readonly<Service>,
-  task: Readonly<Task>,
-): string[] {
-  const listeners = formerListenersOf(view, service, task);
-  return greetingsOf(view, service, (target) => routedPortOf(view, target, task, listeners), listeners);
 }
 
 /** The port on which `model` served a route, if it did. */
@@ -214,7 +166,7 @@ export function portsLike(
   });
   const [routed, published] = [routes, ports].map((each) => each.flatMap((port) => port[side] || []));
   const known = new Set([...routes, ...ports].flatMap(({ before, after }) => [before, after]));
-  // For a task on the host's network, nodes up to 0.8.0 list the ports of the whole machine.
+  // No load balancer leads to a task on the host's network.
   const others = task.networks.length === 0 ? [] : (open ?? []);
   return {
     routed: [...new Set(routed)],

@@ -1,6 +1,6 @@
 import { rollbackAction, undoAction } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { Cluster, running, type Events, type Options } from './testing/listening-cluster.js';
+import { running, type Cluster, type Events, type Options } from './testing/listening-cluster.js';
 
 /** Every service begins as `both`, which serves plain HTTP on ports 80 and 8080, with its clients sent to port 80. */
 type Change = [tag: string, Options & Events];
@@ -21,19 +21,27 @@ const changes: Record<string, { change: Change; works: boolean; needsRoute?: tru
   'a port': { change: ['both', { port: 8080 }], works: true },
   'code and its port': { change: ['moved', { port: 8080 }], works: true },
   'a constraint and a port': { change: ['both', { ...off, port: 8080 }], works: true },
-  'code and its protocol': { change: ['grpc', { protocol: 'h2c' }], works: true, needsRoute: true },
+  'code and its protocol': {
+    change: ['grpc', { protocol: 'h2c', check: '/' }],
+    works: true,
+    needsRoute: true,
+  },
   'a wrong port': { change: ['both', { port: 81 }], works: false },
   'code that leaves the port': { change: ['moved', {}], works: false },
   'code and a wrong port': { change: ['both2', { port: 81 }], works: false },
   'a constraint and a wrong port': { change: ['both', { ...off, port: 81 }], works: false },
-  'a wrong protocol': { change: ['both', { protocol: 'h2c' }], works: false, needsRoute: true },
-  'code and a wrong protocol': { change: ['both2', { protocol: 'h2c' }], works: false, needsRoute: true },
-  'a constraint and a wrong protocol': {
-    change: ['both', { ...off, protocol: 'h2c' }],
+  'a wrong protocol': { change: ['both', { protocol: 'h2c', check: '/' }], works: false, needsRoute: true },
+  'code and a wrong protocol': {
+    change: ['both2', { protocol: 'h2c', check: '/' }],
     works: false,
     needsRoute: true,
   },
-  'code that hangs': { change: ['loads9999', {}], works: false, needsRoute: true },
+  'a constraint and a wrong protocol': {
+    change: ['both', { ...off, protocol: 'h2c', check: '/' }],
+    works: false,
+    needsRoute: true,
+  },
+  'code that fails its check': { change: ['loads9999', { check: '/' }], works: false, needsRoute: true },
 };
 
 /** Each returns the outcome of the rollout that should bring the change. */
@@ -118,90 +126,11 @@ describe('every change of a port', () => {
         });
 });
 
-describe('a task that serves and then stops', () => {
-  const lapses = {
-    hangs: /a program that hangs: task web.\w+ has stopped answering on port 80/,
-    closes: /a closed port: task web.\w+ has stopped listening on port 80/,
-  };
-  for (const [how, reason] of Object.entries(lapses)) {
-    for (const [kind, service] of Object.entries(services)) {
-      it(`is rolled back within seconds if it ${how} in ${kind}`, async () => {
-        const cluster = await running('both', service);
-        if (service.canSleep) cluster.sleep();
-        expect(await cluster.release(`${how}3`, { monitorS: 600 }))
-          .to.match(reason)
-          .and.match(/^rolled-back/);
-        expect(cluster.tookS).to.be.below(45);
-        expect(cluster.isServing).to.equal(true);
-      });
-
-      it(`succeeds if it ${how} only to reload in ${kind}`, async () => {
-        const cluster = await running('both', service);
-        if (service.canSleep) cluster.sleep();
-        expect(await cluster.release(`${how}3-8`)).to.equal('succeeded');
-      });
-    }
-
-    it(`is rolled back if it ${how} just before the end of its monitor time, also under a new leader`, async () => {
-      for (const newLeaderAtS of [undefined, 16]) {
-        const cluster = await running('both', { order: 'start-first', monitorS: 15 });
-        expect(await cluster.release(`${how}14`, { newLeaderAtS }))
-          .to.match(reason)
-          .and.match(/^rolled-back/);
-      }
-    });
-
-    it(`fails a first version if it ${how}`, async () => {
-      const cluster = new Cluster({ replicas: 2 });
-      expect(await cluster.release(`${how}3`))
-        .to.match(reason)
-        .and.match(/^failed/);
-      expect(cluster.tookS).to.be.below(30);
-    });
-
-    for (const hasVolume of [undefined, true] as const)
-      it(`fails each repetition of a success if it ${how} later${hasVolume ? ', and writes data' : ''}`, async () => {
-        const cluster = await running(`${how}60`, { hasVolume });
-        cluster.wait(100);
-        for (const _ of ['first', 'again']) {
-          expect(await cluster.release(`${how}60`))
-            .to.match(reason)
-            .and.match(/^failed/);
-          expect(cluster.tookS).to.be.below(30);
-        }
-      });
-
-    it(`keeps a sole writer's hour if it ${how}, and is not rolled back`, async () => {
-      const cluster = await running('both', { hasVolume: true, hurries: true });
-      expect(await cluster.release(`${how}3-600`)).to.equal('succeeded');
-      expect(await cluster.release(`${how}3`))
-        .to.match(reason)
-        .and.match(/^failed/);
-    });
-  }
-
-  it('is rolled back within seconds if it closes a published port', async () => {
-    const cluster = await running('both', { isPublished: true, replicas: 3 });
-    expect(await cluster.release('closes3'))
-      .to.match(lapses.closes)
-      .and.match(/^rolled-back/);
-    expect(cluster.tookS).to.be.below(45);
-  });
-});
-
-describe('a sole task that listens on a new port instead of the one that was served', () => {
-  it('is rolled back after half a minute', async () => {
-    const cluster = await running('good');
-    expect(await cluster.release('moved')).to.match(/^rolled-back: .* on 8080, but not on port 80/);
-    expect(cluster.downS).to.be.within(30, 35);
-  });
-});
-
 describe('going back from a version that works', () => {
   for (const action of [undoAction, rollbackAction])
     for (const order of ['start-first', undefined] as const)
-      it(`keeps requests from a version that hangs, when ${action} ${order ?? 'stop-first'}`, async () => {
-        const cluster = await running('both', { replicas: 3, order, hurries: true });
+      it(`keeps requests from a version that fails its check, when ${action} ${order ?? 'stop-first'}`, async () => {
+        const cluster = await running('both', { replicas: 3, order, check: '/', hurries: true });
         const outcome = await cluster.release('loads9999', { isUndo: true, action, untilS: 10 });
         expect([outcome, cluster.isServing]).to.deep.equal(['running', true]);
         expect(await cluster.follow()).to.match(/^rolled-back/);

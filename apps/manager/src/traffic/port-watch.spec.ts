@@ -5,11 +5,11 @@ describe("the ports in a rollout's proof", () => {
   const faults = {
     local: /a closed port: task web.\d listens on port 80 only on localhost/,
     moved: /a closed port: task web.\d listens on 8080, but not on port 80/,
-    hung: /a closed port: task web.\d did not listen on port 80 within 5m/,
+    hung: /a closed port: task web.\d did not listen on port 80 within 10m/,
   };
   for (const [tag, reason] of Object.entries(faults)) {
     it(`fail a first version that is ${tag}, and its retry`, async () => {
-      const cluster = new Cluster({});
+      const cluster = new Cluster({ hurries: true });
       for (const _ of ['first', 'retry'])
         expect(await cluster.release(tag))
           .to.match(reason)
@@ -25,7 +25,7 @@ describe("the ports in a rollout's proof", () => {
       { replicas: 3, order: 'start-first' },
     ] as const)
       it(`roll back an update that is ${tag}, with ${JSON.stringify(options)}`, async () => {
-        const cluster = await running('good', options);
+        const cluster = await running('good', { ...options, hurries: true });
         expect(await cluster.release(tag))
           .to.match(reason)
           .and.match(/^rolled-back/);
@@ -49,16 +49,10 @@ describe("the ports in a rollout's proof", () => {
     expect(await cluster.release('hung-lives7s')).to.match(/^failed/);
   });
 
-  it('keep old tasks serving if all new ones may be waiting for a lock', async () => {
-    const cluster = await running('good', { replicas: 3, parallelism: 3, order: 'start-first' });
-    expect(await cluster.release('stuck')).to.match(/^rolled-back/);
-    expect(cluster.downS).to.equal(0);
-  });
-
   it('keep a new service awake until its port is judged', async () => {
     const cluster = new Cluster({});
     await cluster.release('local');
-    expect(cluster.awakeS).to.be.within(20, 30);
+    expect(cluster.awakeS).to.be.within(50, 60);
   });
 
   for (const options of [{}, { isPublished: true, replicas: 2, hasVolume: true }] as const)
@@ -75,7 +69,7 @@ describe("the ports in a rollout's proof", () => {
 
   it('roll back an update that closes one of two published ports', async () => {
     const cluster = await running('both', { isPublished: true, alsoPublishes: 8080, replicas: 2 });
-    expect(await cluster.release('moved')).to.match(/^rolled-back: a closed published port: .* port 80 /);
+    expect(await cluster.release('moved')).to.match(/^rolled-back: a closed published port: .* port 80\b/);
     expect(cluster.downS).to.equal(0);
   });
 
@@ -104,13 +98,7 @@ describe("the ports in a rollout's proof", () => {
 
   it('give a sole writer time, and do not roll it back', async () => {
     const cluster = await running('good', { hasVolume: true });
-    expect(await cluster.release('hung')).to.match(/^failed: .* within 1h/);
-  });
-
-  it('roll back a task that may have waited for a lock, before the gateways stop holding requests', async () => {
-    const cluster = await running('good', { order: 'start-first', hasVolume: true });
-    expect(await cluster.release('hung')).to.match(/^rolled-back/);
-    expect(cluster.downS).to.be.within(30, 35);
+    expect(await cluster.release('hung')).to.match(/^failed: .* within 10m/);
   });
 
   for (const options of [{ order: 'start-first' }, { replicas: 2 }] as const)
@@ -119,13 +107,6 @@ describe("the ports in a rollout's proof", () => {
       expect(await cluster.release('local')).to.match(/^rolled-back: a closed port/);
       expect(cluster.downS).to.equal(0);
     });
-
-  it('judge a rollout that version 0.8.0 began', async () => {
-    const cluster = await running('good', { isPublished: true });
-    expect(await cluster.release('moved', { newLeaderAtS: 3, isUpgrade: true })).to.match(
-      /^rolled-back: a closed published/,
-    );
-  });
 
   it('remember what was served before an update that did not succeed', async () => {
     const cluster = await running('good', { isPublished: true });
@@ -151,17 +132,15 @@ describe("the ports in a rollout's proof", () => {
     expect(await cluster.release('moved', { newLeaderAtS: 3 })).to.match(/^rolled-back: a closed published/);
   });
 
+  it('roll back a task that closes its port within its monitor time', async () => {
+    const cluster = await running('good', { deadline: '30s' });
+    expect(await cluster.release('closes')).to.match(/^rolled-back: .* did not listen on port 80 within 30s/);
+  });
+
   it('survive a new leader', async () => {
     const cluster = await running('good');
     expect(await cluster.release('local', { newLeaderAtS: 15 })).to.match(/^rolled-back/);
   });
-
-  for (const replicas of [1, 2])
-    it(`let ${replicas} replicas listen only after their predecessors have exited`, async () => {
-      const cluster = await running('lock', { replicas, order: 'start-first' });
-      expect(await cluster.release('lock2')).to.equal('succeeded');
-      expect(cluster.downS).to.be.below(3);
-    });
 
   for (const options of [{ replicas: 2 }, { replicas: 3, order: 'start-first' }] as const)
     it(`let only an elected replica listen, with ${JSON.stringify(options)}`, async () => {
@@ -188,20 +167,13 @@ describe("the ports in a rollout's proof", () => {
     expect(await cluster.release('good')).to.equal('succeeded');
   });
 
-  it('fail a wrong protocol, and note one that could not be tested', async () => {
-    const first = (tag: string) => new Cluster({ protocol: 'h2c' }).release(tag);
-    expect(await first('good')).to.match(
-      /^failed: a wrong protocol: task web.1 does not speak h2c on port 80/,
-    );
-    expect(await first('grpc')).to.equal('succeeded');
-    expect(await first('onoldnode')).to.match(/^succeeded: task web.1 may not speak h2c on port 80/);
-    const cluster = await running('grpc', { protocol: 'h2c' });
-    expect(await cluster.release('good')).to.match(/^rolled-back: a wrong protocol/);
-  });
-
   it('send no request to a port or in a protocol that a label names, until it is seen to work', async () => {
     const cluster = await running('both');
-    for (const mistake of [{ port: 81 }, { protocol: 'h2c' }, { port: 81, replicas: 2 }] as const) {
+    for (const mistake of [
+      { port: 81 },
+      { protocol: 'h2c', check: '/' },
+      { port: 81, replicas: 2 },
+    ] as const) {
       expect(await cluster.release('both', mistake)).to.match(/^rolled-back/);
       expect([...cluster.routed]).to.deep.equal(['http:80']);
     }
@@ -279,49 +251,6 @@ describe("the ports in a rollout's proof", () => {
     expect([...cluster.published]).to.deep.equal(['good:80', 'moved:8080']);
   });
 
-  it('wait for a program that listens before it has loaded, and then judge its protocol', async () => {
-    expect(await new Cluster({}).release('grpc-loads20')).to.match(/^failed: a wrong protocol/);
-    expect(await new Cluster({ protocol: 'h2c' }).release('grpc-loads200')).to.equal('succeeded');
-    const cluster = await running('good', { order: 'start-first' });
-    expect(await cluster.release('grpc-loads20')).to.match(/^rolled-back: a wrong protocol/);
-    expect(await cluster.release('loads20')).to.equal('succeeded');
-  });
-
-  it('fail a port that never answers, but only note it for plain HTTP', async () => {
-    const fact = 'task web.1 listens on port 80, but did not answer a test connection';
-    expect(await new Cluster({ protocol: 'h2c' }).release('loads9999')).to.include(
-      `failed: a closed port: ${fact} within 5m`,
-    );
-    const cluster = new Cluster({});
-    for (const seconds of [125, 5]) {
-      expect(await cluster.release('loads9999')).to.equal(`succeeded: ${fact}`);
-      expect(cluster.tookS).to.be.below(seconds);
-    }
-  });
-
-  it('roll back a version that hangs, also under a new leader, unless the old one did not answer either', async () => {
-    const [startsFirst, stopsFirst] = [
-      await running('good', { order: 'start-first', hurries: true }),
-      await running('good', { hurries: true }),
-    ];
-    expect(await startsFirst.release('loads9999')).to.match(/^rolled-back: .* did not answer .* within 5m/);
-    expect(startsFirst.downS).to.equal(0);
-    expect(await stopsFirst.release('loads9999', { newLeaderAtS: 10 })).to.match(/^rolled-back/);
-    const mute = new Cluster({ order: 'start-first', hurries: true });
-    for (const tag of ['loads9999', 'loads9998'])
-      expect(await mute.release(tag)).to.match(/^succeeded: .* did not answer/);
-  });
-
-  it('give a sole writer that hangs an hour, and do not roll it back', async () => {
-    const cluster = await running('good', { hasVolume: true, hurries: true });
-    expect(await cluster.release('loads9999')).to.match(/^failed: .* within 1h/);
-  });
-
-  it('roll back a sole task in the wrong protocol within seconds', async () => {
-    const cluster = await running('good');
-    expect(await cluster.release('grpc', { untilS: 6 })).to.match(/^rolled-back: a wrong protocol/);
-  });
-
   it('keep the proven port if a change returns to the code that the tasks still run', async () => {
     const cluster = await running('both', { order: 'start-first' });
     for (const [port, outcome] of [
@@ -333,21 +262,6 @@ describe("the ports in a rollout's proof", () => {
       expect([...cluster.routed]).to.deep.equal(port === 81 ? ['http:80'] : ['http:80', 'http:8080']);
     }
   });
-
-  it('fail plain HTTP to a server that does not speak it', async () => {
-    expect(await new Cluster({}).release('grpc')).to.match(/^failed: .* does not speak http on port 80/);
-    const cluster = await running('grpc', { protocol: 'h2c' });
-    expect(await cluster.release('grpc', { protocol: undefined })).to.match(/^rolled-back: a wrong protocol/);
-    expect([...cluster.routed]).to.deep.equal(['h2c:80']);
-  });
-
-  for (const options of [{ order: 'start-first' }, { replicas: 2 }] as const)
-    it(`keep requests from new tasks in the wrong protocol, with ${JSON.stringify(options)}`, async () => {
-      const cluster = await running('good', options);
-      expect(await cluster.release('good2', { protocol: 'h2c' })).to.match(/^rolled-back: a wrong protocol/);
-      expect([cluster.downS, ...cluster.routed]).to.deep.equal([0, 'http:80']);
-      expect(await cluster.release('grpc', { protocol: 'h2c' })).to.equal('succeeded');
-    });
 
   it('send no connection to the new target of a published port, until a task serves it', async () => {
     const cluster = await running('both', { isPublished: true, order: 'start-first' });
@@ -388,5 +302,94 @@ describe("the ports in a rollout's proof", () => {
     const cluster = await running('elected1', { replicas: 3 });
     await cluster.restartAll(125);
     expect(await cluster.release('elected2')).to.equal('succeeded');
+  });
+});
+
+describe('a check in a rollout', () => {
+  const failed = /a check that failed for 1m: task web.1 listens on port 80, but GET \/ got status 503/;
+
+  it('is never sent unless the spec names it', async () => {
+    const cluster = await running('good', { replicas: 2 });
+    expect([await cluster.release('loads9999'), cluster.evidence]).to.deep.equal(['succeeded', 'ran']);
+    expect([...cluster.checks]).to.deep.equal([]);
+  });
+
+  it('keeps connections from a task until it passes', async () => {
+    const cluster = await running('good', { order: 'start-first', check: '/' });
+    expect([await cluster.release('loads40'), cluster.evidence]).to.deep.equal(['succeeded', 'checked']);
+    expect([cluster.downS, cluster.refusingS]).to.deep.equal([0, 0]);
+  });
+
+  it('fails a first version after a minute', async () => {
+    const cluster = new Cluster({ check: '/' });
+    expect(await cluster.release('loads9999'))
+      .to.match(failed)
+      .and.match(/^failed/);
+    expect(cluster.tookS).to.be.within(60, 65);
+    expect(await cluster.release('good')).to.equal('succeeded');
+  });
+
+  for (const options of [{}, { order: 'start-first' }, { replicas: 2 }, { strategy: 'canary' }] as const)
+    for (const newLeaderAtS of [undefined, 30])
+      it(`rolls an update back, with ${JSON.stringify({ ...options, newLeaderAtS })}`, async () => {
+        const cluster = await running('good', { ...options, check: '/' });
+        expect(await cluster.release('loads9999', { newLeaderAtS }))
+          .to.match(failed)
+          .and.match(/^rolled-back/);
+        expect(cluster.tookS - (newLeaderAtS ?? 0)).to.be.within(60, 75);
+        expect([cluster.isServing, cluster.refusingS]).to.deep.equal([true, 0]);
+      });
+
+  it('pauses the update of a sole writer', async () => {
+    const cluster = await running('good', { hasVolume: true, check: '/' });
+    expect(await cluster.release('loads9999'))
+      .to.match(failed)
+      .and.match(/^failed/);
+  });
+
+  it('does not hold up an automatic rollback', async () => {
+    const cluster = await running('good', { check: '/' });
+    cluster.isBroken = true;
+    expect(await cluster.release('good2')).to.match(/^rolled-back/);
+    cluster.isBroken = false;
+    expect([cluster.isStable, cluster.isServing]).to.deep.equal([true, true]);
+  });
+
+  it('replaces no task when it is added, and is taken back within seconds if it fails', async () => {
+    const cluster = await running('good', { replicas: 2 });
+    const { taskIds } = cluster;
+    expect(await cluster.release('good', { check: '/typo' })).to.match(
+      /^rolled-back: a failed check: .* status 404/,
+    );
+    expect(cluster.tookS).to.be.below(12);
+    for (const _ of ['added', 'unchanged'])
+      expect([await cluster.release('good', { check: '/' }), cluster.evidence]).to.deep.equal([
+        'succeeded',
+        'checked',
+      ]);
+    cluster.isBroken = true;
+    expect([await cluster.release('good', { check: '/' }), cluster.evidence]).to.deep.equal([
+      'succeeded',
+      'ran',
+    ]);
+    expect(cluster.taskIds).to.deep.equal(taskIds);
+  });
+
+  it('can be corrected while a task waits for it', async () => {
+    const cluster = await running('good', { order: 'start-first' });
+    expect(await cluster.release('good2', { check: '/typo', untilS: 10 })).to.equal('running');
+    expect(await cluster.release('good2', { check: '/' })).to.equal('succeeded');
+  });
+
+  it('needs only an open port on a node of the previous release', async () => {
+    const cluster = await running('good', {
+      order: 'start-first',
+      check: '/',
+      hasOldAgents: true,
+      hurries: true,
+    });
+    expect([await cluster.release('loads9999'), cluster.evidence]).to.deep.equal(['succeeded', 'ran']);
+    expect(await cluster.release('local')).to.match(/^rolled-back: a closed port/);
+    expect([...cluster.checks]).to.deep.equal([]);
   });
 });

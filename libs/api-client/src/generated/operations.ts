@@ -383,9 +383,7 @@ export interface Deployment {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
-  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job. Or it is an undo that has not brought its site back */
-  isFailing?: boolean;
-  /** Why it did not succeed. While it is `waiting`: what is failing now */
+  /** Why it did not succeed */
   reason?: string;
   author: string;
   message?: string;
@@ -407,8 +405,8 @@ export interface Deployment {
   notes: Array<string>;
   /** For the latest deployment, if it has ended: how the stack differs now */
   since?: Array<string>;
-  /** It succeeded, but its version was crashing or failing its requests when a later deployment began */
-  hasFailedLater?: boolean;
+  /** For a success: the unchanged services that were failing before it, and still were at its end */
+  notUp?: Array<string>;
   /** The notes that say what was not seen to work, such as a published port that no task had opened */
   unconfirmed?: Array<string>;
   steps: Array<DeploymentStep>;
@@ -442,6 +440,8 @@ export interface DeploymentRequest {
   remove?: Array<Removal>;
   /** With rollback, a failure starts an undo. Default: stop */
   onFailure?: 'stop' | 'rollback';
+  /** Accept the release even if requests or checks fail, as for a maintenance page */
+  allowErrors?: boolean;
   /** The commit that is deployed */
   commit?: string;
   /** First take a snapshot of the stack's pinned volumes, and deploy nothing if that fails. Default: as the label enxame.snapshot says */
@@ -452,7 +452,7 @@ export interface DeploymentStep {
   kind: 'service' | 'secret' | 'config' | 'network' | 'volume';
   name: string;
   action: 'create' | 'update' | 'recreate' | 'keep' | 'remove' | 'snapshot' | 'restore';
-  /** ready: up, but still monitored. waiting: for a promotion. failing: it may still recover. skipped: never started */
+  /** ready: started, but still monitored. waiting: for a promotion. skipped: never started */
   state: 'queued' | 'running' | 'ready' | 'waiting' | 'failing' | 'done' | 'failed' | 'rolled-back' | 'refused' | 'cancelled' | 'skipped';
   /** Whether the service runs once to completion, as a migration does */
   isJob: boolean;
@@ -460,6 +460,8 @@ export interface DeploymentStep {
   text: string;
   /** The ID of the service's rollout */
   rollout?: string;
+  /** For a service that was changed: its tasks passed a check, answered visitors, or only ran */
+  evidence?: 'checked' | 'visited' | 'ran';
   changes: Array<StepChange>;
   warnings: Array<string>;
 }
@@ -473,9 +475,7 @@ export interface DeploymentSummary {
   state: 'running' | 'waiting' | 'succeeded' | 'failed' | 'cancelled' | 'replaced';
   /** For the latest deployment, if it succeeded: why the stack is not up now */
   trouble?: string;
-  /** In the list of stacks, while it runs: it has taken a working site down, and has run no job. Or it is an undo that has not brought its site back */
-  isFailing?: boolean;
-  /** Why it did not succeed. While it is `waiting`: what is failing now */
+  /** Why it did not succeed */
   reason?: string;
   author: string;
   message?: string;
@@ -1218,6 +1218,8 @@ export interface RolloutRecord {
   reason?: string;
   /** What was not seen to work when it succeeded, such as a published port that no task had opened */
   unconfirmed?: Array<string>;
+  /** For a success: its tasks passed a check, answered visitors, or only ran */
+  evidence?: 'checked' | 'visited' | 'ran';
   failedTask?: FailedTask;
   /** Set while a canary or blue-green rollout stands still */
   waitsFor?: 'promotion' | 'verdict';
@@ -1535,6 +1537,8 @@ export interface StackUndoRequest {
   to?: number;
   /** Also restore the snapshot that has the data of that deployment. The replaced data is kept */
   withData?: boolean;
+  /** Accept the release even if requests or checks fail, as for a maintenance page */
+  allowErrors?: boolean;
 }
 
 export interface Standby {
@@ -2721,7 +2725,7 @@ export interface Operations {
         wait?: number;
         /** With `wait`: wait until the deployment has a later version than this one instead */
         version?: number;
-        /** To find `trouble`, also send `GET /` to the web servers. This can take 15 seconds */
+        /** Ignored */
         probe?: boolean;
       };
     };

@@ -125,6 +125,8 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
         'Replicated',
         ['web-pre-start'],
         {
+          'enxame.check': '/',
+          'enxame.check.status': '200-499',
           'enxame.depends-on': 'migrate:completed',
           'enxame.http': 'a.test',
           'enxame.volumes.exclusive': 'true',
@@ -267,21 +269,43 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
       ].map((key) => [route + key]),
       ['ports: [8101:3000]', 'start-first'],
       ['ports: [8001:6379]'],
+      ['ports: [7000:7000]\nenvironment: [PORT=7000]'],
+      ['labels: {enxame.check: ":8000/ready"}', 'start-first'],
+      ['labels: {enxame.check: none}'],
       ['ports: [80:80/udp]'],
       ['ports: [{target: 80, mode: host}]'],
     ])
       expect(specOf(withWeb(keys!, 'volumes: {data: }')).UpdateConfig?.Order, keys).to.equal(order);
   });
 
-  it('updates a back end start-first if a URL names it and it has no data', () => {
-    const { services } = stackOf(`services:
-  web: {image: a, environment: {A: 'http://api:8000/v1', B: 'http://files', C: 'redis://cache', D: 'http://login'}}
-  auth: {image: a, container_name: login}
-  api: {image: a}
-  files: {image: a, volumes: [/data]}
-  cache: {image: a}`);
-    const startFirst = services.filter(({ spec }) => spec.UpdateConfig?.Order === 'start-first');
-    expect(startFirst.map(({ key }) => key)).to.have.members(['api', 'auth']);
+  it('infers nothing from a URL', () => {
+    const { services } = stackOf(
+      "services: {web: {image: a, environment: {A: 'http://api:8000'}}, api: {image: a}}",
+    );
+    expect(services.map(({ spec }) => spec.UpdateConfig?.Order)).to.deep.equal([undefined, undefined]);
+  });
+
+  it('gives a public route without a health check a check for its own path', () => {
+    const site = (more = ''): string => `labels: {enxame.http: a.test, ${more}}\n`;
+    for (const [keys, ...expected] of [
+      [site(), '/', '200-499'],
+      ['labels: {enxame.http: "a.test:9000/api,b.test"}', '/api', '200-499'],
+      [`${site()}healthcheck: {disable: true}`, '/', '200-499'],
+      [site('enxame.check.status: "200"'), '/', '200'],
+      [site('enxame.check: /ready'), '/ready'],
+      [site('enxame.check: none'), 'none'],
+      [`${site()}healthcheck: {test: "true"}`],
+      [site('enxame.http.allow: 10.0.0.0/8')],
+      [site('enxame.http.auth: users')],
+      [`${site()}deploy: {mode: replicated-job}`],
+      ['labels: [traefik.enable=true]'],
+      ['ports: [80:80]'],
+    ]) {
+      const { Labels = {} } = specOf(withWeb(keys!));
+      expect([Labels['enxame.check'], Labels['enxame.check.status']].filter(Boolean), keys).to.deep.equal(
+        expected,
+      );
+    }
   });
 
   it('sends a private file as a secret that keeps its permissions', () => {

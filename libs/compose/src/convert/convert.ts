@@ -9,6 +9,7 @@ import type { Project } from '../load/project.js';
 import type { ExistingData } from './bind-volumes.js';
 import { buildOf } from './build.js';
 import { containerOf } from './container.js';
+import { defaultCheckLabels } from './default-check.js';
 import { aliasesOf, dependenciesOf, type Dependency } from './dependencies.js';
 import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from './deploy-section.js';
 import { endpointOf, networksOf } from './endpoints.js';
@@ -19,7 +20,7 @@ import type { MountContext } from './mounts.js';
 import { ProjectBinds } from './project-binds.js';
 import { Resources } from './resources.js';
 import { pinLabelOf, withVolumeGroups } from './service-data.js';
-import { calledHosts, hasRoute, startFirstDefaults } from './update-order.js';
+import { hasRoute, startFirstDefaults } from './update-order.js';
 import { imageLabel, type Build, type Stack, type StackService } from './stack.js';
 
 export interface ConvertOptions {
@@ -59,9 +60,10 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
       resources,
     );
   });
-  const called = calledHosts(services.map(({ spec }) => spec));
-  for (const { key, spec } of services.filter(({ key }) => dependencies.has(key)))
-    Object.assign(spec, startFirstDefaults(spec, declared.get(key), called));
+  for (const { key, spec } of services.filter(({ key }) => dependencies.has(key))) {
+    spec.Labels = { ...defaultCheckLabels(spec), ...spec.Labels };
+    Object.assign(spec, startFirstDefaults(spec, declared.get(key)));
+  }
   checkNames(services);
   warnOfRestarts(services, declared);
   resources.addUnused();

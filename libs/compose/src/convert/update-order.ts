@@ -3,11 +3,10 @@
  * the site would drop requests at each release.
  */
 import {
-  hostNamesOf,
+  hasCheck,
   hostNetwork,
-  publishedHttpPortsOf,
   serviceLabels,
-  urlsOf,
+  type PortConfig,
   type ServiceSpec,
   type UpdateConfig,
 } from '#libs/model';
@@ -22,19 +21,20 @@ export function hasRoute({ Labels: labels = {} }: ServiceSpec): boolean {
   );
 }
 
-/** The hosts that the services name in `http://` URLs, in their environment or command. */
-export function calledHosts(specs: readonly ServiceSpec[]): Set<string> {
-  return new Set(specs.flatMap(urlsOf).flatMap(({ isHttp, host }) => (isHttp ? host : [])));
+/** Nothing declares a port's protocol. A database or a broker must not start beside its predecessor. */
+function isUsualWebPort({ Protocol, TargetPort = 0, PublishedPort = 0 }: PortConfig): boolean {
+  const isUsual =
+    [80, 3000, 3001, 4000, 5000, 8888, 9000].includes(TargetPort) ||
+    (TargetPort >= 8000 && TargetPort < 8100);
+  return (Protocol || 'tcp') === 'tcp' && (isUsual || [80, 8080].includes(PublishedPort));
 }
 
 export function startFirstDefaults(
   spec: ServiceSpec,
   service: Field,
-  called: ReadonlySet<string>,
 ): Pick<ServiceSpec, 'Labels' | 'UpdateConfig' | 'RollbackConfig'> {
   const { Mode, UpdateConfig: update, RollbackConfig: rollback, TaskTemplate: template } = spec;
-  const isCalled = hostNamesOf(spec).some((name) => called.has(name));
-  const isWebServer = hasRoute(spec) || isCalled || publishedHttpPortsOf(spec).length > 0;
+  const isWebServer = hasRoute(spec) || hasCheck(spec) || spec.EndpointSpec?.Ports?.some(isUsualWebPort);
   if (!isWebServer || Mode?.Replicated?.Replicas !== 1 || update?.Order !== undefined) return {};
   // With these settings the old and the new task cannot share a node. If only one node fits, the new task would wait
   // forever or fail.

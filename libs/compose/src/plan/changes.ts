@@ -2,10 +2,9 @@
  * The parts of this library that the manager needs to compare specs. The manager imports only this file, so it does not
  * load the YAML parser.
  */
-import { hostNamesOf, isJob, serviceLabels, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
+import { isJob, serviceLabels, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf, sharableDataOf } from '../convert/service-data.js';
 import { claimsVolume, writes } from './data.js';
-import { addressesOf } from './other-services.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
 import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange } from './sites.js';
 
@@ -14,16 +13,10 @@ export { hasRoute } from '../convert/update-order.js';
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export {
-  addressesOf,
-  cutOffLine,
-  cutOffLines,
   contestedVolumeOf,
   exclusiveVolumeIn,
   exclusiveVolumeOf,
-  fixedHostsIn,
-  hasOtherAddress,
   jobWriterLines,
-  staleAddressLine,
 } from './other-services.js';
 export { differences, type Difference } from './differences.js';
 export {
@@ -134,21 +127,15 @@ export function takeoverConsequences(change: SpecChange, all: readonly SpecChang
   });
 }
 
-/** What it means for a service's visitors and callers that it is removed, unless another service gets its routes or name. */
+/** What it means for a service's visitors that it is removed, unless another service gets its routes or ports. */
 export function removalConsequences(removed: ServiceSpec, all: readonly SpecChange[]): string[] {
   const staying = all.flatMap(({ after }) => after ?? []);
-  const callers = staying.filter((caller) =>
-    addressesOf(removed, caller).some(
-      ({ host }) => !staying.some((each) => hostNamesOf(each).includes(host)),
-    ),
-  );
   const closed = publishedPortsOf(removed).filter(
     (port) => !staying.some((each) => publishedPortsOf(each).includes(port)),
   );
   return [
     ...lostSites(removed, all),
     ...(closed.length > 0 ? [`no longer publishes ${closed.join(', ')}`] : []),
-    ...callers.map(({ Name }) => `is still named in a URL of ${Name}, whose requests to it will fail`),
   ];
 }
 

@@ -1,13 +1,7 @@
 import type { ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { stackOf, withWeb } from '../testing/example-project.js';
-import {
-  cutOffLines,
-  jobWriterLines,
-  removalConsequences,
-  takeoverConsequences,
-  takesSite,
-} from './changes.js';
+import { jobWriterLines, removalConsequences, takeoverConsequences, takesSite } from './changes.js';
 import { consequencesOf } from './consequences.js';
 import { planStack } from './plan.js';
 import { deployed, imagesOf } from '../testing/example-cluster.js';
@@ -157,30 +151,6 @@ describe('the consequences of a plan', () => {
       const plan = planStack(next!, deployed(old!), imagesOf(next!));
       expect(plan.services.flatMap((each) => consequencesOf(each))).to.deep.equal(expected);
     });
-
-  it('include a caller that looks for its back end on another port', () => {
-    const [old, moved, respelled] = ['api:8000', 'api:9000', 'api:8000/v2'].map(
-      (url) => stackOf(withWeb(`environment: {UP: 'http://${url}'}`, '  api: {image: a}')).services,
-    );
-    const linesOf = (next: typeof old): string[] => {
-      const all = old!.map(({ spec }, index) => ({ before: spec, after: next![index]!.spec }));
-      return all.flatMap((each) => cutOffLines(each, all));
-    };
-    expect(linesOf(moved).join()).to.match(/^may not reach \w+_api until both have changed$/);
-    expect(linesOf(respelled)).to.deep.equal([]);
-
-    const afterRename = (next: typeof old): string[] => {
-      const [before, after] = [old, next].map((services) => services!.map(({ spec }) => spec));
-      const created = { after: { ...after![0]!, Name: 'site' } };
-      return cutOffLines(created, [
-        created,
-        { before: before![0] },
-        { before: before![1], after: after![1] },
-      ]);
-    };
-    expect(afterRename(moved).join()).to.match(/^its predecessor \w+_web may not reach \w+_api until/);
-    expect(afterRename(respelled)).to.deep.equal([]);
-  });
 
   it("include a hook that writes to its service's exclusive volume", () => {
     const linesOf = (labels: string, mount = 'data:/a', waits = true): string => {

@@ -1,66 +1,8 @@
-/** What a change means for the services that it calls, or whose volumes it shares. Pure. */
-import {
-  addressesInFile,
-  hostNamesOf,
-  isExclusive,
-  isJob,
-  serviceLabels,
-  urlsOf,
-  type NamedUrl,
-  type ServiceSpec,
-} from '#libs/model';
+/** What a change means for the services whose volumes it shares. Pure. */
+import { isExclusive, isJob, serviceLabels, type ServiceSpec } from '#libs/model';
 import { replicasMaxOf, sharableDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import type { SpecChange } from './sites.js';
-
-export function addressesOf(dependency: ServiceSpec, caller: ServiceSpec): NamedUrl[] {
-  const names = hostNamesOf(dependency);
-  return urlsOf(caller).filter(({ host }) => names.includes(host));
-}
-
-/** True if the caller's next version looks for the dependency under another name or port, which no deployment can bridge. */
-export function hasOtherAddress({ before: present, after: next }: SpecChange, caller: SpecChange): boolean {
-  if (!present || !next || !caller.before || !caller.after) return false;
-  const used = addressesOf(present, caller.before);
-  const isOtherPort = (port: string): boolean =>
-    port !== '' && used.length > 0 && used.every((each) => each.port !== '' && each.port !== port);
-  const wanted = addressesOf(next, caller.after);
-  return (
-    wanted.length > 0 &&
-    wanted.every(({ host, port }) => !hostNamesOf(present).includes(host) || isOtherPort(port))
-  );
-}
-
-export const cutOffLine = ({ Name }: ServiceSpec): string => `may not reach ${Name} until both have changed`;
-
-export function cutOffLines(caller: SpecChange, all: readonly SpecChange[]): string[] {
-  if (caller.before === undefined) return renamedCallerLines(caller.after, all);
-  const [old, next] = [caller.before, caller.after].map((spec) => JSON.stringify(spec && urlsOf(spec)));
-  return (old === next ? [] : all)
-    .filter((each) => each !== caller && hasOtherAddress(each, caller))
-    .map(({ after }) => cutOffLine(after!));
-}
-
-/** A renamed caller serves until it is pruned, and keeps the old address. */
-function renamedCallerLines(after: ServiceSpec | undefined, all: readonly SpecChange[]): string[] {
-  const pruned = all.flatMap((each) => (each.after === undefined && each.before) || []);
-  return pruned.flatMap((before) =>
-    all
-      .filter(
-        (each) => hasOtherAddress(each, { before, after }) && addressesOf(each.before!, before).length > 0,
-      )
-      .map((each) => `its predecessor ${before.Name} ${cutOffLine(each.after!)}`),
-  );
-}
-
-/** The hosts that a proxy's config looks up only at its start, because it sets no resolver. */
-export function fixedHostsIn(base64: string): string[] {
-  const text = Buffer.from(base64, 'base64').toString('latin1');
-  return /\bresolvers?\s/.test(text) ? [] : addressesInFile(text).map(({ host }) => host);
-}
-
-export const staleAddressLine = (host: string, { Name }: ServiceSpec): string =>
-  `the name ${host} gets another address. If ${Name} looks it up only once, as nginx does without a resolver, it fails until "docker service update --force ${Name}"`;
 
 /** A job works beside its database on purpose, unless one of them declares its volumes exclusive. */
 export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string | undefined {

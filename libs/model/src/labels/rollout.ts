@@ -43,14 +43,13 @@ export const rollout = {
     maxErrors: label({
       name: 'enxame.rollout.max-errors',
       summary:
-        "Roll back if the new version's rate of 5xx responses is more than this many percentage points above the old version's rate.",
+        "A release fails if its share of requests with a 5xx status or no answer is more than this many percentage points above the old version's. The default is 1% with the label `enxame.rollout`.",
       parse: parseShare,
-      default: '1%',
+      default: '20%',
       samples: ['0.5%', '0', '10%'],
       scope: 'service',
       role: 'deployer',
       onRollback: 'keep',
-      needs: 'enxame.rollout',
     }),
     promote: label({
       name: 'enxame.rollout.promote',
@@ -67,7 +66,7 @@ export const rollout = {
     deadlineMs: label({
       name: 'enxame.rollout.deadline',
       summary:
-        'An update fails if no new task starts for this long. The default applies only to services with the `enxame.rollout` label. Other services have no deadline unless you set one.',
+        'An update fails if no new task starts for this long. The default applies in a deployment, and with the label `enxame.rollout`. Other updates have no deadline unless you set one.',
       parse: duration({ min: '1s' }),
       default: '10m',
       samples: ['2m', '30s'],

@@ -6,6 +6,7 @@ import type { Label, LabelGroup, Labelled } from './label.js';
 import { backup } from './backup.js';
 import { balance } from './balance.js';
 import { certificate } from './certificate.js';
+import { check } from './check.js';
 import { compose } from './compose.js';
 import { cron } from './cron.js';
 import { http } from './http.js';
@@ -23,6 +24,7 @@ const groups = {
   certificate,
   ports,
   balance,
+  check,
   rollout,
   scale,
   startOrder,

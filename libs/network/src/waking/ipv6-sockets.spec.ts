@@ -1,6 +1,5 @@
 import { expect } from 'chai';
 import { Ipv6Sockets } from './ipv6-sockets.js';
-import { listsConnection } from './open-ports.js';
 
 describe('the sockets of a task', () => {
   for (const [listing, expected, runs] of [
@@ -15,10 +14,4 @@ describe('the sockets of a task', () => {
       for (let look = 0; look < 10; look++) expect(await sockets.refusesIpv4(1, '7')).to.equal(expected);
       expect(count).to.equal(runs);
     });
-
-  it('count as connected only through a connection that the task has opened', () => {
-    const accepted = '0: 00000000:0050 00000000:0000 0A\n1: 0200000A:0050 0100000A:9C40 01\n';
-    expect(listsConnection(accepted)).to.equal(false);
-    expect(listsConnection(`${accepted}2: 0200000A:9C41 0300000A:1538 01\n`)).to.equal(true);
-  });
 });

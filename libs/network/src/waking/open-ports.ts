@@ -10,7 +10,7 @@ const loopback = /^((0{16}FFFF0000)?.{6}7F|0{24}01000000)$/;
 /** An IPv4 address, also mapped to IPv6. */
 const ipv4 = /^(?:0{16}FFFF0000)?(\w{8})$/;
 const socketLine = /^ *\d+: (\w+):(\w+) \S+ (\w+)(?:(?: +\S+){5} +(\d+))?/gm;
-const states = { listening: '0A', unconnected: '07', established: '01', timeWait: '06' };
+const states = { listening: '0A', unconnected: '07' };
 /** A UDP socket from this port upwards probably belongs to a client, such as a resolver. */
 const clientPortMin = 32_768;
 
@@ -46,25 +46,6 @@ export async function listeningPorts(pid: number, owners?: readonly number[]): P
     else listeners.push({ port, isLoopback, ...(missesIpv4 ? { address: onlyIpv6 } : boundAddress(hex)) });
   }
   return listeners;
-}
-
-/**
- * True if the network namespace of `pid` has opened a connection that leaves it, or has just closed one. Connections
- * that it has accepted do not count, because the node's own test is one.
- */
-export async function isConnected(pid: number): Promise<boolean> {
-  return listsConnection(await tcpTableOf(pid));
-}
-
-export function listsConnection(table: string): boolean {
-  const sockets = [...table.matchAll(socketLine)];
-  const own = new Set(sockets.flatMap(([, , port, state]) => (state === states.listening ? port : [])));
-  return sockets.some(
-    ([, address = '', port, state]) =>
-      !loopback.test(address) &&
-      !own.has(port) &&
-      (state === states.established || state === states.timeWait),
-  );
 }
 
 async function tcpTableOf(pid: number): Promise<string> {

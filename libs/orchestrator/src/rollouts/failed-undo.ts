@@ -18,7 +18,7 @@ export function givesUpUndo(board: ServiceBoard): boolean {
  * Whether a failed undo may return to the version that it left. If it has had the service's data to itself, it may have
  * converted them, so that is left to its deployment or the user.
  */
-export function mayReturnFromUndo(
+function mayReturnFromUndo(
   view: ClusterView,
   tasks: readonly Readonly<Task>[],
   isOldAndRunning: (task: Readonly<Task>) => boolean,

@@ -2,7 +2,6 @@
 import { isWanted, type Change, type Rollout, type Service, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
 import { givesUpUndo } from './failed-undo.js';
-import { refutationOf } from './lookup.js';
 import {
   amended,
   holdsEarlierPorts,
@@ -19,11 +18,7 @@ import { isJustRestarted } from './uptime.js';
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
   const { service, input } = board;
   board.patchService(amended(service, { ...ending, endedAtMs: input.nowMs }));
-  if (ending.state !== 'succeeded') return;
-  const mayOverrule =
-    latestRollout(service).kind === 'rollback' || input.isBeingDeployed?.(input.view, service);
-  if (mayOverrule || refutationOf(input.view, service) === undefined)
-    board.patchService({ stableRevisionId: service.revisionId });
+  if (ending.state === 'succeeded') board.patchService({ stableRevisionId: service.revisionId });
 }
 
 export function failureOf({ id, status }: Readonly<Task>): Failure {
@@ -61,13 +56,11 @@ export function pausedRollout(service: Readonly<Service>, reason: string, nowMs:
 }
 
 /**
- * When a rollout pauses or is held, shuts down successors that are not running yet in slots where the old task still runs.
+ * When a rollout pauses, shuts down successors that are not running yet in slots where the old task still runs.
  * Otherwise the paused version would be retried again and again, and would take over once it is prepared. The stable
  * version is still retried where that costs no old task, or a version that was taken back would serve for good.
  */
-export function withdrawUnproven(board: ServiceBoard): void {
-  // A rollout that is only held would give a slot without a running task its next successor at once.
-  const isPaused = latestRollout(board.service).stage === 'paused';
+function withdrawUnproven(board: ServiceBoard): void {
   const retries = isPausedRescue(board.service);
   for (const slot of board.sortedSlots()) {
     const wanted = slot.tasks.filter(isWanted);
@@ -75,7 +68,7 @@ export function withdrawUnproven(board: ServiceBoard): void {
       (task) => board.isCurrent(task) && !board.isRunning(task) && !(retries && !mustFollow(board, task)),
     );
     const oldServes = wanted.some(
-      (task) => !board.isCurrent(task) && (board.isRunning(task) || (isPaused && isStandIn(board, task))),
+      (task) => !board.isCurrent(task) && (board.isRunning(task) || isStandIn(board, task)),
     );
     const newServes = wanted.some((task) => board.isCurrent(task) && board.isRunning(task));
     if (oldServes && !newServes) for (const task of unproven) board.desire(task, 'shutdown');

@@ -8,16 +8,10 @@ import type { ServiceBoard, Slot } from '../service-board.js';
 import { takesRequests } from '../takes-requests.js';
 import { isWriter } from '../task-data.js';
 import { endedByItself, isLive, isUnplaceable } from '../task-predicates.js';
-import { ownTime } from '../term.js';
+import { limits } from './limits.js';
 import { rolloutsAround } from './lookup.js';
-import { isOfRollout } from './proof.js';
-import { isProven, latestRollout, leavesProven, rolloutRules, undoesProven } from './record.js';
+import { isOfRollout, isProven, latestRollout, leavesProven, rolloutRules, undoesProven } from './record.js';
 import { hasRunFor, proofMsOf } from './uptime.js';
-
-/** For this long after a crash, a proven version counts as failing. */
-const crashMemoryMs = 60_000;
-/** Swarm does not wait for the monitor time between tasks, so users may have chosen a long one. */
-const trialMsMax = 10_000;
 
 /**
  * Returns how many more running tasks the rollout may replace now. `successors` are the tasks that it has created. The
@@ -28,7 +22,6 @@ export function roomAmongServing(
   rules: UpdateRules,
   successors: readonly Readonly<Task>[],
 ): number {
-  if (hasJustCrashed(board)) return Infinity;
   if (undoesProven(board.service)) return roomInUndo(board, rules, successors.filter(isWanted));
   const tried = tasksOnTrial(board, rules);
   return tried === undefined ? Infinity : rules.parallelism - tried.length;
@@ -36,12 +29,12 @@ export function roomAmongServing(
 
 /** True while no new task has outlived the monitor time. With start-first, their predecessors serve beside them until then. */
 export function isOnFirstTrial(board: ServiceBoard): boolean {
-  return tasksOnTrial(board, rolloutRules(board.service)) !== undefined && !hasJustCrashed(board);
+  return tasksOnTrial(board, rolloutRules(board.service)) !== undefined;
 }
 
 /** The slots whose tasks a running update is trying. Removing them would put an old task on trial in their place. */
 export function slotsOnTrial(board: ServiceBoard): Slot[] {
-  if (latestRollout(board.service).state !== 'running' || hasJustCrashed(board)) return [];
+  if (latestRollout(board.service).state !== 'running') return [];
   const rules = rolloutRules(board.service);
   const tried = new Set(
     tasksOnTrial(board, rules)
@@ -54,7 +47,9 @@ export function slotsOnTrial(board: ServiceBoard): Slot[] {
 /** Undefined if there is no trial, or a task has passed it. A retry inherits the tasks of the try that failed. */
 function tasksOnTrial(board: ServiceBoard, rules: UpdateRules): Readonly<Task>[] | undefined {
   if (!risksVisitors(board, rules)) return undefined;
-  const trialMs = Math.min(rules.monitorMs, trialMsMax);
+  const trialMs = latestRollout(board.service).isDeployed
+    ? rules.monitorMs
+    : Math.min(rules.monitorMs, limits.firstTrialMs);
   const isOnTrial = (task: Readonly<Task>): boolean =>
     isWanted(task) &&
     board.isCurrent(task) &&
@@ -96,7 +91,7 @@ function risksVisitors(board: ServiceBoard, { failureAction }: UpdateRules): boo
     // A canary or blue-green rollout has had its trial.
     service.rollout === undefined &&
     !isProven(service) &&
-    takesRequests(input.view, service) &&
+    (latestRollout(service).isDeployed === true || takesRequests(input.view, service)) &&
     board.tasks().some((task) => task.revisionId === service.stableRevisionId && isWanted(task))
   );
 }
@@ -109,17 +104,4 @@ function returnsToFailure({ input, service }: ServiceBoard): boolean {
     ({ to, state }) => to.revisionId === service.revisionId && state !== 'running',
   );
   return last?.state === 'failed' || last?.state === 'rolled-back';
-}
-
-function hasJustCrashed(board: ServiceBoard): boolean {
-  const { input, service } = board;
-  return board
-    .tasks()
-    .some(
-      (task) =>
-        task.revisionId === service.stableRevisionId &&
-        task.status.state === 'failed' &&
-        endedByItself(task) &&
-        input.nowMs - ownTime(input, task, task.updatedAtMs) < crashMemoryMs,
-    );
 }

@@ -18,7 +18,6 @@ import {
   type TaskSpec,
 } from '#libs/model';
 import { canonical, TemplateComparison, withDigest } from '../template.js';
-import { refutationOf } from './lookup.js';
 import { hasUntriedPorts, isProven, latestRollout } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
 
@@ -69,10 +68,11 @@ function currentEntry(view: ClusterView, service: Readonly<Service>): HistoryEnt
     (each) => each.state !== 'untried' || each.to.revisionId !== revisionId,
   );
   const hasFailed = tried?.state === 'failed' && tried.to.revisionId === revisionId;
-  const refuted = failedChangeOf(service) ?? (isProven(service) ? undefined : refutationOf(view, service));
+  const refuted = failedChangeOf(service);
   const { state, stage, reason } = refuted ?? (hasFailed ? tried : latestRollout(service));
   // Scaling a proven version, or checking it again, does not revoke its success.
-  const isInDoubt = refuted !== undefined || hasUntriedPorts(service) || (hasFailed && tried.failsRequests);
+  const isInDoubt =
+    refuted !== undefined || hasUntriedPorts(service) || (hasFailed && tried.code === 'requests');
   const hasSucceeded = isProven(service) && !isInDoubt && (stage === 'watching' || stage === 'replaced');
   const outcome = hasSucceeded ? 'succeeded' : state === 'running' ? 'in-progress' : state;
   return {

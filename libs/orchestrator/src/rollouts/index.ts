@@ -6,7 +6,6 @@ export {
   specOfRevision,
   type HistoryEntry,
 } from './history.js';
-export { mayReturnFromUndo } from './failed-undo.js';
 export { pausedRollout } from './failure.js';
 export { heldSpecOf, isHeldAgain } from './held-spec.js';
 export {
@@ -14,7 +13,6 @@ export {
   archivedRollouts,
   findRollout,
   planArchiveTrim,
-  refutationOf,
   rolloutsAround,
   stableVersion,
   usesEarlierPorts,
@@ -24,7 +22,6 @@ export { nodesMeantFor } from './no-node.js';
 export type { Entrance, PortFinding } from './entrance.js';
 export { phaseText } from './progress-message.js';
 export {
-  crashCause,
   keepsTasks,
   amended,
   appended,
@@ -40,15 +37,14 @@ export { rolloutRule, rolloutSettings } from './settings.js';
 export {
   inheritsStartFirst,
   leavesSoleWriter,
-  refutation,
   rolloutCheck,
   specCreation,
   specUpdate,
   type SpecChange,
 } from './spec-update.js';
 export { isAsleepWithUpdate } from './sleeping.js';
-export { dockerStatusOf, isOnTrial, isRolloutActive } from './status.js';
-export { judge, mayMissByChance } from './verdict.js';
+export { dockerStatusOf, isOnTrial, isRolloutActive, taskFailure } from './status.js';
+export { errorsIn, judge, type Sample } from './verdict.js';
 export { rolloutWaitOf } from './wait.js';
 export {
   hasTagMoved,
@@ -61,5 +57,16 @@ export {
   withImage,
 } from './earlier-image.js';
 export { portSpecOf } from './task-ports.js';
-export { markRequests, type RequestVerdict } from './failing-requests.js';
-export { changesRoute, mayRepairRoute } from './route-trial.js';
+export { blockageOf } from './deadline.js';
+export { limits } from './limits.js';
+export {
+  failsRequests,
+  releaseRequests,
+  requestFailure,
+  sumOf,
+  wasVisited,
+  withRequests,
+  type Release,
+  type ReleaseCounts,
+} from './release-requests.js';
+export { isJudgedByRequests } from './traffic-rule.js';

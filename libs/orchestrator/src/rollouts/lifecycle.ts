@@ -5,27 +5,18 @@
  *      │              └───────► paused       (failed), or a rollback, which is a rollout of its own
  *      └── ends here if there was nothing to replace: a new service, a job, scaling
  */
-import { isWanted, wantedReplicas, type Rollout, type Task } from '#libs/model';
+import { isWanted, wantedReplicas, type Rollout } from '#libs/model';
 import { isHalted } from '../job.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
-import { endedByItself, isLive } from '../task-predicates.js';
-import { ownTime } from '../term.js';
-import { missedDeadline } from './deadline.js';
-import { end, failUpdate, failureOf, withdrawUnproven } from './failure.js';
-import { provenOutcome } from './failing-requests.js';
-import { awaitsRequests } from './route-trial.js';
-import { refutationOf } from './lookup.js';
+import { checkTime } from './deadline.js';
+import { end, failUpdate, failureOf } from './failure.js';
+import { comparisonOf } from './request-counts.js';
+import { wasVisited } from './release-requests.js';
+import { awaitsRoute, judgeRequests } from './traffic-rule.js';
 import { endingWithoutNode, nodesMeantFor } from './no-node.js';
 import { resumeRescue } from './paused-rescue.js';
-import { judgePorts, watchPorts } from './ports.js';
-import {
-  adoptTasks,
-  gatherEvidence,
-  hasCrashedLate,
-  hasFailedEarly,
-  isOfRollout,
-  type Evidence,
-} from './proof.js';
+import { isChecked, type PortVerdict, judgePorts, watchPorts } from './ports.js';
+import { adoptTasks, gatherEvidence, hasCrashedLate, hasFailedEarly, type Evidence } from './proof.js';
 import {
   amended,
   appended,
@@ -36,18 +27,16 @@ import {
   type Failure,
 } from './record.js';
 import { dirtySlots, replaceSlots } from './replace.js';
-import { rolloutSettings } from './settings.js';
 import { isScheduled } from '../cron/labels.js';
 import { isAsleepWithUpdate } from './sleeping.js';
-import { proofMsOf, startedAtMsOf } from './uptime.js';
+import { proofMsOf } from './uptime.js';
 
 export function planRollout(board: ServiceBoard): void {
   if (!board.isJob) beginReplacing(board);
-  const { state, stage } = latestRollout(board.service);
+  const { state, stage, code } = latestRollout(board.service);
   if (state === 'running' && stage === 'replacing') return planReplacing(board);
-  const { view } = board.input;
   if (state === 'running') planWatching(board);
-  else if (!isProven(board.service) && refutationOf(view, board.service) === undefined) noteLateProof(board);
+  else if (!isProven(board.service) && code !== 'requests') noteLateProof(board);
 }
 
 /** A scheduled service has tasks only during its runs, so nothing proves its version. */
@@ -107,8 +96,6 @@ function planReplacing(board: ServiceBoard): void {
   const crashed = evidence.failed.filter(
     (task) => hasFailedEarly(board, task, proofMsOf(rules)) || hasCrashedLate(board, task),
   );
-  const hold = board.input.holdOnRollout?.(board.input.view, board.service);
-  if (hold !== undefined && crashed.length === 0) crashed.push(...crashesBesideOldTasks(board));
   const total = evidence.proven + evidence.waiting + evidence.failed.length;
   const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
   // The ports do not wait for a restart, because the task that crashed may never have listened.
@@ -118,28 +105,23 @@ function planReplacing(board: ServiceBoard): void {
   const closed = ports?.is === 'failed' ? ports : undefined;
   if (closed?.action === 'record')
     return end(board, { state: 'failed', stage: 'replaced', ...closed.failure });
-  const failure = stops ? failureOf(crashed.at(-1)!) : (closed?.failure ?? checkDeadline(board));
+  const failure = stops
+    ? failureOf(crashed.at(-1)!)
+    : (closed?.failure ?? stoppingErrors(board) ?? checkTime(board));
   if (failure !== undefined) {
     failUpdate(board, failure, closed?.action === 'rollback');
     // The rollback starts in this pass, before the restart planner brings the failed version back.
     if (latestRollout(board.service).state === 'running' && !board.awaitsRevision) planReplacing(board);
     return;
   }
-  if (hold === 'failing') withdrawUnproven(board);
   if (ports?.is === 'waiting') return;
   // After a late crash, the remaining old tasks stay until its restart shows whether that was chance.
   const isInDoubt = evidence.restarted > 0 && rules.failureAction !== 'continue';
-  replaceSlots(board, rules, isInDoubt ? 'failing' : hold);
+  replaceSlots(board, rules, isInDoubt);
   if (evidence.waiting > 0 || dirtySlots(board).length > 0) return;
   if (evidence.hasFailed)
     end(board, { state: 'failed', stage: 'replaced', ...failureOf(evidence.failed.at(-1)!) });
-  else if (hasRun && ports?.is === 'open' && hold === undefined && !awaitsRequests(board))
-    end(board, {
-      ...provenOutcome(board.service),
-      stage: 'replaced',
-      unconfirmed: ports.unconfirmed,
-      servedPorts: ports.servedPorts,
-    });
+  else if (hasRun && ports?.is === 'open') endProven(board, ports, 'replaced');
   else if (!isComplete(evidence) && hasNoNode(board))
     end(board, {
       ...endingWithoutNode(board.service),
@@ -147,13 +129,36 @@ function planReplacing(board: ServiceBoard): void {
     });
 }
 
-/** While a deployment keeps old tasks in reserve, a crash counts even after the monitor time. One task for each slot. */
-function crashesBesideOldTasks(board: ServiceBoard): Readonly<Task>[] {
-  if (!board.tasks().some((task) => isWanted(task) && board.isRunning(task) && !board.isCurrent(task)))
-    return [];
-  const hasCrashed = (task: Readonly<Task>): boolean =>
-    isOfRollout(board, task) && endedByItself(task) && task.status.state === 'failed';
-  return board.sortedSlots().flatMap(({ tasks }) => tasks.findLast(hasCrashed) ?? []);
+/** An update by hand goes on despite failed requests, as in Swarm, unless its failure action is `rollback`. */
+function stoppingErrors(board: ServiceBoard): Failure | undefined {
+  const { failureAction } = rolloutRules(board.service);
+  const stops = latestRollout(board.service).isDeployed
+    ? failureAction !== 'continue'
+    : failureAction === 'rollback';
+  return stops ? judgeRequests(board, 'during') : undefined;
+}
+
+/** Ends a rollout whose tasks and ports are proven, with the verdict of its requests. */
+function endProven(
+  board: ServiceBoard,
+  { unconfirmed, servedPorts }: Extract<PortVerdict, { is: 'open' }>,
+  stage: Rollout['stage'],
+): void {
+  const failure = judgeRequests(board, 'end');
+  const { kind } = latestRollout(board.service);
+  if (failure && kind !== 'create' && rolloutRules(board.service).failureAction === 'rollback')
+    return failUpdate(board, failure);
+  if (failure) return end(board, { ...failure, state: 'failed', stage });
+  if (awaitsRoute(board)) return;
+  end(board, { state: 'succeeded', stage, unconfirmed, servedPorts, evidence: evidenceOf(board) });
+}
+
+function evidenceOf(board: ServiceBoard): Rollout['evidence'] {
+  const { input, service } = board;
+  if (board.isJob) return undefined;
+  if (isChecked(board)) return 'checked';
+  const { requests, errors } = comparisonOf(input.view, service).new;
+  return requests > errors || wasVisited(input.view, service) ? 'visited' : 'ran';
 }
 
 function endingWithoutReplicas({ kind }: Readonly<Rollout>): Partial<Rollout> {
@@ -172,7 +177,7 @@ function planWatching(board: ServiceBoard): void {
     return end(board, { state: 'untried', reason: 'the service has 0 replicas' });
   if (!board.isJob) adoptTasks(board);
   const evidence = gatherEvidence(board);
-  const failure = evidence.hasFailed ? failureOf(evidence.failed.at(-1)!) : checkDeadline(board);
+  const failure = evidence.hasFailed ? failureOf(evidence.failed.at(-1)!) : checkTime(board);
   if (failure !== undefined) end(board, { state: 'failed', ...failure });
   else if (isHalted(service) && evidence.waiting === 0 && !hasCompletedRun(board, evidence))
     end(board, { state: 'failed', reason: 'the job could not go on, and its deployment stopped it' });
@@ -188,13 +193,10 @@ function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
     if (ports.action === 'rollback') failUpdate(board, ports.failure, true);
     else end(board, { state: 'failed', ...ports.failure });
   } else if (ports.is === 'open') {
-    if (hasRun && !awaitsRequests(board))
-      end(board, {
-        ...provenOutcome(board.service),
-        unconfirmed: ports.unconfirmed,
-        servedPorts: ports.servedPorts,
-      });
-    else if (
+    if (hasRun) endProven(board, ports, 'watching');
+    if (
+      latestRollout(board.service).state === 'running' &&
+      latestRollout(board.service).stage === 'watching' &&
       !latestRollout(board.service).arePortsChecked &&
       board.tasks().some((task) => isWanted(task) && board.isRunning(task))
     )
@@ -229,37 +231,4 @@ function noteLateProof(board: ServiceBoard): void {
 
 function isComplete({ proven, waiting }: Evidence): boolean {
   return proven > 0 && waiting === 0;
-}
-
-/**
- * Returns a failure if the rollout has made no progress within its deadline. The clock restarts when a new task starts
- * running or is replaced because its node was lost. The delay between slots and the monitor time do not count.
- */
-function checkDeadline(board: ServiceBoard): Failure | undefined {
-  const { service } = board;
-  if (board.isJob || rolloutSettings(service.spec).deadlineMs === undefined) return undefined;
-  const tasks = board.tasks().filter((task) => board.isCurrent(task));
-  const isStarting = (task: Readonly<Task>) => isLive(task) && task.status.state !== 'running';
-  const awaited = tasks.find((task) => isOfRollout(board, task) && isStarting(task));
-  if (awaited === undefined && dirtySlots(board).length === 0) return undefined;
-  const { delayMs } = rolloutRules(service);
-  let progressAtMs = waitBeganAtMs(board, awaited);
-  for (const task of tasks.filter((each) => isOfRollout(board, each))) {
-    if (task.cause === 'drain')
-      progressAtMs = Math.max(progressAtMs, ownTime(board.input, task, task.createdAtMs));
-    const hasRun = (isWanted(task) && task.status.state === 'running') || task.status.upMs !== undefined;
-    if (hasRun) progressAtMs = Math.max(progressAtMs, startedAtMsOf(board, task) + delayMs);
-  }
-  const reason = missedDeadline(board, progressAtMs, awaited);
-  return reason === undefined ? undefined : { reason };
-}
-
-function waitBeganAtMs(board: ServiceBoard, awaited: Readonly<Task> | undefined): number {
-  const { service, input } = board;
-  if (service.rollout !== undefined) return ownTime(input, service, service.rollout.sinceMs);
-  const { stage, timedSinceMs } = latestRollout(service);
-  if (stage === 'watching' && awaited !== undefined) return ownTime(input, awaited, awaited.createdAtMs);
-  if (timedSinceMs !== undefined) return ownTime(input, service, timedSinceMs);
-  board.patchService(amended(service, { timedSinceMs: input.nowMs }));
-  return input.nowMs;
 }

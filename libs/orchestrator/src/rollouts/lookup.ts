@@ -14,7 +14,7 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import { TemplateComparison } from '../template.js';
-import { holdsEarlierPorts, amended, latestRollout, refutedCause, serviceOfRollout } from './record.js';
+import { holdsEarlierPorts, amended, latestRollout, serviceOfRollout } from './record.js';
 
 type Owner = Pick<ServiceSpec, 'Name' | 'Labels'>;
 
@@ -77,19 +77,6 @@ export function stableVersion(
   const isPrevious =
     previousSpec && stableRevisionId !== undefined && stableRevisionId === previousRevisionId;
   return isPrevious ? { spec: previousSpec, revisionId: stableRevisionId } : undefined;
-}
-
-/**
- * Returns a deployment's verdict against the service's current version. A rollout does not apply all of a deployment's
- * rules, so only another deployment makes that version stable again. A restart does not.
- */
-export function refutationOf(view: ClusterView, service: Readonly<Service>): Readonly<Rollout> | undefined {
-  const { rollouts = [] } = rolloutsAround(view, latestRollout(service).id) ?? {};
-  const { restarts } =
-    rollouts.findLast((each) => each.restarts && each.to.revisionId === service.revisionId) ?? {};
-  return rollouts.findLast(
-    ({ cause, to }) => cause === refutedCause && [service.revisionId, restarts].includes(to.revisionId),
-  );
 }
 
 /** Splits a long list of records into those that stay on the service and a row for the rest. Both must go into one transaction. */

@@ -26,6 +26,6 @@ export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, n
   });
 }
 
-function newTasks(view: ClusterView, { id, rollout }: Readonly<Service>): Readonly<Task>[] {
-  return view.tasksOfService(id).filter(({ revisionId }) => revisionId === rollout?.revisionId);
+function newTasks(view: ClusterView, { id, revisionId }: Readonly<Service>): Readonly<Task>[] {
+  return view.tasksOfService(id).filter((task) => task.revisionId === revisionId);
 }

@@ -1,15 +1,10 @@
-/** Says in words what is wrong with a task's port. */
+/** Says in words what is wrong with a task's port. The reasons are worded to follow "due to". */
 import { formatDuration, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
-import type { ClosedPort, Entrance, PortFinding } from './entrance.js';
+import type { Entrance, PortFault, PortFinding } from './entrance.js';
 
 export const portless =
   'a route without a port: the image does not expose exactly one. Set the label enxame.http.port';
-
-const protocolHints: Record<string, string> = {
-  http: ': https for TLS, h2c for gRPC',
-  https: ', or make the program accept TLS without a server name (SNI) or a client certificate',
-};
 
 const hostOf = ({ input }: ServiceBoard, { nodeId }: Readonly<Task>) =>
   input.view.nodes.get(nodeId ?? '')?.description.hostname;
@@ -21,44 +16,31 @@ export function noAnswer(board: ServiceBoard, task: Readonly<Task>): string {
   return `no answer from node ${hostOf(board, task)} about the ports of ${nameOf(board, task)}. Run "enxame check"`;
 }
 
-function factOf({ is, port, others, protocol, address = 'localhost' }: ClosedPort): string {
-  return {
-    loopback: `listens on port ${port} only on ${address}`,
-    elsewhere: `listens on ${others.slice(0, 3).join(', ')}, but not on port ${port}`,
-    silent: `did not listen on port ${port}`,
-    mismatch: `does not speak ${protocol} on port ${port}`,
-    mute: `listens on port ${port}, but did not answer a test connection`,
-  }[is];
+function factOf(fault: PortFault): string {
+  const { port } = fault;
+  if (fault.is === 'failing') return `listens on port ${port}, but ${fault.text}`;
+  if (fault.is === 'loopback') return `listens on port ${port} only on ${fault.address ?? 'localhost'}`;
+  return fault.others.length > 0
+    ? `listens on ${fault.others.slice(0, 3).join(', ')}, but not on port ${port}`
+    : `did not listen on port ${port}`;
 }
 
-/** Worded to follow "due to". `limitMs` is how long the task was given to start, unless it was serving already. */
-export function closedReason(
+/** `limitMs` is how long the task was given to start, unless it had finished starting. */
+export function faultReason(
   board: ServiceBoard,
   task: Readonly<Task>,
-  closed: ClosedPort & Pick<Entrance, 'isPublished'> & { limitMs?: number },
+  fault: PortFault,
+  { kind, limitMs }: Pick<Entrance, 'kind'> & { limitMs: number | undefined },
 ): string {
-  const advice = {
-    loopback: '. Make the program listen on 0.0.0.0',
-    elsewhere: '. Correct the port, or give a slow program a health check',
-    silent:
-      closed.limitMs === undefined
-        ? '. Correct the port'
-        : ` within ${formatDuration(closed.limitMs)}. If the program needs longer or waits for the old task to exit, give it a health check`,
-    mismatch: `. Correct the route's protocol${protocolHints[closed.protocol!] ?? ''}`,
-    mute:
-      closed.limitMs === undefined
-        ? '. Correct the port'
-        : ` within ${formatDuration(closed.limitMs)}. If the program needs longer, give it a health check`,
-  }[closed.is];
-  const kind =
-    closed.is === 'mismatch' ? 'wrong protocol' : `closed ${closed.isPublished ? 'published ' : ''}port`;
-  return `a ${kind}: ${nameOf(board, task)} ${factOf(closed)}${advice}`;
-}
-
-/** Worded to follow "due to". */
-export function lapseReason(board: ServiceBoard, task: Readonly<Task>, { is, port }: ClosedPort): string {
-  const [kind, verb] = is === 'mute' ? ['program that hangs', 'answering'] : ['closed port', 'listening'];
-  return `a ${kind}: ${nameOf(board, task)} has stopped ${verb} on port ${port}. See "enxame logs ${board.service.spec.Name}"`;
+  const fact = `${nameOf(board, task)} ${factOf(fault)}`;
+  if (fault.is === 'failing')
+    return limitMs === undefined
+      ? `a failed check: ${fact}. Correct the label enxame.check`
+      : `a check that failed for ${formatDuration(limitMs)}: ${fact}. See "enxame logs ${board.service.spec.Name}"`;
+  const closed = `a closed ${kind === 'published' ? 'published ' : ''}port: ${fact}`;
+  if (fault.is === 'loopback') return `${closed}. Make the program listen on 0.0.0.0`;
+  if (fault.others.length > 0 || limitMs === undefined) return `${closed}. Correct the port`;
+  return `${closed} within ${formatDuration(limitMs)}. If the program needs longer, set the label enxame.rollout.deadline`;
 }
 
 /** For `Rollout.unconfirmed`. */
@@ -66,7 +48,6 @@ export function doubtOf(board: ServiceBoard, task: Readonly<Task>, finding: Port
   if (finding.is === 'open' || finding.is === 'portless') return [];
   if (finding.is === 'unanswered') return [noAnswer(board, task)];
   if (finding.is === 'assumed') return [`${nameOf(board, task)} ${finding.doubt}`];
-  if (finding.is === 'mute') return [`${nameOf(board, task)} ${factOf(finding)}`];
-  const ending = finding.is === 'silent' ? '. It may still be starting' : '';
+  const ending = finding.is === 'closed' && finding.others.length === 0 ? '. It may still be starting' : '';
   return [`a published port was closed: ${nameOf(board, task)} ${factOf(finding)}${ending}`];
 }

@@ -1,12 +1,12 @@
 /** Decides from each slot's tasks whether the service's current version works. A slot without a task proves nothing. */
-import { isWanted, portsGivenUp, type Task } from '#libs/model';
-import { exitsOnPurpose } from '../policy.js';
+import { isWanted, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from '../service-board.js';
-import { isWorker, takesRequests } from '../takes-requests.js';
+import { isWorker, mayExit, takesRequests } from '../takes-requests.js';
 import { endedByItself, isDisplaced, isLive, isUnplaceable } from '../task-predicates.js';
-import { crashLoopLifeMsMax, loopLifeMsOf } from './earlier-crashes.js';
-import { crashCause, latestRollout, rolloutRules } from './record.js';
-import { hasRunFor, lifetimeMsOf, proofMsOf } from './uptime.js';
+import { hasPassed } from './deadline.js';
+import { shortWaitMsOf } from './limits.js';
+import { isOfRollout, latestRollout, rolloutRules } from './record.js';
+import { hasRunFor, proofMsOf } from './uptime.js';
 
 /**
  * The verdict of a failed slot is the task that failed. An `empty` slot needs no task now, for example because its node
@@ -25,23 +25,15 @@ export interface Evidence {
   hasFailed: boolean;
 }
 
-/**
- * When no old tasks are replaced, a slot gets several tries, because a new service often crashes until its database is
- * up.
- */
+/** A job gets this many tries, and so does a service that is created by hand, which may crash until its database is up. */
 const triesMax = 3;
-/** A crash loop shows in two ended tasks and their successor, until that has run for this long. */
-export const crashLoop = { tasks: 3, proofMsMax: 2 * crashLoopLifeMsMax };
-
 export function gatherEvidence(board: ServiceBoard): Evidence {
   const rules = rolloutRules(board.service);
   const isReplacing = latestRollout(board.service).stage === 'replacing';
   const judge = board.isJob ? judgeJobSlot : isReplacing ? judgeReplacedSlot : judgeWatchedSlot;
   const evidence: Evidence = { proven: 0, waiting: 0, restarted: 0, failed: [], hasFailed: false };
-  const followsCrash = latestRollout(board.service).cause === crashCause;
-  const earlierLifeMs = followsCrash ? loopLifeMsOf(board.input.view, board.service) : 0;
   for (const slot of board.sortedSlots()) {
-    const verdict = judge(board, slot, proofMsOf(rules), earlierLifeMs);
+    const verdict = judge(board, slot, proofMsOf(rules));
     if (typeof verdict === 'object') evidence.failed.push(verdict);
     else if (verdict !== 'empty') evidence[verdict]++;
   }
@@ -51,10 +43,6 @@ export function gatherEvidence(board: ServiceBoard): Evidence {
   evidence.hasFailed =
     isHopeless || failed.length / (proven + waiting + failed.length) > rules.maxFailureRatio;
   return evidence;
-}
-
-export function isOfRollout({ service }: ServiceBoard, { rolloutId }: Readonly<Task>): boolean {
-  return rolloutId === latestRollout(service).id;
 }
 
 /** True for a task of the rollout that ended before it had proven anything. */
@@ -67,12 +55,15 @@ export function hasFailedEarly(board: ServiceBoard, task: Readonly<Task>, proofM
   );
 }
 
-/** Only an earlier version that has completed too tells a migration from a server that has stopped working. */
+/**
+ * Exit code 0 proves a worker. For a service with dependents, only an earlier version that has completed too tells a
+ * migration from a server that has stopped working.
+ */
 function hasDoneItsWork(board: ServiceBoard, task: Readonly<Task>): boolean {
   const isComplete = ({ status }: Readonly<Task>): boolean => status.state === 'complete';
   const { service, input } = board;
-  if (!isComplete(task) || !exitsOnPurpose(board.template) || takesRequests(input.view, service))
-    return false;
+  if (!isComplete(task) || !mayExit(input.view, service)) return false;
+  if (isWorker(input.view, service)) return true;
   const earlier = input.view.tasksOfService(service.id).filter((old) => old.rolloutId !== task.rolloutId);
   const stable = earlier.filter(({ revisionId }) => revisionId === service.stableRevisionId);
   // If only failed attempts are known, it is judged like a new service.
@@ -82,9 +73,10 @@ function hasDoneItsWork(board: ServiceBoard, task: Readonly<Task>): boolean {
 }
 
 /** An exit that has failed a rollout proves nothing later, so that a retry ends like the first try. */
-function hasCompleted({ service }: ServiceBoard, task: Readonly<Task> | undefined): boolean {
+function hasCompleted({ input, service }: ServiceBoard, task: Readonly<Task> | undefined): boolean {
   return (
     task?.status.state === 'complete' &&
+    mayExit(input.view, service) &&
     !service.rollouts!.some(({ failedTask }) => failedTask?.id === task.id)
   );
 }
@@ -95,9 +87,9 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
   if (failed !== undefined) return failed;
   const wanted = wantedTasks(board, slot);
   const [last, before] = lateCrashesIn(board, slot).reverse();
-  if (before && !hasRunFor(board, last!, proofAfter(lifetimeMsOf(before), proofMs))) return last!;
+  if (before) return last!;
   if (last) {
-    if (hasProvenTask(board, wanted, proofAfter(lifetimeMsOf(last), proofMs))) return 'proven';
+    if (hasProvenTask(board, wanted, proofMs)) return 'proven';
     if (board.isFinished(slot)) return last;
     return wanted.length > 0 ? 'restarted' : judgeUnproven(board, slot);
   }
@@ -113,7 +105,7 @@ function judgeReplacedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Sl
 
 /**
  * The crashes of the rollout's task after its proof, and of its restarts. One crash may be chance, so the next task
- * decides. A deployment judges that next task itself once no old task is left, and a rollback must arrive.
+ * decides. A rollback must arrive.
  */
 function lateCrashesIn(board: ServiceBoard, slot: Slot): Readonly<Task>[] {
   const [{ input, service }, { tasks }] = [board, slot];
@@ -121,10 +113,6 @@ function lateCrashesIn(board: ServiceBoard, slot: Slot): Readonly<Task>[] {
     endedByItself(task) && (task.status.state === 'failed' || takesRequests(input.view, service));
   const first = tasks.findIndex((task) => isOfRollout(board, task) && hasCrashed(task));
   if (first < 0 || latestRollout(service).kind === 'rollback') return [];
-  const isOld = (task: Readonly<Task>): boolean =>
-    isWanted(task) && board.isRunning(task) && !board.isCurrent(task);
-  if (input.isBeingDeployed?.(input.view, service) && !board.isFinished(slot) && !board.tasks().some(isOld))
-    return [];
   return tasks.slice(first).filter((task) => board.isCurrent(task) && hasCrashed(task));
 }
 
@@ -133,34 +121,29 @@ export function hasCrashedLate(board: ServiceBoard, task: Readonly<Task>): boole
   return lateCrashesIn(board, board.slotFor(task)).length > 0;
 }
 
-/** In a crash loop, a task must run twice as long as the previous one did. */
-function proofAfter(lifeMs: number | undefined, proofMs: number): number {
-  return lifeMs === undefined || lifeMs > crashLoopLifeMsMax ? proofMs : Math.max(proofMs, 2 * lifeMs);
-}
-
-function judgeWatchedSlot(
-  board: ServiceBoard,
-  slot: Slot,
-  proofMs: number,
-  earlierLifeMs: number,
-): SlotVerdict {
+function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): SlotVerdict {
   const ended = slot.tasks.filter((task) => endedByItself(task) && board.isCurrent(task));
-  const last = ended.at(-1);
-  if (exitsOnPurpose(board.template) && hasCompleted(board, last)) return 'proven';
-  const hasWorked = last?.status.state === 'complete' && hasRunFor(board, last, proofMs);
-  if (hasWorked && isWorker(board.input.view, board.service)) return 'proven';
-  const isLooping = ended.length >= (latestRollout(board.service).cause === crashCause ? 1 : 2);
-  const lifeMs = (isLooping && lifetimeMsOf(last!)) || earlierLifeMs;
+  if (hasCompleted(board, ended.at(-1))) return 'proven';
   const wanted = wantedTasks(board, slot);
-  if (hasProvenTask(board, wanted, proofAfter(lifeMs, proofMs))) return 'proven';
+  if (hasProvenTask(board, wanted, proofMs)) return 'proven';
   // A check is of a version that is proven already, and a node's absence says nothing against it.
   if (latestRollout(board.service).kind === 'check' && wanted.length > 0 && wanted.every(isDisplaced))
     return 'empty';
   const tries = ended.filter((task) => isOfRollout(board, task));
-  const isUrgent = tries.length > 0 && board.input.isRolloutUrgent?.(board.input.view, board.service);
-  // Such a try has had minutes already.
-  const isGivenUp = tries.some(({ status }) => status.error?.includes(portsGivenUp));
-  return isUrgent || isGivenUp || tries.length >= triesMax ? last! : judgeUnproven(board, slot);
+  return tries.length > 0 && hasNoTryLeft(board, tries, wanted) ? ended.at(-1)! : judgeUnproven(board, slot);
+}
+
+/** A deployment gives a service time instead of tries, and fails it at its first crash after that. */
+function hasNoTryLeft(
+  board: ServiceBoard,
+  tries: readonly Readonly<Task>[],
+  wanted: readonly Readonly<Task>[],
+): boolean {
+  const { kind, isDeployed } = latestRollout(board.service);
+  if (!isDeployed) return tries.length >= triesMax;
+  if (kind === 'check') return true;
+  const isTrying = wanted.some((task) => isLive(task) && task.desiredState === 'running');
+  return hasPassed(board, 'timedSinceMs', shortWaitMsOf(board.service.spec)) && !isTrying;
 }
 
 function judgeUnproven(board: ServiceBoard, slot: Slot): SlotVerdict {

@@ -11,6 +11,7 @@ import {
   type Service,
   type ServiceId,
   type ServiceSpec,
+  type Task,
   type UpdateConfig,
 } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
@@ -27,7 +28,7 @@ export type Recorded = Readonly<Pick<Service, 'id' | 'rollouts' | 'stableRevisio
 export type NewRollout = Omit<Rollout, 'id' | 'state' | 'stage'> & Partial<Pick<Rollout, 'state' | 'stage'>>;
 
 /** Why a rollout did not succeed. `reason` is worded to follow "due to". */
-export type Failure = Pick<Rollout, 'failedTask'> & { reason: string };
+export type Failure = Pick<Rollout, 'failedTask' | 'code'> & { reason: string };
 
 /** A service has no record only in the moment between loading an old state and converting it. */
 export function latestRollout({ id, rollouts }: Recorded): Readonly<Rollout> {
@@ -42,6 +43,10 @@ export function latestRollout({ id, rollouts }: Recorded): Readonly<Rollout> {
       startedAtMs: 0,
     }
   );
+}
+
+export function isOfRollout({ service }: { service: Recorded }, { rolloutId }: Readonly<Task>): boolean {
+  return rolloutId === latestRollout(service).id;
 }
 
 export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): boolean {
@@ -162,12 +167,6 @@ export function appended(
 function fieldsOf({ stableRevisionId }: Recorded, rollouts: Rollout[]): RecordFields {
   return { rollouts, updateStatus: dockerStatusOf(rollouts.at(-1)!), stableRevisionId };
 }
-
-/** The `cause` of a check for which one crash counts as a crash loop. */
-export const crashCause = 'a task has crashed';
-
-/** The `cause` of the failed check that records a deployment's verdict against a version that had been proven. */
-export const refutedCause = 'its deployment did not succeed';
 
 /** Returns the update or rollback settings that apply to the latest rollout. */
 export function rolloutRules(service: Readonly<Service>): UpdateRules {

@@ -4,15 +4,12 @@
  * `orchestrator/update/updater.go`.
  */
 import { isWanted, wantedReplicas, type Task } from '#libs/model';
-import type { RolloutHold } from '../planning.js';
 import type { UpdateRules } from '../policy.js';
-import { taskInReserve } from '../replicated.js';
 import type { ServiceBoard, Slot } from '../service-board.js';
 import { endedByItself, hasEnded, isAssigned, isLive, isLost, isUnplaceable } from '../task-predicates.js';
 import { allowsOverlap, holdsExclusiveVolumes } from '../volumes/pins.js';
 import { isStartingReplica, roomAmongServing } from './first-tasks.js';
-import { isOfRollout } from './proof.js';
-import { latestRollout } from './record.js';
+import { isOfRollout, latestRollout } from './record.js';
 import { mayHaveSlept } from './sleeping.js';
 import { isStandIn, mustFollow } from './stand-ins.js';
 import { hasRunFor, startedAtMsOf } from './uptime.js';
@@ -73,19 +70,10 @@ function isUnderWay(board: ServiceBoard, task: Readonly<Task>): boolean {
   return isLive(task) && !board.isRunning(task) && !isUnplaceable(task);
 }
 
-/** A hold spares a slot that does not serve only while both versions run elsewhere. It then restarts in the old one. */
-export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: RolloutHold | undefined): void {
+/** While the new version `isInDoubt`, no task that serves is replaced. */
+export function replaceSlots(board: ServiceBoard, rules: UpdateRules, isInDoubt: boolean): void {
   const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
-  if (hold === undefined && board.input.isRolloutUrgent?.(board.input.view, board.service)) {
-    // Tasks that hang take long to stop. Replicas already run side by side, but a sole or global task may have to be alone.
-    const order =
-      (wantedReplicas(board.service) ?? 0) > 1 && !board.service.spec.UpdateConfig?.Order
-        ? 'start-first'
-        : rules.order;
-    for (const slot of dirty) beginSlot(board, slot, { ...rules, order });
-    return;
-  }
   const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
   // A replica without a node must not keep the others on the version that a rollback leaves.
   const goesBack = latestRollout(board.service).kind === 'rollback';
@@ -106,22 +94,9 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, hold: Roll
     board.sortedSlots().filter(serves).length === 1 &&
     board.tasks().some((task) => isStartingReplica(board, task));
   const successors = counted.filter((task) => takesTurn(board, task));
-  // Replicas that the update adds are enough for a trial, and cost no old task.
-  const hasAdded = board
-    .tasks()
-    .some(
-      (task) =>
-        board.isCurrent(task) &&
-        (board.isRunning(task) ? task.cause === 'scale' && isWanted(task) : isStartingReplica(board, task)),
-    );
-  const heldRoom = {
-    failing: 0,
-    trial: hasAdded ? 0 : rules.parallelism - successors.filter(isWanted).length,
-  };
-  const servingRoom = sparesLast ? 0 : hold ? heldRoom[hold] : roomAmongServing(board, rules, successors);
-  const sparesIdle = taskInReserve(board) !== undefined;
+  const servingRoom = sparesLast || isInDoubt ? 0 : roomAmongServing(board, rules, successors);
   for (const [index, slot] of ordered.slice(0, room).entries())
-    if (index < servingRoom || !(sparesIdle || serves(slot))) beginSlot(board, slot, rules);
+    if (index < servingRoom || !serves(slot)) beginSlot(board, slot, rules);
 }
 
 function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): void {

@@ -53,9 +53,7 @@ export function countRequests(
   for (const [revisionId, traffic] of reports.flatMap((report) => Object.entries(report))) {
     if (!judged.has(revisionId)) continue;
     const side = revisionId === rollout.revisionId ? 'new' : 'old';
-    // Before the switch, only testers reach the new version, and they ask for missing pages on purpose.
-    const counted = side === 'new' && service.traffic?.percent === 0 ? { ...traffic, missing: 0 } : traffic;
-    counts[side] = added(counts[side], counted);
+    counts[side] = added(counts[side], traffic);
   }
   const fields = { ...counts, revisionId: rollout.revisionId, windowMs: rollout.windowMs };
   const row = requestCounts.rows(view).get(id);
@@ -89,7 +87,6 @@ function added(...parts: readonly RevisionTraffic[]): RevisionTraffic {
   for (const part of parts) {
     addTraffic(sum, part);
     if (part.abandoned) sum.abandoned = (sum.abandoned ?? 0) + part.abandoned;
-    if (part.missing) sum.missing = (sum.missing ?? 0) + part.missing;
     // An open request is in every report until it ends, so only the highest number is kept.
     if (part.waiting) sum.waiting = Math.max(sum.waiting ?? 0, part.waiting);
     if (part.streaming) sum.streaming = Math.max(sum.streaming ?? 0, part.streaming);

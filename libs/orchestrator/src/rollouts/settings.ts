@@ -30,6 +30,8 @@ export interface RolloutSettings {
 const labels = serviceLabels.rollout;
 /** Blue-green: no traffic while the new tasks are tested, then all of it while the old ones stand by. */
 const blueGreenSteps = [0, 100];
+/** Two versions that serve side by side can be compared more closely than one with the minutes before it. */
+const trialErrorsMax = 0.01;
 
 /** Labels that were stored before they had a meaning may be invalid. Such a service is updated as in Swarm. */
 export const rolloutSettings = memoized((spec: Labelled): RolloutSettings => {
@@ -39,7 +41,7 @@ export const rolloutSettings = memoized((spec: Labelled): RolloutSettings => {
     strategy,
     steps: strategy === 'blue-green' ? blueGreenSteps : steps,
     stepTimeMs,
-    maxErrors,
+    maxErrors: strategy === undefined || labels.maxErrors.isSetOn(valid) ? maxErrors : trialErrorsMax,
     isManual: promote === 'manual',
     ...((strategy !== undefined || labels.deadlineMs.isSetOn(valid)) && { deadlineMs }),
   };

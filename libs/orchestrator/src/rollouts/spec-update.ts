@@ -8,7 +8,6 @@ import {
   isWanted,
   serviceLabels,
   shownServiceSpec,
-  shownTaskSpec,
   type Change,
   type ClusterView,
   type RevisionId,
@@ -22,21 +21,18 @@ import { endedByItself } from '../task-predicates.js';
 import { canonical } from '../template.js';
 import { usesAnonymousVolumes } from '../volumes/anonymous-volumes.js';
 import { recordSpecChange } from './history.js';
-import { archiveOldest, refutationOf } from './lookup.js';
+import { archiveOldest } from './lookup.js';
 import { movesPorts } from './moved-ports.js';
 import {
   amended,
   appended,
-  crashCause,
   hasUntriedPorts,
   isProven,
   latestRollout,
-  refutedCause,
   type Failure,
   type RecordFields,
 } from './record.js';
 import { withNewFields, withNewGuards } from './restored-spec.js';
-import { mayRepairRoute } from './route-trial.js';
 import { rolloutSettings } from './settings.js';
 import { specBeforeMove } from './task-ports.js';
 
@@ -45,10 +41,6 @@ export interface SpecChange {
   revisionId: RevisionId;
   author: string;
   atMs: number;
-  /** The check is started because a task has crashed, so the version has more to prove. */
-  followsCrash?: boolean;
-  /** A deployment asks for the check, and judges the requests itself. */
-  isOfDeployment?: true;
   /** Set if the change is a rollback. */
   rollback?: Failure & { isAutomatic: boolean };
 }
@@ -89,7 +81,7 @@ export function specUpdate(view: ClusterView, service: Readonly<Service>, change
 export function rolloutCheck(
   view: ClusterView,
   service: Readonly<Service>,
-  by: Pick<SpecChange, 'author' | 'atMs' | 'followsCrash' | 'isOfDeployment'>,
+  by: Pick<SpecChange, 'author' | 'atMs'>,
 ): RolloutWrite {
   const { spec, revisionId, release } = service;
   const fields =
@@ -97,31 +89,6 @@ export function rolloutCheck(
       ? amended(service, {})
       : recordFields(view, service, { ...by, spec, revisionId }, release?.number ?? 1);
   return patchOf(service, fields, { archives: true });
-}
-
-/**
- * Takes the proof from the current version, and gives the stable role to `stableRevisionId`. The rollout that succeeded
- * stays as it is, so the verdict is a record of its own.
- */
-export function refutation(
-  service: Readonly<Service>,
-  { reason, atMs }: { reason: string; atMs: number },
-  stableRevisionId: RevisionId | undefined,
-): Change[] {
-  const to = { number: service.release?.number ?? 1, revisionId: service.revisionId };
-  const records = appended(service, {
-    kind: 'check',
-    from: to,
-    to,
-    author: 'enxame',
-    state: 'failed',
-    cause: refutedCause,
-    reason,
-    failedTask: latestRollout(service).state === 'failed' ? latestRollout(service).failedTask : undefined,
-    startedAtMs: atMs,
-    endedAtMs: atMs,
-  });
-  return patchOf(service, { ...records, stableRevisionId }, { archives: true }).changes;
 }
 
 function patchOf(
@@ -161,14 +128,7 @@ function recordFields(
   if (rollback === undefined) {
     if (revisionId !== service.revisionId) {
       const order = updatesSoleWriter(view, service, spec) && { order: 'stop-first' as const };
-      const refuted =
-        isProven(service) || !onlyRestarts(service.spec, spec) ? undefined : refutationOf(view, service);
-      return appended(service, {
-        ...start,
-        kind: 'update',
-        ...order,
-        ...(refuted && { restarts: refuted.to.revisionId }),
-      });
+      return appended(service, { ...start, kind: 'update', ...order });
     }
     // Other ports must be tried too. Until then, `specBeforeMove` finds the last good ones under `to`.
     if (latest.state === 'running') {
@@ -179,20 +139,13 @@ function recordFields(
       });
     }
     if (latest.stage === 'paused' && staysPaused(view, service, spec)) return amended(service, {});
-    const check = {
-      ...start,
-      ...(change.followsCrash && { cause: crashCause }),
-      ...(latest.failsRequests &&
-        !change.isOfDeployment &&
-        !mayRepairRoute(service.spec, spec) && { failsRequests: true as const }),
-    };
-    if (isProven(service)) return appended(service, { ...check, kind: 'check' });
+    if (isProven(service)) return appended(service, { ...start, kind: 'check' });
     const held = specBeforeMove(view, service, revisionId);
     const moves = latest.stage === 'paused' && movesPorts(held ?? service.spec, spec);
     const to = moves ? (held ? latest.to : from) : start.to;
-    return appended(service, { ...check, kind: 'retry', from: latest.from, to });
+    return appended(service, { ...start, kind: 'retry', from: latest.from, to });
   }
-  const { reason, failedTask, isAutomatic } = rollback;
+  const { reason, failedTask, code, isAutomatic } = rollback;
   const replacing: Partial<Rollout> = {
     stage: 'replacing',
     replacingSinceMs: atMs,
@@ -208,18 +161,13 @@ function recordFields(
       cause: reason,
       failedTask,
       undoes: latest.id,
+      ...(isAutomatic && latest.isDeployed && { isDeployed: true }),
       ...(inheritsStartFirst(view, service, spec) && { order: 'start-first' }),
       ...(leavesSoleWriter(view, service, spec) && { order: 'stop-first' }),
       ...(!isJob(spec) && replacing),
     },
-    { state: 'rolled-back', reason, failedTask },
+    { state: 'rolled-back', reason, failedTask, ...(code && { code }) },
   );
-}
-
-function onlyRestarts(before: ServiceSpec, after: ServiceSpec): boolean {
-  const textOf = ({ TaskTemplate }: ServiceSpec): string =>
-    canonical(shownTaskSpec({ ...TaskTemplate, ForceUpdate: 0 }));
-  return textOf(before) === textOf(after);
 }
 
 /** The running tasks were promised their volumes, whatever the earlier version says about sharing. */

@@ -1,5 +1,5 @@
 /** Docker's `UpdateStatus`, derived from the latest rollout. The words are SwarmKit's (`orchestrator/update/updater.go`). */
-import { waitingForPorts, type Rollout, type Service, type TaskId, type UpdateStatus } from '#libs/model';
+import { type Rollout, type Service, type TaskId, type UpdateStatus } from '#libs/model';
 
 export function dockerStatusOf(rollout: Readonly<Rollout>): UpdateStatus | undefined {
   const { kind, stage, reason, message, replacingSinceMs: startedAtMs = 0, endedAtMs } = rollout;
@@ -39,8 +39,8 @@ export function isRolloutActive({ updateStatus }: Readonly<Service>): boolean {
 
 /** True while a rollout waits for a closed port. A service that fell asleep then would escape the verdict. */
 export function awaitsPorts({ rollouts }: Readonly<Service>): boolean {
-  const { state, message = '' } = rollouts?.at(-1) ?? {};
-  return state === 'running' && message.startsWith(waitingForPorts);
+  const { state, awaitedPort } = rollouts?.at(-1) ?? {};
+  return state === 'running' && awaitedPort !== undefined;
 }
 
 /** True while a canary or blue-green rollout tests the new version and keeps all old tasks. */

@@ -26,7 +26,7 @@ import { planSides } from './sides.js';
 import { isAsleepWithUpdate } from './sleeping.js';
 import { isOnTrial } from './status.js';
 import { startedAtMsOf } from './uptime.js';
-import { hasOpenErrors, judge, lacksPages, onlyOldFails, seemsToHang } from './verdict.js';
+import { hasOpenErrors, judge, onlyOldFails, seemsToHang } from './verdict.js';
 
 /**
  * Requests are not counted while there is no leader, so a new leader collects the gateways' reports for this long
@@ -173,10 +173,7 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
   if (listenedAtMs > nowMs) board.wakeAt(listenedAtMs);
   else if (rollout.phase === 'testing') finishStep(board, rollout);
   // Start a new window, so that hours of good requests do not hide a failure that starts later.
-  else if (
-    result.verdict === 'pass' ||
-    (comparisonOf(board.input.view, board.service).new.missing && !isInDoubt(board, result))
-  )
+  else if (result.verdict === 'pass')
     board.patchService({ rollout: { ...rollout, windowMs: nowMs, waited: undefined } });
 }
 
@@ -192,8 +189,7 @@ function finishStep(board: ServiceBoard, rollout: RolloutProgress): void {
 
 function isInDoubt({ input, service }: ServiceBoard, result: StepResult): boolean {
   const traffic = comparisonOf(input.view, service);
-  const mayLackPages = rolloutSettings(service.spec).maxErrors < 1 && lacksPages(traffic);
-  return hasOpenErrors(result) || seemsToHang(traffic.new) || mayLackPages;
+  return hasOpenErrors(result) || seemsToHang(traffic.new);
 }
 
 function needsPromotion(board: ServiceBoard, { strategy, step, steps }: RolloutProgress): boolean {
@@ -251,7 +247,9 @@ function checkDeadline(
       ),
     ownTime(board.input, board.service, sinceMs),
   );
-  const reason = missedDeadline(board, progressAtMs, awaited);
+  const { deadlineMs } = rolloutSettings(board.service.spec);
+  const reason =
+    deadlineMs === undefined ? undefined : missedDeadline(board, progressAtMs, deadlineMs, awaited);
   if (reason !== undefined) abandon(board, { reason });
 }
 

@@ -17,7 +17,7 @@ export interface Comparison {
   new: RevisionTraffic;
 }
 
-interface Sample {
+export interface Sample {
   total: number;
   bad: number;
 }
@@ -35,88 +35,70 @@ const rules = {
  * The minimum number of bad requests for a failure. The test's approximation is poor for fewer, and one client's bad
  * luck must not decide.
  */
-const badMin = { errors: 5, missing: 10, slow: 20 };
-/** Too few to fail a version, but if they are all that it has answered, its step waits for more requests. */
-const doubtfulMissingMin = 2;
+const badMin = { errors: 5, slow: 20 };
 /** A request is slow if it takes twice the old version's 95th percentile, and at least this long. */
 const slowSecondsMin = 0.1;
 const requestsToPass = { min: 30, max: 300 };
 /** Fewer requests say little about the old version. */
 export const oldRequestsMin = 30;
 
-export function judge(traffic: Comparison, maxErrors: number, moment: keyof typeof rules): Judgement {
+export type Moment = keyof typeof rules;
+
+/** The requests that got a 5xx status or no answer. */
+export const errorsIn = ({ requests, errors, abandoned = 0 }: RevisionTraffic): Sample => ({
+  total: requests,
+  bad: Math.min(requests, errors + abandoned),
+});
+
+/** The traffic rule of canaries, updates and deployments. No earlier requests count as no errors. */
+export const hasMoreErrors = (newer: Sample, older: Sample, margin: number, moment: Moment): boolean =>
+  newer.bad >= badMin.errors && evidenceOf(newer, older, margin) >= rules[moment].evidence;
+
+/** True if so many requests have failed that the service counts as failing, whatever it did before. */
+export const mostlyFails = ({ total, bad }: Sample): boolean => bad >= badMin.errors && 2 * bad >= total;
+
+/** Judges a step of a canary or blue-green rollout. Only these compare response times. */
+export function judge(traffic: Comparison, maxErrors: number, moment: Moment): Judgement {
   const { evidence, slowMargin } = rules[moment];
   const figures = { old: figuresOf(traffic.old), new: figuresOf(traffic.new) };
   const slowSeconds = slowSecondsOf(traffic.old.latency);
-  const tests = [
-    {
-      problem: 'a high error rate',
-      verb: 'failed',
-      margin: maxErrors,
-      least: badMin.errors,
-      sample: ({ requests, errors }: RevisionTraffic): Sample => ({ total: requests, bad: errors }),
-    },
-    {
-      problem: 'slow responses',
-      verb: `took over ${slowSeconds * 1000} ms`,
-      margin: slowMargin,
-      least: badMin.slow,
-      sample: ({ latency }: RevisionTraffic) => slowerThan(latency, slowSeconds),
-    },
-  ].map(({ sample, ...test }) => ({ ...test, old: sample(traffic.old), new: sample(traffic.new) }));
-  const describe = (test: (typeof tests)[number]): string =>
+  const sides = (sample: (side: RevisionTraffic) => Sample) => ({
+    old: sample(traffic.old),
+    new: sample(traffic.new),
+  });
+  const failures = { verb: 'failed', margin: maxErrors, ...sides(errorsIn) };
+  const delays = {
+    verb: `took over ${slowSeconds * 1000} ms`,
+    margin: slowMargin,
+    ...sides(({ latency }) => slowerThan(latency, slowSeconds)),
+  };
+  const describe = (test: typeof failures): string =>
     `${countOf(test.new, ' requests')} ${test.verb} on the new version, ${countOf(test.old)} on the old`;
   const { requests, errors } = traffic.new;
   const onlyFails = errors === requests;
-  // Fail without a statistical test if every request to the new version failed, and the old one had no errors.
-  const failed =
-    onlyFails && errors >= badMin.errors && traffic.old.errors === 0
-      ? tests[0]
-      : tests.find(
-          (test) => test.new.bad >= test.least && evidenceOf(test.new, test.old, test.margin) >= evidence,
-        );
-  if (failed !== undefined)
-    return { verdict: 'fail', reason: `${failed.problem}: ${describe(failed)}`, ...figures };
-  if (maxErrors < 1 && lacksPages(traffic, badMin.missing)) {
-    const reason = `missing pages: all ${requests} requests got a 4xx or 5xx status on the new version, and ${traffic.old.errors + (traffic.old.missing ?? 0)} of ${traffic.old.requests} on the old`;
-    return { verdict: 'fail', reason, ...figures };
-  }
+  // Few requests without an error say little about the old version, but enough against one that fails them all.
+  const standard = onlyFails && failures.old.bad === 0 ? { total: 0, bad: 0 } : failures.old;
+  if (hasMoreErrors(failures.new, standard, maxErrors, moment))
+    return { verdict: 'fail', reason: `a high error rate: ${describe(failures)}`, ...figures };
+  const isSlower = delays.old.total > 0 && evidenceOf(delays.new, delays.old, slowMargin) >= evidence;
+  if (delays.new.bad >= badMin.slow && isSlower)
+    return { verdict: 'fail', reason: `slow responses: ${describe(delays)}`, ...figures };
   if (seemsToHang(traffic.new)) {
     const { answered, unanswered } = answersOf(traffic.new);
     const reason = `${unanswered} of ${answered + unanswered} requests have had no response from the new version`;
     return { verdict: 'too-little-traffic', reason, ...figures };
   }
-  if (maxErrors < 1 && lacksPages(traffic))
-    return {
-      verdict: 'too-little-traffic',
-      reason: `all ${requests} requests got a 4xx or 5xx status on the new version`,
-      ...figures,
-    };
-  const doubtful = tests.find((test) => shareOf(test.new) - shareOf(test.old) > test.margin);
+  const doubtful = [failures, delays].find((test) => shareOf(test.new) - shareOf(test.old) > test.margin);
   // The rule of three: 3/m requests without an error show that the share of errors is below m.
   const needed = Math.min(Math.max(3 / maxErrors, requestsToPass.min), requestsToPass.max);
   const areErrorsExcused = errors <= maxErrors * requests || traffic.old.requests >= oldRequestsMin;
   const passes = doubtful === undefined && requests >= needed && areErrorsExcused && !onlyFails;
   return {
     verdict: passes ? 'pass' : 'too-little-traffic',
-    reason: describe(doubtful ?? tests[0]!),
+    reason: describe(doubtful ?? failures),
     ...figures,
   };
 }
-
-/** Every site sends some 4xx statuses, and one client may ask for many, so they count only if nothing else is sent. */
-export function lacksPages(
-  { old, new: { requests, errors, missing = 0 } }: Comparison,
-  least = doubtfulMissingMin,
-): boolean {
-  const hasWorked =
-    old.requests >= doubtfulMissingMin &&
-    !mayMissByChance((old.errors + (old.missing ?? 0)) / old.requests, missing);
-  return hasWorked && missing >= least && missing + errors === requests;
-}
-
-/** True if a site that often has no page, for this share of its requests, could lack one so many times in a row. */
-export const mayMissByChance = (share: number, run: number): boolean => share > 0.2 && share ** run > 1e-5;
 
 /**
  * True if the new version had errors and has not passed. The rollout must then not continue just because the tasks are
@@ -152,7 +134,8 @@ function answersOf({ requests, waiting = 0, streaming = 0, abandoned = 0 }: Revi
  * share is exactly `margin` above the old one.
  */
 function evidenceOf(newer: Sample, older: Sample, margin: number): number {
-  if (older.total === 0 || shareOf(newer) - shareOf(older) <= margin) return 0;
+  if (shareOf(newer) - shareOf(older) <= margin) return 0;
+  if (older.total === 0) return 2 * (logLikelihood(newer, shareOf(newer)) - logLikelihood(newer, margin));
   const atMargin = (share: number): number =>
     logLikelihood(older, share) + logLikelihood(newer, share + margin);
   // The function is concave, so a ternary search finds its maximum.
@@ -174,7 +157,7 @@ function shareOf({ total, bad }: Sample): number {
   return total === 0 ? 0 : bad / total;
 }
 
-function countOf(sample: Sample, noun = ''): string {
+export function countOf(sample: Sample, noun = ''): string {
   const share = sample.bad === 0 ? '' : ` (${Number((100 * shareOf(sample)).toFixed(1))}%)`;
   return `${sample.bad} of ${sample.total}${noun}${share}`;
 }

@@ -349,7 +349,22 @@ export interface PortsAnswer {
   otherPorts: number[];
   requiredPorts: number[];
   failsAfterMs: number;
-  greetings: string[];
+  check?: CheckRequest | undefined;
+  mustPass: boolean;
+}
+
+/** As `CheckRequest` of libs/model. */
+export interface CheckRequest {
+  port: number;
+  path: string;
+  protocol: string;
+  host: string;
+  statuses: StatusRange[];
+}
+
+export interface StatusRange {
+  min: number;
+  max: number;
 }
 
 export interface ImageQuery {
@@ -3513,7 +3528,15 @@ export const PortsQuery: MessageFns<PortsQuery> = {
 };
 
 function createBasePortsAnswer(): PortsAnswer {
-  return { queryId: 0, entryPorts: [], otherPorts: [], requiredPorts: [], failsAfterMs: 0, greetings: [] };
+  return {
+    queryId: 0,
+    entryPorts: [],
+    otherPorts: [],
+    requiredPorts: [],
+    failsAfterMs: 0,
+    check: undefined,
+    mustPass: false,
+  };
 }
 
 export const PortsAnswer: MessageFns<PortsAnswer> = {
@@ -3545,8 +3568,11 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
     if (message.failsAfterMs !== 0) {
       writer.uint32(40).uint32(message.failsAfterMs);
     }
-    for (const v of message.greetings) {
-      writer.uint32(50).string(v!);
+    if (message.check !== undefined) {
+      CheckRequest.encode(message.check, writer.uint32(58).fork()).join();
+    }
+    if (message.mustPass !== false) {
+      writer.uint32(64).bool(message.mustPass);
     }
     return writer;
   },
@@ -3634,12 +3660,20 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
             message.failsAfterMs = reader.uint32();
             continue;
           }
-          case 6: {
-            if (tag !== 50) {
+          case 7: {
+            if (tag !== 58) {
               break;
             }
 
-            message.greetings.push(reader.string());
+            message.check = CheckRequest.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.mustPass = reader.bool();
             continue;
           }
         }
@@ -3664,7 +3698,180 @@ export const PortsAnswer: MessageFns<PortsAnswer> = {
     message.otherPorts = object.otherPorts?.map((e) => e) || [];
     message.requiredPorts = object.requiredPorts?.map((e) => e) || [];
     message.failsAfterMs = object.failsAfterMs ?? 0;
-    message.greetings = object.greetings?.map((e) => e) || [];
+    message.check = (object.check !== undefined && object.check !== null)
+      ? CheckRequest.fromPartial(object.check)
+      : undefined;
+    message.mustPass = object.mustPass ?? false;
+    return message;
+  },
+};
+
+function createBaseCheckRequest(): CheckRequest {
+  return { port: 0, path: "", protocol: "", host: "", statuses: [] };
+}
+
+export const CheckRequest: MessageFns<CheckRequest> = {
+  encode(message: CheckRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.port !== 0) {
+      writer.uint32(8).uint32(message.port);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.protocol !== "") {
+      writer.uint32(26).string(message.protocol);
+    }
+    if (message.host !== "") {
+      writer.uint32(34).string(message.host);
+    }
+    for (const v of message.statuses) {
+      StatusRange.encode(v!, writer.uint32(42).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.port = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.protocol = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.host = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.statuses.push(StatusRange.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<CheckRequest>, I>>(base?: I): CheckRequest {
+    return CheckRequest.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<CheckRequest>, I>>(object: I): CheckRequest {
+    const message = createBaseCheckRequest();
+    message.port = object.port ?? 0;
+    message.path = object.path ?? "";
+    message.protocol = object.protocol ?? "";
+    message.host = object.host ?? "";
+    message.statuses = object.statuses?.map((e) => StatusRange.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseStatusRange(): StatusRange {
+  return { min: 0, max: 0 };
+}
+
+export const StatusRange: MessageFns<StatusRange> = {
+  encode(message: StatusRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.min !== 0) {
+      writer.uint32(8).uint32(message.min);
+    }
+    if (message.max !== 0) {
+      writer.uint32(16).uint32(message.max);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): StatusRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStatusRange();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.min = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.max = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create<I extends Exact<DeepPartial<StatusRange>, I>>(base?: I): StatusRange {
+    return StatusRange.fromPartial(base ?? ({} as any));
+  },
+  fromPartial<I extends Exact<DeepPartial<StatusRange>, I>>(object: I): StatusRange {
+    const message = createBaseStatusRange();
+    message.min = object.min ?? 0;
+    message.max = object.max ?? 0;
     return message;
   },
 };

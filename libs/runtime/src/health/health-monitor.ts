@@ -1,7 +1,7 @@
 /** Runs a container's health check repeatedly, resuming from the state that the previous agent saved. */
 import type { RuntimeClock } from '../options.js';
 import type { ContainerHealth, HealthState } from '../contract.js';
-import { afterProbe, probeDelayMs } from './health-state.js';
+import { afterProbe, earlyProbeDelayMs, probeDelayMs } from './health-state.js';
 
 export interface HealthMonitorOptions {
   health: ContainerHealth;
@@ -42,15 +42,18 @@ export class HealthMonitor {
     const delayMs = probeDelayMs(this.#state, health, { nowMs: last, startedAtMs });
     // The last probe is in the future if the clock has been set back since.
     const elapsedMs = Math.max(0, nowMs - last);
-    this.#cancelTimer = clock.setTimeout(() => void this.#probe(), Math.max(0, delayMs - elapsedMs));
+    const dueMs = Math.max(0, delayMs - elapsedMs);
+    const earlyMs = earlyProbeDelayMs(this.#state, health, nowMs - startedAtMs) ?? Infinity;
+    this.#cancelTimer = clock.setTimeout(() => void this.#probe(earlyMs < dueMs), Math.min(earlyMs, dueMs));
   }
 
-  async #probe(): Promise<void> {
+  async #probe(isEarly: boolean): Promise<void> {
     const { clock, health, probe, startedAtMs, onState, onError } = this.#options;
     const startMs = clock.nowMs();
     try {
       const result = await probe(health.timeoutMs);
       if (this.#stopped || result === undefined) return;
+      if (isEarly && result.exitCode !== 0) return this.#schedule();
       this.#state = afterProbe(
         this.#state,
         { startMs, endMs: clock.nowMs(), ...result },

@@ -53,6 +53,19 @@ export function probeDelayMs(
 }
 
 /**
+ * Returns the delay to the next early probe, from the last probe of either kind, or undefined if there is none. They
+ * come whenever the container's age has doubled, then once a second, and less often if it takes minutes to start.
+ */
+export function earlyProbeDelayMs(
+  state: HealthState,
+  health: ContainerHealth,
+  ageMs: number,
+): number | undefined {
+  if (!health.probesEarly || state.status !== 'starting') return undefined;
+  return Math.min(Math.max(firstProbeMs, ageMs), Math.max(1_000, ageMs / 30));
+}
+
+/**
  * Returns the argv of a test, or undefined if there is nothing to run. As in Docker, that includes a test that starts
  * with neither CMD nor CMD-SHELL.
  */

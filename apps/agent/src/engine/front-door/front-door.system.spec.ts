@@ -106,7 +106,11 @@ describe('FrontDoor', () => {
       managerCrashes: () => 0,
       probeStart: async () => undefined,
       warnings: () => [],
-      containerHealth: { report: async () => ({}), listeners: async () => ({}) },
+      containerHealth: {
+        report: async () => ({}),
+        listeners: async () => ({}),
+        check: async () => ({ passes: true, text: '' }),
+      },
       portConflicts: async () => [],
       encrypted: () => undefined,
       pluginsFor: () => [],

@@ -59,7 +59,7 @@ export interface FrontDoorOptions {
   local: LocalContainers;
   swarm: SwarmVerbs;
   links: LinkTrials;
-  containerHealth: Pick<ContainerHealth, 'report' | 'listeners'>;
+  containerHealth: Pick<ContainerHealth, 'report' | 'listeners' | 'check'>;
   portConflicts(): Promise<PortConflict[]>;
   probeStart(): Promise<void>;
   managerCrashes(): number;

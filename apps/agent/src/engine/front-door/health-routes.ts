@@ -7,6 +7,8 @@ import {
   managerApiFault,
   managerLoops,
   nodeHealth,
+  taskCheckPath,
+  type CheckOrder,
   type LinkReport,
   type NodeConfig,
   type NodeHealth,
@@ -41,7 +43,7 @@ export function healthRoutes(options: {
   portConflicts(): Promise<PortConflict[]>;
   warnings(): string[];
   managerCrashes(): number;
-  containers: Pick<ContainerHealth, 'report' | 'listeners'>;
+  containers: Pick<ContainerHealth, 'report' | 'listeners' | 'check'>;
   nowMs(): number;
 }): Route[] {
   const { config, forward, links, probeStart, nowMs } = options;
@@ -59,8 +61,7 @@ export function healthRoutes(options: {
       path: nodeHealth,
       async handler(request, response) {
         const containerId = request.query.get('listeners');
-        const greetings = request.query.get('greet')?.split(',').filter(Boolean);
-        const ports = containerId ? await options.containers.listeners(containerId, greetings) : {};
+        const ports = containerId ? await options.containers.listeners(containerId) : {};
         if (queryFlag(request.query, 'brief')) return response.json(200, ports);
         const [report] = await Promise.all([links.look(queryFlag(request.query, 'check')), askForApiFault()]);
         const startFault = queryFlag(request.query, 'start')
@@ -85,6 +86,16 @@ export function healthRoutes(options: {
           nowMs: nowMs(),
         };
         response.json(200, health);
+      },
+    },
+    // Not a part of `nodeHealth`, which viewers may call: a request can have effects.
+    {
+      method: 'POST',
+      path: taskCheckPath,
+      async handler(request, response) {
+        const order = (await request.json()) as CheckOrder | undefined;
+        if (!order?.request) throw new EnxameError('invalid-argument', 'the check has no "request"');
+        response.json(200, await options.containers.check(order));
       },
     },
     {

@@ -1,9 +1,16 @@
-import { leaderOfNode, managerOfNode, nodeHealth } from '#libs/model';
+import { leaderOfNode, managerOfNode, nodeHealth, taskCheckPath } from '#libs/model';
 import { expect } from 'chai';
 import { requirePeerAccess, type Peer } from './peer.js';
 
 describe('access to the engine port', () => {
-  const paths = ['/v2/', leaderOfNode, nodeHealth, '/containers/json', `${managerOfNode}/swarm`];
+  const paths = [
+    '/v2/',
+    leaderOfNode,
+    nodeHealth,
+    taskCheckPath,
+    '/containers/json',
+    `${managerOfNode}/swarm`,
+  ];
   const table: [asManager: Peer['asManager'], isUpToDate: boolean, open: string[]][] = [
     ['current', true, paths],
     ['current', false, paths],

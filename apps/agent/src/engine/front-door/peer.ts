@@ -10,6 +10,7 @@ import {
   selfTestReach,
   selfTestStart,
   relayPath,
+  taskCheckPath,
   volumeCopies,
 } from '#libs/model';
 import { identityFromSubject, judgeManager, type ManagerRoster, type ManagerVerdict } from '#libs/pki';
@@ -68,6 +69,7 @@ const forManagers = new Set([
   selfTestReach,
   selfTestFinish,
   relayPath,
+  taskCheckPath,
 ]);
 
 /**

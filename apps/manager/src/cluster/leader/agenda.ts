@@ -20,6 +20,7 @@ import {
   cronPauses,
   cronRuns,
   cronSettings,
+  releaseRequests,
   requestCounts,
   servicesAffectedBy,
   standbys,
@@ -34,7 +35,7 @@ import {
   volumeMoves,
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
-import { deployments, heldSteps, judgedSteps } from '../../releases/deployments/deployment-table.js';
+import { deployments, judgedSteps } from '../../releases/deployments/deployment-table.js';
 import type { PassPlan } from './pass.js';
 import { needsNoDecision } from './relevant-events.js';
 import type { Scope } from './loops.js';
@@ -81,13 +82,13 @@ export class Agenda {
     for (const { before, after } of cronPauses.changesIn({ changes })) this.#press((after ?? before)!.id);
     if (cronSettings.changesIn({ changes }).length > 0) this.#noteAll(view);
     for (const { after } of requestCounts.changesIn({ changes })) if (after) this.#press(after.id);
+    for (const { after } of releaseRequests.changesIn({ changes })) if (after?.watch) this.#press(after.id);
     for (const { before, after } of deployments.changesIn({ changes })) {
       // Once a deployment has ended, the new nodes of its services' data are recorded.
       const judged = judgedSteps(after).length === 0 ? judgedSteps(before) : [];
       const released =
         after?.state === 'succeeded' ? after.steps.filter(({ stage }) => stage === 'services') : [];
-      for (const { objectId } of [...[before, after].flatMap(heldSteps), ...judged, ...released])
-        this.#press(objectId as ServiceId);
+      for (const { objectId } of [...judged, ...released]) this.#press(objectId as ServiceId);
     }
   }
 

@@ -36,8 +36,6 @@ import {
   isBeingDeployed,
   isDeployedJob,
   isNeededByJob,
-  holdOnRollout,
-  isRolloutUrgent,
 } from '../../releases/deployments/deployment-table.js';
 
 export interface LoopInput {
@@ -87,8 +85,6 @@ export const leaderLoops: readonly Planner[] = [
           isBeingDeployed,
           isDeployedJob,
           isNeededByJob,
-          holdOnRollout,
-          isRolloutUrgent,
         },
         services,
       );

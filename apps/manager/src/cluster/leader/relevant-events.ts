@@ -1,8 +1,8 @@
 /** True for a task's intermediate state changes, which require no decision. They are half of all events. */
 import {
   compareTaskStates,
+  hasNewPortWait,
   hasVolumeNews,
-  waitingForPorts,
   type AppliedChange,
   type ClusterView,
   type StoreEvent,
@@ -16,8 +16,8 @@ export function needsNoDecision(change: AppliedChange, view: ClusterView): boole
   if (before.desiredState !== after.desiredState || before.nodeId !== after.nodeId) return false;
   if (before.runningAtMs !== after.runningAtMs || before.status.upMs !== after.status.upMs) return false;
   if (hasVolumeNews(before.status, after.status)) return false;
-  const { state, message } = after.status;
-  if (message !== before.status.message && message.startsWith(waitingForPorts)) return false;
+  if (hasNewPortWait(before.status, after.status)) return false;
+  const { state } = after.status;
   if (compareTaskStates(before.status.state, state) === 0) return true;
   // A task writes to its volumes long before its health check passes, and its `ready` may never have been stored.
   if (state === 'starting') return dataMountsOf(view, after).length === 0;

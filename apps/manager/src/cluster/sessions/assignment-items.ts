@@ -5,6 +5,7 @@
 import {
   canLink,
   extended,
+  hasCheck,
   hostNetwork,
   isNodeLocal,
   isPublicAddress,
@@ -340,15 +341,9 @@ export function itemsOfTask(
   if (task.genericResources) item.genericResources = task.genericResources;
   const guardedVolumes = guardedVolumesOf(view, task);
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
-  // A stack's new service may replace another one, which only its deployment knows.
   const service = view.services.get(task.serviceId);
-  const isInStack = service?.spec.Labels?.[stackLabel] !== undefined;
-  // A paused rollback resumes once a retry runs, so that must pass the same checks as the first try.
-  const isRetry = task.cause === 'restart' && service?.updateStatus?.state === 'rollback_paused';
-  const isOnTrial =
-    isRetry || task.cause === 'create' || (task.cause !== 'drain' && task.rolloutId !== undefined);
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
-  else if (task.cause === 'update' || (isInStack && isOnTrial))
+  else if (task.cause === 'update' || (service !== undefined && hasCheck(service.spec)))
     Object.assign(item, { awaitsPorts: true, isUpdate: true });
   else if (task.cause !== 'create') item.awaitsPorts = true;
   const hostPorts = (service?.endpoint?.ports ?? [])

@@ -19,7 +19,6 @@ import {
   type TaskId,
 } from '#libs/model';
 import { isFailingOverFrom, isRollbackWaiting, isWriter, stopsForHandover } from '#libs/orchestrator';
-import { isRolloutUrgent } from '../../releases/deployments/deployment-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { deriveInParts, type Derivation } from '../../timing/derive-in-parts.js';
 import {
@@ -66,7 +65,7 @@ export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged' | 'generationOffset'
 /** True if the version that a rollback replaces is not known to fail, so that nobody gains from cutting off a node's clients. */
 function leavesWorkingVersion(view: ClusterView, id: ServiceId): boolean {
   const service = view.services.get(id)!;
-  return service.rollouts?.at(-2)?.state === 'succeeded' && !isRolloutUrgent(view, service);
+  return service.rollouts?.at(-2)?.state === 'succeeded';
 }
 
 /** True if the task's node need not be told about the change. Most task changes are the node's own status reports. */

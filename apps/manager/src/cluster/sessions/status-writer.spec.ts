@@ -33,6 +33,20 @@ describe('task statuses', () => {
     expect(written('newer')).to.include('"failed"').and.not.include('failure');
   });
 
+  it('keep what a task waits for, and that it has passed a check', () => {
+    const starting = viewOf(exampleObjects([plainTask('t1', 'a', 'starting', 'running')]));
+    for (const status of [
+      { state: 'starting', atMs: 5, message: 'waits', portWait: { checkFault: 'GET / got status 500' } },
+      { state: 'starting', atMs: 5, message: 'waiting for its program to listen on port 80' },
+      { state: 'running', atMs: 5, message: 'started', isChecked: true },
+    ]) {
+      const decoded = decodeReport(Buffer.from(JSON.stringify({ taskId: 't1', status })));
+      expect(acceptReports(starting, [{ ...decoded, nodeId: 'a' as NodeId }]).changes).to.deep.equal([
+        { op: 'patch', table: 'tasks', id: 't1', fields: { status } },
+      ]);
+    }
+  });
+
   for (const [what, reported, expected] of table) {
     it(`${what} is ${expected}`, () => {
       const { changes, unknown } = acceptReports(view, [reported]);

@@ -5,11 +5,11 @@
 import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import {
+  hasNewPortWait,
   hasVolumeNews,
   isEnxameError,
   isWanted,
   mayFollow,
-  waitingForPorts,
   type Change,
   type ClusterStore,
   type ClusterView,
@@ -48,10 +48,9 @@ export function acceptReports(view: ClusterView, reports: Iterable<ReportedStatu
       continue;
     }
     const hasRunLonger = status.state === 'running' && (status.upMs ?? 0) > (task.status.upMs ?? 0);
-    const hasNewWait = status.message.startsWith(waitingForPorts) && status.message !== task.status.message;
     const isAmended =
       status.state === task.status.state &&
-      (hasRunLonger || hasNewWait || hasVolumeNews(task.status, status));
+      (hasRunLonger || hasNewPortWait(task.status, status) || hasVolumeNews(task.status, status));
     if (!isAmended && !mayFollow(status.state, task.status.state)) continue;
     accepted.changes.push({
       op: 'patch',

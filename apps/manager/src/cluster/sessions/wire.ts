@@ -189,7 +189,7 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       `the node sent a task status with the state ${state}, which only managers may set`,
     );
   }
-  const { container, failure, volumeFault: fault } = status;
+  const { container, failure, volumeFault: fault, portWait } = status;
   const taskId = value['taskId'] as TaskStatusReport['taskId'];
   return {
     taskId,
@@ -199,6 +199,8 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
       message: text(status.message),
       ...(status.error ? { error: text(status.error) } : {}),
       ...(status.upMs === undefined ? {} : { upMs: count(status.upMs) }),
+      ...(portWait ? { portWait: portWait.checkFault ? { checkFault: text(portWait.checkFault) } : {} } : {}),
+      ...(status.isChecked === true ? { isChecked: true } : {}),
       ...(failure && failureKinds.includes(failure.kind)
         ? {
             failure: {

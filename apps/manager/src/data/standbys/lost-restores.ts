@@ -10,8 +10,10 @@ function volumesTakenBack(
 ): string[] {
   if (loss === undefined || data?.action !== 'restore' || loss.untilMs < createdAtMs) return [];
   if (data.state === 'done' && version <= copyIndex) return [];
-  // The restore's time is not stored, but no step starts before it.
-  const starts = steps.map(({ rolloutId = '' }) => findRollout(view, rolloutId)?.startedAtMs ?? Infinity);
+  // The restore's time is not stored, but no step starts before it. An unchanged service has an older rollout.
+  const starts = steps
+    .map(({ rolloutId = '' }) => findRollout(view, rolloutId)?.startedAtMs ?? Infinity)
+    .filter((atMs) => atMs >= createdAtMs);
   if (loss.sinceMs > Math.min(updatedAtMs, ...starts)) return [];
   return data.volumes.flatMap(({ name, swapId, replaced }) =>
     // A restore on the new home came after the failover.

@@ -179,18 +179,10 @@ export function planReturnTo(
 }
 
 /** Starts a rollout that checks the service as it is. It writes no spec, so a job does not run again. */
-export function planCheck(
-  context: WriteContext,
-  service: Readonly<Service>,
-  { followsCrash = false } = {},
-): ServiceWrite {
+export function planCheck(context: WriteContext, service: Readonly<Service>): ServiceWrite {
   const { spec } = service;
   requireInScope(context.access, 'service', spec);
-  const write = rolloutCheck(context.view, service, {
-    ...stampOf(context),
-    followsCrash,
-    isOfDeployment: true,
-  });
+  const write = rolloutCheck(context.view, service, stampOf(context));
   return { spec, settings: settingsOf(spec), refusals: [], warnings: [], ...write };
 }
 

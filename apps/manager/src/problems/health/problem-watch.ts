@@ -26,7 +26,6 @@ import type { Telemetry } from '#libs/telemetry';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
 import { historyOf } from '../../releases/deployments/deployment-table.js';
-import { failingSites } from '../../releases/deployments/failing-sites.js';
 import { openAlerts } from '../alerts/alert-tables.js';
 import {
   clockToken,
@@ -256,7 +255,6 @@ export class ProblemWatch extends LeaderLoop {
       const service = store.view().serviceByName(name);
       if (service && key.startsWith('requests/')) term.requests.suspect(service.id);
     }
-    for (const { id } of failingSites.rows(store.view()).all()) term.requests.suspect(id);
     const sinceMs = term.startedAtMs - crashesKeptMs;
     await term.crashes.inherit(store.view(), history.read({ sinceMs, containing: '"crash":' }));
   }

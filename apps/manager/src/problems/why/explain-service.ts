@@ -16,12 +16,7 @@ import { composeAdvice } from '#libs/status';
 import { whyTaskIsMisplaced } from '#libs/scheduler';
 import { assessService, hasExited } from '../health/service-health.js';
 import { serviceStatus } from '../../objects/services/service.presenter.js';
-import {
-  finishesOnItsNode,
-  holdOnRollout,
-  holdWarning,
-  hasCompletedBefore,
-} from '../../releases/deployments/deployment-table.js';
+import { finishesOnItsNode, hasCompletedBefore } from '../../releases/deployments/deployment-table.js';
 import { restoredDataWarnings } from '../../releases/deployments/restored-data.js';
 import { cause, otherPort, suggest } from './cause.js';
 import { explainRefusals } from './node-refusals.js';
@@ -132,7 +127,6 @@ function rolloutCauses(view: ClusterView, service: Readonly<Service>, hasSuspect
   const details = [status.message];
   switch (status.state) {
     case 'updating':
-      if (holdOnRollout(view, service) === 'failing') details.push(holdWarning);
       return [cause('rollout', 'An update is in progress.', { details })];
     case 'rollback_started':
       // Prefer the rollout's own cause. Docker's message says "manually requested" for every rollback except a

@@ -9,10 +9,11 @@ import {
   splitVolumes,
   type Identified,
 } from '#libs/status';
+import { failsRequests } from '#libs/orchestrator';
 import { storedMachineFacts } from '../health/node-poll.js';
 import { routeAndVolumeFacts } from '../health/route-and-volume-facts.js';
 import type { VolumeHomeDto } from '../../data/volumes/volumes.dto.js';
-import { isStillFailing } from '../../releases/deployments/failing-sites.js';
+
 import { cause, suggest } from './cause.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
 
@@ -59,7 +60,7 @@ export function statusCauses(
     ...splitVolumes(facts),
     ...displacedVolumes(facts),
   ];
-  if (isStillFailing(view, service) && !found.some(({ check }) => check === 'requests')) {
+  if (failsRequests(view, service) && !found.some(({ check }) => check === 'requests')) {
     const what = `The latest requests to service ${name} have failed.`;
     found.push(about('requests', { type: 'service', name }, problem(what, `enxame logs ${name} --tail 20`)));
   }

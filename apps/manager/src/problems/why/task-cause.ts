@@ -2,7 +2,7 @@
 import {
   failureOf,
   formatDuration,
-  waitingForPorts,
+  portWaitOf,
   isBadCommand,
   isTerminal,
   type ClusterView,
@@ -166,7 +166,7 @@ function notStarted(facts: Case): CauseDto {
   const activity =
     trouble.state === 'preparing'
       ? 'is pulling its image or preparing its container'
-      : task.status.message.startsWith(waitingForPorts)
+      : portWaitOf(task.status) !== undefined
         ? `is ${task.status.message}`
         : `is in state "${trouble.state}"`;
   return cause(

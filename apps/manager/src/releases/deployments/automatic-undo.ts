@@ -1,16 +1,10 @@
 /** Nobody reviews an automatic undo, so it does not start where it could do more harm than the failure. Pure. */
-import { serviceLabels, type ClusterView } from '#libs/model';
-import { findRollout, latestRollout } from '#libs/orchestrator';
+import { routeSecretsOf, serviceLabels, type ClusterView } from '#libs/model';
+import { replicasMaxOf } from '#libs/compose/changes';
 import { writtenBy } from './data-history.js';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
-import { hasLeftChanges } from './failed-versions.js';
-import { isStoppedByHand } from './final-verdict.js';
+import { specIn, historyOf, type Deployment, type Step } from './deployment-table.js';
 import { changedByOthers, plainLabelsOf } from './manual-changes.js';
-import { failsEveryRequest, servesSomeRequests, type RequestInput } from './request-outcome.js';
-import { isRouted, servicesOf } from './route-outcome.js';
-import { renewsRouteSecret } from './route-secrets.js';
-import { isSameContent } from './stack-content.js';
-import { hasFailed } from './step-waits.js';
+import { servicesOf } from './route-outcome.js';
 
 /** The undo keeps these changes, so they are no reason against it. */
 const keptFields = [
@@ -19,23 +13,21 @@ const keptFields = [
   ...[serviceLabels.http.auth, serviceLabels.http.allow].map(({ name }) => `label ${name}`),
 ];
 
-/** Returns a note for the failed deployment, or undefined if it may return to deployment `to`. */
+/** Why the failed deployment must not return to `target` by itself. Worded to follow "because". */
 export function whyNotUndone(
-  input: RequestInput,
+  view: ClusterView,
   deployment: Readonly<Deployment>,
-  steps: readonly Step[],
-  to: number,
+  target: Readonly<Deployment>,
 ): string | undefined {
-  const { view } = input;
-  const history = historyOf(view, deployment.stack);
-  const since = history.filter(({ number }) => number > to);
-  if (
-    !steps.some(({ hasWritten }) => hasWritten) &&
-    !hasLeftChanges(view, deployment) &&
-    !renewsRouteSecret(deployment)
-  )
-    return 'Nothing was undone, because no service was changed.';
+  const { stack, number, steps, content } = deployment;
+  const history = historyOf(view, stack);
+  const since = [...history.filter((row) => row.number > target.number && row.number < number), deployment];
   const written = writtenBy(since);
+  const routeSecrets = content.services.flatMap(({ spec }) => routeSecretsOf(spec));
+  const hasNewSecret = content.payloads.some(
+    ({ id, name }) => routeSecrets.includes(name) && !target.content.payloads.some((old) => old.id === id),
+  );
+  if (written.length === 0 && !hasNewSecret) return 'no service was changed';
   const settled = steps.filter(
     ({ name, state, isJob, keepsSites }) =>
       state === 'done' && !isJob && !keepsSites && written.includes(name),
@@ -43,72 +35,23 @@ export function whyNotUndone(
   const live = servicesOf(view, settled);
   const notes = live.flatMap(({ spec }) => plainLabelsOf(spec)).map(([name]) => `label ${name}`);
   if (
-    steps.some(
-      (step) => step.isOverridden || isRemoved(view, step) || isStoppedByHand(view, deployment, step),
-    ) ||
+    steps.some((step) => step.isOverridden || isStoppedByHand(view, deployment, step)) ||
     changedByOthers(view, history, live, [...keptFields, ...notes]).length > 0
   )
-    return 'Nothing was undone, because somebody else has changed the stack meanwhile.';
-  if (deployment.kind === 'undo') return undefined;
+    return 'somebody else has changed the stack meanwhile';
   const restore = since.findLast(({ data }) => data?.action === 'restore' && data.state === 'done');
-  if (restore !== undefined && restore.restores !== to)
-    return `Nothing was undone, because deployment ${restore.number} set the data back, so deployment ${to} may not fit it.`;
-  if (since.some((row) => row.steps.some(isMigration)) && isAborted(view, steps))
-    return 'Nothing else was undone, because the rollout was aborted by hand, and the data stays migrated.';
-  const all = servicesOf(view, steps);
-  const hasFailedSite = servicesOf(view, steps.filter(hasFailed)).some(
-    (each) => isRouted(view, each) || each.spec.EndpointSpec?.Ports?.length,
-  );
-  const isServing = all.some((service) => servesSomeRequests(input, service));
-  // A stack that is down has nothing to lose.
-  const isDown = !isServing && all.some((service) => failsEveryRequest(input, service));
-  // Without requests to tell, a release whose site has failed is not worth keeping.
-  const mayWork = ({ reason, content }: Readonly<Deployment>): boolean =>
-    isServing ||
-    !(
-      reason?.includes('requests to service ') ||
-      (hasFailedSite && isSameContent(view, content, deployment.content))
-    );
-  return steps.some(hasFailed) && !isDown && hasGoneOnFromMigration(view, since.slice(0, -1), mayWork)
-    ? `Nothing was undone, because deployment ${to} may not fit the migrated data, and a later version was promoted or has gone live.`
+  return restore !== undefined && restore.restores !== target.number
+    ? `deployment ${restore.number} set the data back, so deployment ${target.number} may not fit it`
     : undefined;
 }
 
-const isRemoved = (view: ClusterView, { stage, state, action, isJob, name }: Step): boolean =>
-  stage === 'services' && state === 'done' && action !== 'remove' && !isJob && !view.serviceByName(name);
-
-const isMigration = ({ isJob, hasWritten }: Step): boolean => isJob === true && hasWritten === true;
-
-/** Aborting one rollout does not ask for old code on the new schema elsewhere. */
-const isAborted = (view: ClusterView, steps: readonly Step[]): boolean =>
-  servicesOf(
-    view,
-    steps.filter(({ state }) => state === 'rolled-back'),
-  ).some((service) => /^(aborted|rolled back) by /.test(latestRollout(service).cause ?? ''));
-
-/** True if an unsuccessful release has migrated the data, and brought a version live that may work. A cron job is no proof of that. */
-function hasGoneOnFromMigration(
-  view: ClusterView,
-  earlier: readonly Readonly<Deployment>[],
-  mayWork: (row: Readonly<Deployment>) => boolean,
-): boolean {
-  const first = earlier.findIndex(({ steps }) =>
-    steps.some((step) => isMigration(step) && step.state === 'done'),
-  );
-  const isLive = (
-    row: Readonly<Deployment>,
-    { stage, state, isJob, hasWritten, text, rolloutId = '' }: Step,
-  ): boolean =>
-    state === 'waiting'
-      ? findRollout(view, rolloutId)?.state === 'succeeded'
-      : stage === 'services' &&
-        state === 'done' &&
-        !isJob &&
-        hasWritten === true &&
-        !/^(scheduled|untried)/.test(text) &&
-        mayWork(row);
+/** An undo would start such a service again, perhaps beside a repair of its data. */
+function isStoppedByHand(view: ClusterView, deployment: Readonly<Deployment>, step: Step): boolean {
+  const { stage, name, isJob, rolloutId, wasStopped, state } = step;
+  if (stage !== 'services' || isJob || rolloutId === undefined || (wasStopped && state !== 'done'))
+    return false;
+  const live = view.serviceByName(name);
   return (
-    first >= 0 &&
-    earlier.slice(first).some((row) => row.kind === 'deploy' && row.steps.some((step) => isLive(row, step)))
+    live === undefined || (replicasMaxOf(live.spec) === 0 && replicasMaxOf(specIn(deployment, name)!) > 0)
   );
 }

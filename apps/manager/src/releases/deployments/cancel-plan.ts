@@ -2,12 +2,12 @@
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { downtimeOf } from '../../objects/services/admission/update-plan.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
-import { deployments, isOpen, type Deployment, type Step } from './deployment-table.js';
+import { deployments, isOpen, type Deployment } from './deployment-table.js';
 import { planDeployment } from './plan-deployment.js';
 import { Transaction } from './transaction.js';
 
-/** Each round withdraws one step and judges all of them, so a very large deployment is only followed this far. */
-const roundsMax = 50;
+/** A step whose job still runs never ends in the copy. */
+const roundsMax = 5;
 
 export function describeCancel(context: WriteContext, before: Readonly<Deployment>): ActionPlanDto {
   const copy = new Transaction(context);
@@ -27,13 +27,12 @@ export function describeCancel(context: WriteContext, before: Readonly<Deploymen
   if (before.data?.state === 'running') effects.push(`Its ${before.data.action} of the data is given up.`);
   for (const step of current().steps) {
     const { name, action, state, isJob, hasWritten } = step;
-    const result = resultOf(step);
+    const result = state === 'cancelled' ? step.outcome : undefined;
     if (result !== undefined) {
       isIncomplete = true;
       const service = copy.view.serviceByName(name);
       const old = context.view.serviceByName(name);
-      const isStopped = service?.haltedRevisionId !== old?.haltedRevisionId;
-      (isStopped || result.startsWith('cannot') ? warnings : effects).push(`Service ${name}: ${result}.`);
+      (result.isWarning ? warnings : effects).push(`Service ${name}: ${result.text}.`);
       const downtime = service && service.revisionId !== old?.revisionId && downtimeOf(copy.view, service);
       if (downtime) warnings.push(`service ${name}: ${downtime}`);
     } else if (state === 'queued' || state === 'skipped') {
@@ -47,11 +46,6 @@ export function describeCancel(context: WriteContext, before: Readonly<Deploymen
       else kept.push(`${action} ${name}`);
     }
   }
-  if (current().undoneBy !== undefined)
-    return {
-      effects: [effects[0]!, 'It is then undone, because a port, route or volume is changing hands.'],
-      warnings,
-    };
   if (kept.length > 0) effects.push(`These changes stay: ${kept.join(', ')}.`);
   if (skipped.length > 0) effects.push(`These are left out: ${skipped.join(', ')}.`);
   if (jobs.length > 0)
@@ -63,9 +57,4 @@ export function describeCancel(context: WriteContext, before: Readonly<Deploymen
       'the stack is left with a part of this deployment. An undo afterwards takes that part back',
     );
   return { effects, warnings };
-}
-
-/** What the planner did about a cancelled step, if anything. */
-function resultOf({ state, text }: Step): string | undefined {
-  return state === 'cancelled' ? /^cancelled; (.+)/s.exec(text)?.[1] : undefined;
 }

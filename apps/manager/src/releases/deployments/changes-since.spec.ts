@@ -1,10 +1,7 @@
 import type { NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { troubleSince } from './changes-since.js';
-import { deploymentFindings } from './deployment-findings.js';
 import { historyOf } from './deployment-table.js';
-import { failingRelease } from './failing-releases.js';
-import { RecentRequests } from './recent-requests.js';
 import { Stage } from './testing/stage.js';
 import { Visitors, type Answer } from './testing/visitors.js';
 
@@ -13,7 +10,7 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
   function troubleAfter(...lines: string[]): string | undefined {
     for (const line of lines) stage.run(line);
     const { view, nowMs } = stage.world;
-    return troubleSince({ view, nowMs, requests: stage.visitors?.requests }, historyOf(view, 'shop').at(-1)!);
+    return troubleSince({ view, nowMs }, historyOf(view, 'shop').at(-1)!);
   }
 
   beforeEach(() => {
@@ -40,18 +37,6 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('quietly 180')).to.equal(undefined);
   });
 
-  for (const [when, before] of [
-    ['since', []],
-    ['also before', ['quietly 20', 'deploy api:1 web:2,site,after=api', 'quietly 90']],
-  ] as const)
-    it(`is reported while a quarter of its requests fail, ${when} its deployment`, () => {
-      let [sent, isBroken] = [0, true];
-      stage.visitors = new Visitors(4, () => (sent++ % 4 === 0 && isBroken ? 'error' : 'ok'));
-      expect(troubleAfter(...before, 'quietly 10')).to.contain('shop_web fails its requests');
-      isBroken = false;
-      expect(troubleAfter('quietly 10')).to.equal(undefined);
-    });
-
   it('does not miss a migration that an undo with data has removed on purpose', () => {
     const deploy = (tag: number) => `deploy api:${tag},volume web:1,site m:done${tag},no-restart,volume`;
     troubleAfter(deploy(1), 'run 40', `${deploy(2)} snapshot=yes`, 'run 2', 'data done', 'run 40');
@@ -73,30 +58,6 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('gateway up')).to.equal(undefined);
   });
 
-  it('is reported if its first requests all fail, within a second of the end', () => {
-    let answer: Answer = 'avoided';
-    stage.visitors = new Visitors(8, () => answer);
-    troubleAfter('deploy api:1 web:2,site,after=api');
-    while (historyOf(stage.world.view, 'shop').at(-1)!.state === 'running') troubleAfter('run 0.5');
-    answer = 'error';
-    troubleAfter('run 0.5');
-    answer = 'avoided';
-    expect(troubleAfter('run 30')).to.contain('shop_web fails its requests');
-  });
-
-  it('is still reported, and fails a repeated deployment, once it has fallen asleep', () => {
-    let answer: Answer = 'ok';
-    stage.visitors = new Visitors(2, () => answer);
-    const deploy = 'deploy api:1 web:2,site,sleeps,after=api';
-    expect(troubleAfter(deploy, 'run 40')).to.equal(undefined);
-    answer = 'error';
-    troubleAfter('run 10');
-    answer = 'avoided';
-    expect(troubleAfter('sleep web', 'run 90')).to.contain('shop_web fails its requests');
-    troubleAfter(deploy, 'run 90');
-    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
-  });
-
   it('is reported until the task that follows a crash has outlived the monitor time', () => {
     troubleAfter('run 120', 'crash web');
     const seen = Array.from({ length: 30 }, () => troubleAfter('run 0.5')?.split('.')[0]);
@@ -113,26 +74,17 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     expect(troubleAfter('run 120')).to.equal(undefined);
   });
 
-  for (const [bad, text] of [
-    ['error', 'fails its requests'],
-    ['none', 'unanswered'],
-  ] as const)
+  for (const bad of ['error', 'abandoned'] as const)
     it(`is reported while its visitors' answer is "${bad}"`, () => {
       let answer: Answer = 'ok';
       stage.visitors = new Visitors(4, () => answer);
       expect(troubleAfter('run 20')).to.equal(undefined);
       answer = bad;
-      for (let count = 0; count < 4; count++) expect(troubleAfter('run 12')).to.contain(text);
+      stage.run('run 30');
+      for (let count = 0; count < 4; count++) expect(troubleAfter('run 12')).to.contain('fails its requests');
       answer = 'ok';
       expect(troubleAfter('run 90')).to.equal(undefined);
     });
-
-  it('is reported at every moment while its errors come in runs', () => {
-    let count = 0;
-    stage.visitors = new Visitors(2, () => (count++ % 30 < 18 ? 'error' : 'ok'));
-    stage.run('run 30');
-    for (let looks = 0; looks < 30; looks++) expect(troubleAfter('run 0.5')).to.contain('fails its requests');
-  });
 
   it('is reported once it has been removed', () => {
     expect(troubleAfter('remove web', 'run 5')).to.equal('service shop_web has been removed');
@@ -149,9 +101,8 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     answer = 'avoided';
     expect(troubleAfter('run 100')).to.contain('fails its requests');
     troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
-    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
-    troubleAfter('deploy api:2 web:1,site,after=api', 'run 90');
-    expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('succeeded');
+    const { state, notUp } = historyOf(stage.world.view, 'shop').at(-1)!;
+    expect([state, notUp?.length]).to.deep.equal(['succeeded', 1]);
   });
 
   it('is cleared by its last requests', () => {
@@ -168,113 +119,13 @@ describe('a version that goes wrong after its deployment has succeeded', () => {
     it(`is not forgotten by a new leader while nobody visits (${bad})`, () => {
       let answer: Answer = bad;
       stage.visitors = new Visitors(4, () => answer);
-      stage.run('run 4');
+      stage.run('run 10');
       answer = 'avoided';
-      stage.visitors.requests = new RecentRequests(stage.world.nowMs);
-      expect(troubleAfter('run 20')).to.contain('fails its requests');
-      for (const state of ['failed', 'succeeded']) {
-        troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
-        expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal(state);
-        answer = 'ok';
-      }
+      expect(troubleAfter('new-leader', 'run 20')).to.contain('fails its requests');
     });
 
   it('is reported after a change by hand too', () => {
     stage.visitors = new Visitors(4, () => 'error');
     expect(troubleAfter('scale web 2', 'run 20')).to.contain('fails its requests, after a change');
-  });
-
-  for (const [pause, visits] of [
-    [18, 7],
-    [90, 5],
-  ] as const)
-    it(`fails a repeated deployment after ${visits} errors that were ${pause} s apart`, () => {
-      let due = 0;
-      stage.visitors = new Visitors(1, () => (due-- > 0 ? 'error' : 'avoided'));
-      stage.run('run 10');
-      for (let count = 0; count < visits; count++) {
-        due = 1;
-        stage.run(`run ${pause}`);
-      }
-      expect(troubleAfter()).to.contain('fails its requests');
-      troubleAfter('deploy api:1 web:1,site,after=api', 'run 60');
-      expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
-    });
-
-  for (const pause of [70, 1_000])
-    it(`is not cleared by adding another service ${pause} s after its last visitor`, () => {
-      let answer: Answer = 'error';
-      stage.visitors = new Visitors(4, () => answer);
-      stage.run('run 10');
-      answer = 'avoided';
-      troubleAfter(`run ${pause}`, 'deploy api:1 extra:1 web:1,site,after=api', 'run 90');
-      expect(historyOf(stage.world.view, 'shop').at(-1)!.state).to.equal('failed');
-    });
-
-  it('fails an undo that only scales it back, also under a new leader', () => {
-    let answer: Answer = 'error';
-    stage.visitors = new Visitors(4, () => answer);
-    stage.run('run 10');
-    answer = 'avoided';
-    troubleAfter('deploy api:1 web:1,site,after=api,replicas=2,one-by-one', 'run 60', 'undo', 'run 60');
-    stage.visitors.requests = new RecentRequests(stage.world.nowMs);
-    troubleAfter('undo', 'run 60');
-    expect(historyOf(stage.world.view, 'shop').at(-1)).to.include({ kind: 'undo', state: 'failed' });
-  });
-
-  it('fails an undo that only takes back a later change of another service', () => {
-    let answer: Answer = 'error';
-    troubleAfter('deploy api:1 side:1 web:1,site,after=api', 'run 30');
-    stage.visitors = new Visitors(4, () => answer);
-    stage.run('run 10');
-    answer = 'avoided';
-    troubleAfter('run 70', 'deploy api:1 side:2 web:1,site,after=api', 'run 90', 'undo', 'run 90');
-    expect(historyOf(stage.world.view, 'shop').findLast(({ causedBy }) => !causedBy)).to.include({
-      kind: 'undo',
-      state: 'failed',
-    });
-  });
-
-  it('is not the version that the advised undo returns to', () => {
-    troubleAfter('deploy api:1 web:2,site,after=api', 'run 30');
-    stage.visitors = new Visitors(4, () => 'error');
-    troubleAfter('run 10', 'deploy api:1 web:2,site,after=api,replicas=2', 'run 60');
-    const [found] = deploymentFindings(stage.world.view, stage.world.nowMs);
-    expect(found!.commands.join()).to.contain('undo shop --to 1');
-  });
-
-  for (const fault of ['errors', 'crashes', 'nothing'])
-    it(`is known to an undo after its fix has been deployed (${fault})`, () => {
-      let answer: Answer = fault === 'errors' ? 'error' : 'ok';
-      troubleAfter('deploy api:1 web:2,site,after=api', 'run 30');
-      stage.visitors = new Visitors(4, () => answer);
-      if (fault === 'crashes') troubleAfter('crash web', 'run 20', 'crash web');
-      troubleAfter('run 8', 'deploy api:1 web:3,site,after=api');
-      answer = 'ok';
-      troubleAfter('run 90', 'undo');
-      const { restores, notes } = historyOf(stage.world.view, 'shop').at(-1)!;
-      expect(restores).to.equal(2);
-      expect(notes.join().includes('undo shop --to 1')).to.equal(fault !== 'nothing');
-    });
-
-  it('is not blamed for the requests that fail while its node is down', () => {
-    stage.visitors = new Visitors(4, () => 'error');
-    troubleAfter('run 20');
-    expect(failingRelease(stage.world.view, 'shop', stage.world.nowMs)).to.equal(1);
-    troubleAfter('cut-off n1', 'run 5');
-    expect(failingRelease(stage.world.view, 'shop', stage.world.nowMs)).to.equal(undefined);
-  });
-
-  it('is reported if undos that change nothing come between its failed requests', () => {
-    let due = 0;
-    troubleAfter('deploy api:1 web:2,site,after=api', 'run 30', 'undo', 'run 30');
-    stage.visitors = new Visitors(1, () => (due-- > 0 ? 'error' : 'avoided'));
-    stage.run('run 20');
-    for (let count = 0; count < 5; count++) {
-      troubleAfter('undo', 'run 20');
-      due = 1;
-      stage.run('run 3');
-    }
-    expect(troubleAfter()).to.contain('fails its requests');
   });
 });

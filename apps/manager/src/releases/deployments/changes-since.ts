@@ -8,47 +8,40 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { isScheduled, latestRollout, TemplateComparison, updateRules } from '#libs/orchestrator';
+import {
+  failsRequests,
+  isScheduled,
+  latestRollout,
+  TemplateComparison,
+  updateRules,
+} from '#libs/orchestrator';
 import { keepsFailingRuns } from './cron-outcome.js';
 import { historyOf, type Deployment } from './deployment-table.js';
-import { failsInItsSleep, isStillFailing } from './failing-sites.js';
-import { doubtAbout, hasCrashedSince, keepsCrashing, replicasOf } from './final-verdict.js';
+import { doubtAbout, hasCrashedSince, keepsCrashing, replicasOf } from './replicas.js';
 import { nodesLeftBehind } from './judge-service.js';
-import type { RequestInput } from './request-outcome.js';
-import {
-  comesAndGoes,
-  countMin,
-  hasSuccess,
-  keepsFailing,
-  roundMs,
-  total,
-  whyStalled,
-} from './request-shares.js';
 import { routeFailure } from './route-outcome.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
-
-const hangMs = 5_000;
-/** As long as `enxame status` reports errors that no success has followed. */
-const routeFaultsMs = 900_000;
+import { type FinishInput } from './finish.js';
 
 /** Empty unless the deployment is the stack's latest, and has succeeded. */
 function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpec[] {
   if (row.state !== 'succeeded' || historyOf(view, row.stack).at(-1)?.number !== row.number) return [];
-  return row.content.services
-    .map(({ spec }) => spec)
-    .filter(
-      (spec) =>
-        !runsOnce(view, spec) &&
-        row.steps.some(
-          ({ kind, name, action }) => kind === 'service' && name === spec.Name && action !== 'remove',
-        ),
-    );
+  const deployed = new Set(
+    row.steps.flatMap(({ kind, name, action }) => (kind === 'service' && action !== 'remove' ? name : [])),
+  );
+  return row.content.services.flatMap(({ spec }) =>
+    deployed.has(spec.Name) && !runsOnce(view, spec) ? spec : [],
+  );
 }
 
 /** Why a release that has succeeded is not up now. It has no figures, which would change with every request. */
-export function troubleSince(input: RequestInput, row: Readonly<Deployment>): string | undefined {
+export function troubleSince(input: FinishInput, row: Readonly<Deployment>): string | undefined {
   const { view } = input;
   const specs = releasedSpecs(view, row);
+  // The requests from before the last change say nothing about the present version.
+  const changedAtMs = historyOf(view, row.stack).findLast(({ steps }) =>
+    steps.some((step) => step.hasWritten),
+  )?.updatedAtMs;
   for (const spec of specs) {
     const live = view.serviceByName(spec.Name);
     if (live === undefined) return `service ${spec.Name} has been removed`;
@@ -57,14 +50,14 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
       if (!keepsFailingRuns(view, live)) continue;
       return `service ${spec.Name} fails its scheduled runs. See "enxame cron history ${spec.Name}"`;
     }
-    if (isStopped && !failsInItsSleep(view, live)) continue;
+    if (isStopped && scaleRangeOf(live.spec)?.min !== 0) continue;
     const paused = nodesLeftBehind(view, live).find((node) => node.spec.Availability === 'pause');
     if (paused !== undefined) {
       const { hostname } = paused.description;
       return `service ${spec.Name} keeps its old version on the paused node ${hostname}. To replace it, run: docker node update --availability active ${hostname}`;
     }
     const ofTasks = isStopped ? undefined : taskTrouble(input, row, live);
-    const what = ofTasks ?? requestTrouble(input, row, live);
+    const what = ofTasks ?? (failsRequests(view, live, changedAtMs) ? 'fails its requests' : undefined);
     if (what === undefined) continue;
     const change = isSameSpec(view, live.spec, spec) ? '' : ', after a change by other means';
     return `service ${spec.Name} ${what}${change}. See "enxame ${ofTasks ? 'why' : 'logs'} ${spec.Name}"`;
@@ -76,7 +69,7 @@ export function troubleSince(input: RequestInput, row: Readonly<Deployment>): st
 }
 
 function taskTrouble(
-  { view, nowMs }: RequestInput,
+  { view, nowMs }: FinishInput,
   { version }: Readonly<Deployment>,
   service: Readonly<Service>,
 ): string | undefined {
@@ -100,29 +93,6 @@ function hasJustRestarted(view: ClusterView, { id, spec }: Readonly<Service>, no
   const isNew = ({ cause, updatedAtMs, status }: Readonly<Task>): boolean =>
     cause === 'restart' && Math.abs(nowMs - updatedAtMs) + (status.upMs ?? 0) < monitorMs;
   return running.length > 0 && running.every(isNew);
-}
-
-/** The deployment has judged the earlier requests itself. Errors that it has only warned of count if they go on. */
-function requestTrouble(
-  { view, nowMs, requests }: RequestInput,
-  row: Readonly<Deployment>,
-  service: Readonly<Service>,
-): string | undefined {
-  const fromMs = row.updatedAtMs > nowMs ? 0 : row.updatedAtMs + roundMs;
-  const { recent = [], waiting = 0, failingRoute } = requests?.of(view, service, nowMs) ?? {};
-  const later = recent.filter(({ atMs }) => atMs > fromMs);
-  if (keepsFailing(later) || comesAndGoes(later) || isStillFailing(view, service))
-    return 'fails its requests';
-  const { route, what, isCertain, untilMs = 0 } = failingRoute ?? {};
-  if (isCertain && what !== 'a 4xx status' && untilMs > Math.max(fromMs, nowMs - routeFaultsMs))
-    return `fails the requests on its route ${route}`;
-  const answeredAtMs = later.find((batch) => hasSuccess([batch]))?.atMs ?? fromMs;
-  const unanswered = later.filter(({ atMs }) => atMs > answeredAtMs);
-  const old = unanswered.filter(({ atMs }) => nowMs - atMs > hangMs);
-  const isPilingUp = total(old, 'stuck') > 0 && total(unanswered, 'stuck') >= 2 * countMin;
-  return isPilingUp || whyStalled(service, { recent: later, waiting }) !== undefined
-    ? 'leaves its requests unanswered'
-    : undefined;
 }
 
 /** A deployment ends once it has begun its rollbacks, so its record cannot say whether they have arrived. */

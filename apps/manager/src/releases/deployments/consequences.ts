@@ -1,17 +1,11 @@
 /** The consequences that the plan of an undo shows, in the words of the plan of `enxame deploy`. Pure. */
 import {
-  addressesOf,
   consequencesOfChange,
-  cutOffLine,
-  cutOffLines,
-  fixedHostsIn,
-  hasOtherAddress,
   removalConsequences,
-  staleAddressLine,
   takeoverConsequences,
   takesOver,
 } from '#libs/compose/changes';
-import { hostNamesOf, isWanted, type ClusterView, type ServiceSpec, type UpdateConfig } from '#libs/model';
+import { isWanted, type ClusterView, type ServiceSpec, type UpdateConfig } from '#libs/model';
 import {
   hasWritableData,
   inheritsStartFirst,
@@ -27,7 +21,7 @@ import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
 import { withOldNetworks } from './kept-networks.js';
 import { stayingNotes } from './left-data.js';
-import { hasMoved } from './moved-dependencies.js';
+import { sharesNetwork } from './step-waits.js';
 
 /** How an undo replaces the tasks. Only the rollback settings themselves let two of them write to a mount. */
 export function rollbackConfigOf(view: ClusterView, target: ServiceSpec): UpdateConfig {
@@ -40,26 +34,8 @@ export function rollbackConfigOf(view: ClusterView, target: ServiceSpec): Update
 
 export const consequenceNotes = (view: ClusterView, undo: NewDeployment): string[] => [
   ...serviceNotes(view, undo),
-  ...staleAddressNotes(view, undo),
   ...undo.content.services.flatMap((service) => stayingNotes(view, service)),
 ];
-
-/** A back end's name gets another address if the service is created again, or has no virtual address on either side. */
-function staleAddressNotes(view: ClusterView, { steps, content }: NewDeployment): string[] {
-  const moved = content.services.flatMap(({ spec }) => {
-    const live = view.serviceByName(spec.Name)?.spec;
-    const isChanged = steps.some(({ name, action }) => name === spec.Name && action !== 'keep');
-    const moves = !live || [live, spec].some(({ EndpointSpec }) => EndpointSpec?.Mode === 'dnsrr');
-    return isChanged && moves ? hostNamesOf(spec) : [];
-  });
-  return (moved.length === 0 ? [] : content.services).flatMap(({ spec: caller }) => {
-    if (view.serviceByName(caller.Name) === undefined) return [];
-    const host = (caller.TaskTemplate.ContainerSpec?.Configs ?? [])
-      .flatMap(({ ConfigID = '' }) => fixedHostsIn(view.configs.get(ConfigID)?.spec.Data ?? ''))
-      .find((each) => moved.includes(each) && !hostNamesOf(caller).includes(each));
-    return host === undefined ? [] : `In this undo, ${staleAddressLine(host, caller)}.`;
-  });
-}
 
 function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
   const all = steps
@@ -75,8 +51,7 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
     const sentence = (text: string): string =>
       `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`;
     if (action === 'remove' || !after) return live ? removalConsequences(live.spec, all).map(sentence) : [];
-    if (live === undefined)
-      return [...cutOffLines({ after }, all), ...takeoverConsequences({ after }, all)].map(sentence);
+    if (live === undefined) return takeoverConsequences({ after }, all).map(sentence);
     const tasks = view.tasksOfService(live.id).filter(isWanted);
     const slots = new Set(tasks.map((task) => task.slot || task.nodeId));
     // A task stays if the undo only names, by its digest, the image that it runs.
@@ -91,23 +66,15 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
       tasks: isScheduled(view, live) ? 0 : slots.size,
       isRecreated: action === 'recreate',
     });
-    // An undo may reverse the order, and then a step waits for its caller.
-    const dependencies = content.services.find(({ spec }) => spec.Name === name)!.after;
-    const calls = (other: ServiceSpec): boolean =>
-      dependencies.some((each) => each.name === other.Name) || addressesOf(other, after).length > 0;
+    // A dependency that goes back to another network is out of reach until this service has followed it.
     const cuts = all
+      .filter(({ after: next }) => next && awaited.some((other) => other.name === next.Name))
       .filter(
-        (each) =>
-          awaited.some((other) => other.name === each.after?.Name) &&
-          calls(each.after!) &&
-          hasMoved(each, { before: live.spec, after }),
+        ({ before, after: next }) =>
+          before && sharesNetwork(live.spec, before) && !sharesNetwork(live.spec, next!),
       )
-      .filter(
-        (each) =>
-          hasOtherAddress(each, { before: live.spec, after }) ||
-          withOldNetworks(view, { content }, each.after!) === undefined,
-      )
-      .map((each) => cutOffLine(each.after!));
+      .filter(({ after: next }) => withOldNetworks(view, { content }, next!) === undefined)
+      .map(({ after: next }) => `may not reach ${next!.Name} until both have changed`);
     return [
       ...[...own, ...cuts, ...takeoverConsequences({ before: live.spec, after }, all)].map(sentence),
       ...[absentNodeRule, lastReplicaRule].flatMap((rule) =>

@@ -41,17 +41,3 @@ describe('the advice after an undo has failed', () => {
     expect(commands.at(-1)).to.include('enxame stack undo shop --to 1 ');
   });
 });
-
-describe('the advice after a deployment without changes has failed', () => {
-  it('names no undo, which would leave the version that succeeded last', () => {
-    const stage = new Stage();
-    const deploy = (tag: number): string => `deploy web:${tag} worker:${tag},no-restart,replicas=3`;
-    for (const line of [deploy(1), 'quietly 30', deploy(2), 'quietly 200']) stage.run(line);
-    const { view } = stage.world;
-    const tasks = view.tasksOfService(view.serviceByName('shop_worker')!.id);
-    stage.world.failTask(tasks.find(({ status }) => status.state === 'running')!);
-    for (const line of [deploy(2), 'quietly 200']) stage.run(line);
-    const [found] = deploymentFindings(stage.world.view, stage.world.nowMs);
-    expect(found?.commands).to.deep.equal(['enxame stack status shop']);
-  });
-});

@@ -7,11 +7,9 @@ import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { finishCommand, hasOwnSnapshot, mustFinish } from './data-undo.js';
 import { historyOf, isUndoneJob, latestDeployments, type Deployment } from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
-import { hasFailedLater } from './failing-releases.js';
-import { failedBefore } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { isSameContent, isSameSpec, servicesOf } from './stack-content.js';
-import { originOf } from './undo-order.js';
+import { originOf } from './upgraded-data.js';
 
 /** An undo that stops its services for a moment is no problem. */
 const stalledMs = 15_000;
@@ -107,6 +105,11 @@ function stalledUndo(view: ClusterView, row: Readonly<Deployment>, nowMs: number
   return [about('undo', { type: 'stack', name: stack }, { ...found, details, stack })];
 }
 
+const hasMigratedSince = (history: readonly Readonly<Deployment>[], number: number): boolean =>
+  history.some(
+    (row) => row.number > number && row.steps.some(({ isJob, hasWritten }) => isJob && hasWritten),
+  );
+
 /** After an undo with data, never suggests one without: that would run a version on another version's data. */
 function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
   const { stack, steps, restores } = row;
@@ -122,11 +125,7 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
     (!isWithData && steps.every(({ action }) => action === 'keep'));
   const failedTarget = hasTried ? restores : undefined;
   // An even older version fits the migrated data no better.
-  if (
-    failedTarget !== undefined &&
-    !isWithData &&
-    row.notes.some((note) => note.includes('The data stays migrated'))
-  )
+  if (failedTarget !== undefined && !isWithData && hasMigratedSince(history, failedTarget))
     return hasOwnSnapshot(view, stack, failedTarget)
       ? [`${finishCommand(row)}   # to bring its data back too`]
       : [];
@@ -136,31 +135,19 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
     failedContent !== undefined &&
     (originOf(history, number) === originOf(history, failedTarget!) ||
       isSameContent(view, content, failedContent));
-  // A release can succeed before it has had a request. A later deployment then finds it failing.
-  const foundDead = history.flatMap(({ reason }, at) =>
-    reason?.includes(failedBefore)
-      ? (history.slice(0, at).findLast(({ state }) => state === 'succeeded') ?? [])
-      : [],
-  );
-  foundDead.push(...history.filter((each) => hasFailedLater(view, each)));
   const lastSuccess = history.findLast(({ state }) => state === 'succeeded')?.number ?? 0;
   const other = history.findLast(
     (each) =>
       each.state === 'succeeded' &&
       // Somebody had a reason to undo a later release.
       originOf(history, each.number) <= originOf(history, lastSuccess) &&
-      !isFailedVersion(each) &&
-      !foundDead.some(
-        ({ number, content }) => number >= each.number && isSameContent(view, content, each.content),
-      ),
+      !isFailedVersion(each),
   );
   if (other === undefined || (isWithData && !hasOwnSnapshot(view, stack, other.number))) return [];
   // The stack runs that version already, and an undo would leave it.
   if (!failedContent && other === history.at(-2) && steps.every(({ action }) => action === 'keep')) return [];
-  const options = `${failedContent || foundDead.some(({ number }) => number > other.number) ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
-  const hasMigrated = history.some(
-    (each) => each.number > other.number && each.steps.some(({ isJob, hasWritten }) => isJob && hasWritten),
-  );
+  const options = `${failedContent ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
+  const hasMigrated = hasMigratedSince(history, other.number);
   return [
     `enxame stack undo ${stack}${options}   # to return to the last version that succeeded`,
     ...(hasMigrated && !isWithData && hasOwnSnapshot(view, stack, other.number)

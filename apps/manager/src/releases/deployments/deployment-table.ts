@@ -23,14 +23,11 @@ import {
   dependenciesOf,
   findDependency,
   isScheduled,
-  latestRollout,
   mayBeRunning,
   resolveNode,
-  undoesProven,
   withDigest,
   type HeldService,
   type NodeReference,
-  type RolloutHold,
 } from '#libs/orchestrator';
 import { hash } from 'node:crypto';
 import type { Access } from '../../api/routing/index.js';
@@ -54,9 +51,8 @@ export const objectKinds = ['service', 'secret', 'config', 'network'] as const;
 export const stepActions = ['create', 'update', 'recreate', 'keep', 'remove'] as const;
 
 /**
- * `ready`: the service's dependents may start, but it is still monitored. `waiting`: it needs a promotion. `failing`:
- * it may recover when another service comes up, so it fails only once no other step is in progress. `refused`: the
- * cluster rejected the change.
+ * `ready`: a new service has started, but is still monitored. `waiting`: it needs a promotion. `refused`: the cluster
+ * rejected the change. Only stored records have `failing`.
  */
 export const stepStates = [
   'queued',
@@ -82,8 +78,6 @@ export interface Dependency {
   isRequired: boolean;
 }
 
-export type Visits = Record<'requests' | 'successes' | 'rejected' | 'spanMs', number>;
-
 export interface Step {
   stage: (typeof stages)[number];
   kind: (typeof objectKinds)[number];
@@ -94,7 +88,7 @@ export interface Step {
   after?: Dependency[];
   /** The service runs once to completion, as a migration does. */
   isJob?: true;
-  /** No version of the service ran before this step. Cleared once the step has failed and the service is dealt with. */
+  /** No version of the service ran before this step. */
   isNew?: true;
   objectId?: string;
   /** The fingerprint of the service's spec when the step was planned. */
@@ -102,16 +96,22 @@ export interface Step {
   rolloutId?: string;
   /** The step has changed its object. A `keep` step writes its service only to retry it. */
   hasWritten?: true;
-  /**
-   * How many other services had come up when this attempt began. If more have come up by the time it fails, the step is
-   * retried.
-   */
-  arrivedBefore?: number;
-  /**
-   * The store's index when the deployment began, or when the step's last check after a crash was done. If a task crashes
-   * after that, the service is checked again at the end.
-   */
+  /** The store's index when the step was planned or done. A crash after that has the service checked again at the end. */
   doneAtIndex?: number;
+  /** It has been checked again after a crash, so the next one fails it. */
+  hasCrashed?: true;
+  /** The service is unchanged, and was failing when the deployment began. */
+  wasFailing?: true;
+  /** The service is unchanged, and passed its `enxame.check` when the deployment began. */
+  passedCheck?: true;
+  /** The service is down for a moment, and others may need it. */
+  hasGap?: true;
+  /** Why the step has failed, while its service goes back or its job's last try ends. */
+  failure?: string;
+  /** What became of the service after a failure or a cancellation. `isWarning`: it is stopped, or has not gone back. */
+  outcome?: { text: string; isWarning?: true };
+  /** The job was removed before any of its tasks had started. */
+  neverRan?: true;
   /**
    * The service was changed or removed outside this deployment. No automatic undo follows, because it would overwrite
    * that change.
@@ -123,10 +123,6 @@ export interface Step {
   keepsNetworks?: true;
   /** New sites that overlap another service's route. Gateways leave them out until the step is done, which empties this. */
   withheldSites?: string[];
-  /** In an undo: the step starts only once all others are done and the site works. */
-  goesLast?: true;
-  /** The ID of a rollout of the step for which waiting costs requests. */
-  urgentRolloutId?: string;
   /** The service had 0 replicas when the step wrote it. */
   wasStopped?: true;
   /** The `programOf` the version that the step found, if that had run once and exited. */
@@ -135,15 +131,6 @@ export interface Step {
   runningProgram?: string;
   /** The targets of the published ports that it takes from a service which served them. */
   inheritedPorts?: number[];
-  /** The service answered `GET /` with a status below 500 when the deployment began, or when it was last asked. */
-  answeredBefore?: true;
-  answersHttp?: true;
-  /** When the deployment began, `GET /` got a page, or asked for a login. */
-  hadPage?: true;
-  /** The same when it was last asked. Absent if there was no answer to judge. */
-  hasPage?: boolean;
-  /** The service's last requests at the gateways before its stack began to change. */
-  visits?: Visits;
   warnings?: string[];
 }
 
@@ -234,7 +221,7 @@ export interface Deployment extends ObjectMeta {
   state: DeploymentState;
   /** By the leader's clock, unlike `createdAtMs`, which is by that of the manager that took the request. */
   begunAtMs?: number;
-  /** Why the deployment did not succeed, or what is wrong while it waits for a promotion. */
+  /** Why the deployment did not succeed. */
   reason?: string;
   author: string;
   /** Every step is authorized with the rights that the author had when the deployment was accepted. */
@@ -246,10 +233,10 @@ export interface Deployment extends ObjectMeta {
   /** In an undo: the deployment that it returns to, and the failed one that started it automatically. */
   restores?: number;
   causedBy?: number;
-  /** In an undo: what an unsuccessful deployment had left, if that served its visitors. A failure returns to it. */
-  wayBack?: StackContent;
-  /** The last deployment that had succeeded, if its version was failing when this one began. */
-  foundFailing?: number | undefined;
+  /** Failed requests and checks do not fail it, as for a maintenance page. */
+  allowsErrors?: true;
+  /** For a success: the unchanged services that were failing before it, and still are. */
+  notUp?: string[];
   /** The undo that this deployment's failure started. */
   undoneBy?: number;
   cancel?: { by: string; stopsJobs: boolean };
@@ -364,10 +351,6 @@ export function awaitsVerdict(
   );
 }
 
-/** True while `enxame rollout undo` leaves a proven version. */
-export const isUndoneByHand = (view: ClusterView, service: Readonly<Service>): boolean =>
-  undoesProven(service) && latestRollout(service).state === 'running' && !isBeingDeployed(view, service);
-
 /** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
 export function withheldSitesOf(view: ClusterView, service: Readonly<Service>): string[] {
   const { id, spec, rollouts, stableRevisionId } = service;
@@ -450,32 +433,6 @@ export function stoppedSpecOf(view: ClusterView, { id, spec }: Readonly<Service>
 export const hasMadeWay = (steps: readonly Step[]): boolean =>
   steps.some(({ stage, hasWritten }) => stage === 'make-way' && hasWritten);
 
-export const holdWarning = 'requests to its new tasks fail, so no more tasks are replaced until they succeed';
-export const neverStarted = 'it never started, and was removed';
-export const errorsText = 'requests to its new tasks fail, and those to the old ones do not';
-export const trialNote = ', watching its first requests';
-
-const holdOfStep = ({ warnings, text }: Step): RolloutHold | undefined =>
-  warnings?.includes(holdWarning) ? 'failing' : text.endsWith(trialNote) ? 'trial' : undefined;
-
-export const heldSteps = (deployment: Readonly<Deployment> | undefined): Step[] =>
-  deployment && isOpen(deployment) ? deployment.steps.filter(holdOfStep) : [];
-
-export function holdOnRollout(
-  view: ClusterView,
-  { spec, rollouts }: Readonly<Service>,
-): RolloutHold | undefined {
-  const step = heldSteps(deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '')).find(
-    ({ rolloutId }) => rolloutId === rollouts?.at(-1)?.id,
-  );
-  return step && holdOfStep(step);
-}
-
-export function isRolloutUrgent(view: ClusterView, { spec, rollouts }: Readonly<Service>): boolean {
-  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
-  return steps.some(({ urgentRolloutId }) => urgentRolloutId && urgentRolloutId === rollouts?.at(-1)?.id);
-}
-
 /** True while a deployment waits for the job's run to end. */
 export function isDeployedJob(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
   const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
@@ -550,17 +507,39 @@ export function isUndoneJob(view: ClusterView, { spec, revisionId }: Readonly<Se
 
 /** The secrets and configs that an undo may need. */
 export function payloadsOfDeployments(view: ClusterView): string[] {
-  return [...deployments.rows(view).all()].flatMap(({ content, wayBack }) =>
-    [...content.payloads, ...(wayBack?.payloads ?? [])].map(({ id }) => id),
-  );
+  return [...deployments.rows(view).all()].flatMap(({ content }) => content.payloads.map(({ id }) => id));
+}
+
+/** Looks up the services of a deployment by name. */
+export const servicesIn = memoized(
+  (content: Readonly<StackContent>) => new Map(content.services.map((each) => [each.spec.Name, each])),
+);
+
+export const specIn = ({ content }: Pick<Deployment, 'content'>, name: string): ServiceSpec | undefined =>
+  servicesIn(content).get(name)?.spec;
+
+/** A service's spec now, and as the deployment wants it. */
+export const changeOf = (view: ClusterView, deployment: Pick<Deployment, 'content'>, name: string) => ({
+  before: view.serviceByName(name)?.spec,
+  after: specIn(deployment, name),
+});
+
+const progressOf = memoized(({ steps, data }: Readonly<Deployment>) => ({
+  hasBegun: data === undefined || data.state === 'done',
+  hasQueued: steps.some(
+    ({ stage, state, action }) => stage !== 'prune' && state === 'queued' && action !== 'keep',
+  ),
+  written: new Set(steps.flatMap(({ objectId, hasWritten }) => (hasWritten ? objectId : []))),
+  gaps: steps.filter(({ hasGap, state }) => hasGap && (state === 'running' || state === 'ready')),
+}));
+
+/**
+ * Whether the service's requests count towards the deployment's verdict now: from its own change on, or else from the
+ * last change in its stack, and never during another service's announced gap.
+ */
+export function countsRequests(deployment: Readonly<Deployment>, { id }: Readonly<Service>): boolean {
+  const { hasBegun, hasQueued, written, gaps } = progressOf(deployment);
+  return hasBegun && (written.has(id) || !hasQueued) && gaps.every(({ objectId }) => objectId === id);
 }
 
 export type NewDeployment = Draft<Deployment>;
-
-/** True if the deployment changes the service's routes or published ports. */
-export const reroutes = ({ changes }: Pick<Deployment, 'changes'>, service: string): boolean =>
-  changes.some(
-    ({ name, differences }) =>
-      name === service &&
-      differences.some(({ field }) => /^(label (enxame\.http|traefik)|port)/i.test(field)),
-  );

@@ -8,7 +8,6 @@ import {
 } from '#libs/model';
 import { keptSnapshots } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query } from '@nestjs/common';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import {
@@ -18,9 +17,10 @@ import {
   storeToken,
   type Leadership,
 } from '../../api/edge/providers.js';
+import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
-import { LeaderClient } from '../../api/engine/leader-client.js';
 import {
+  forbidden,
   authorOf,
   Caller,
   Operation,
@@ -30,7 +30,6 @@ import {
 } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
-import { DeploymentLoop } from './deployment-loop.js';
 import { describeCancel } from './cancel-plan.js';
 import { mustFinish } from './data-undo.js';
 import { misfitNotes } from './successors.js';
@@ -59,9 +58,9 @@ import { noDeployment, requireTurn } from './history.js';
 import { planSubmission, type Submission } from './plan-submission.js';
 import { planUndo } from './plan-undo.js';
 import { earlierTry, type SentRequest } from './repeated-request.js';
-import { probeStack } from './root-answers.js';
 import { snapshotFor } from './snapshot-rules.js';
 import { stateIdOf } from './stack-content.js';
+import { troubleSince } from './changes-since.js';
 
 const servicesMax = 500;
 const leaderWaitMs = 3_000;
@@ -73,29 +72,25 @@ export class DeploymentsController {
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
-    @Inject(DeploymentLoop) private readonly loop: DeploymentLoop,
     @Inject(leadershipToken) private readonly leadership: Leadership,
     @Inject(EngineClient) private readonly client: EngineClient,
-    @Inject(LeaderClient) private readonly leader: LeaderClient,
   ) {}
 
   @Get()
   @Permission('viewer', { scoped: true })
   @Operation({ summary: 'List the stacks with their latest deployments', response: StackListDto })
-  async listStacks(@Caller() access: Access): Promise<StackListDto> {
-    const { items } = await this.#stacks();
+  listStacks(@Caller() access: Access): StackListDto {
+    const items = presentStacks({ view: this.store.view(), nowMs: this.clock.nowMs() });
     return { items: items.filter(({ name }) => access.stacks?.includes(name) ?? true) };
   }
 
   @Get(':stack/deployments')
   @Permission('viewer', { scoped: true })
   @Operation({ summary: "List a stack's last deployments", response: DeploymentListDto })
-  async listDeployments(@Caller() access: Access, @Param('stack') stack: string): Promise<DeploymentListDto> {
+  listDeployments(@Caller() access: Access, @Param('stack') stack: string): DeploymentListDto {
     requireStack(access, stack);
     const view = this.store.view();
-    const items = historyOf(view, stack).map((row) => presentDeployment(access, view, row));
-    const last = items.pop();
-    return { items: last ? [...items, await this.#withTrouble(last)] : [] };
+    return { items: historyOf(view, stack).map((row) => this.#withTrouble(access, row)) };
   }
 
   @Post(':stack/deployments')
@@ -129,7 +124,7 @@ export class DeploymentsController {
     @Caller() access: Access,
     @Param('stack') stack: string,
     @Param('number') reference: string,
-    @Query() { wait = 0, version, probe }: DeploymentQueryDto,
+    @Query() { wait = 0, version }: DeploymentQueryDto,
   ): Promise<DeploymentDto> {
     const { id, number, state } = this.#find(access, stack, reference);
     await this.#until(wait * 1_000, () => {
@@ -137,18 +132,11 @@ export class DeploymentsController {
       if (row === undefined || !isOpen(row)) return true;
       return version === undefined ? row.state !== 'running' : row.version > version;
     });
-    const shown = presentDeployment(access, this.store.view(), this.#find(access, stack, String(number)));
+    const row = this.#find(access, stack, String(number));
     // One that has ended during the wait has only just been judged.
-    if (state !== 'succeeded') return shown;
-    const found = await this.#withTrouble(shown);
-    const view = this.store.view();
-    if (!probe || found.trouble !== undefined || historyOf(view, stack).at(-1)?.id !== id) return found;
-    const { trouble, doubts } = await probeStack(view, this.loop.answers, stack);
-    return Object.assign(
-      found,
-      { trouble },
-      doubts.length > 0 && { since: [...(found.since ?? []), ...doubts] },
-    );
+    return state === 'succeeded'
+      ? this.#withTrouble(access, row)
+      : presentDeployment(access, this.store.view(), row);
   }
 
   @Get(':stack/deployments/:number/cancel/plan')
@@ -188,7 +176,7 @@ export class DeploymentsController {
   }
 
   @Get(':stack/undo')
-  @Permission('deployer', { scoped: true })
+  @Permission('operator', { scoped: true })
   @Operation({ summary: 'Show what an undo would change', response: StackUndoPlanDto })
   async planStackUndo(
     @Caller() access: Access,
@@ -197,9 +185,9 @@ export class DeploymentsController {
   ): Promise<StackUndoPlanDto> {
     requireStack(access, stack);
     const leaderNowMs = withData ? await this.#leaderNowMs() : undefined;
-    const context = this.#context(access);
+    const context = this.#context(undoAccess(access, withData));
     const { view } = context;
-    const { record, target, hasChanges } = planUndo({ ...context, requests: this.loop.requests }, stack, {
+    const { record, target, hasChanges } = planUndo(context, stack, {
       to,
       withData,
       leaderNowMs,
@@ -218,13 +206,13 @@ export class DeploymentsController {
       images: neededImages(view, record),
       notes: [...consequences, ...record.notes],
       consequences,
-      steps: presentSteps(access, record),
+      steps: presentSteps(access, view, record),
     };
   }
 
   @Post(':stack/undo')
   @HttpCode(201)
-  @Permission('deployer', { scoped: true })
+  @Permission('operator', { scoped: true })
   @Operation({
     summary: 'Start a deployment that returns the stack to an earlier one. Jobs do not run again',
     response: DeploymentDto,
@@ -234,31 +222,17 @@ export class DeploymentsController {
     @Param('stack') stack: string,
     @Body() request: StackUndoRequestDto,
   ): Promise<DeploymentDto> {
+    const undoer = undoAccess(access, request.withData);
     const leaderNowMs = request.withData ? await this.#leaderNowMs() : undefined;
     return this.#submit(access, stack, { kind: 'undo', request }, (context) =>
-      planUndo({ ...context, requests: this.loop.requests }, stack, Object.assign({ leaderNowMs }, request)),
+      planUndo({ ...context, access: undoer }, stack, Object.assign({ leaderNowMs }, request)),
     );
   }
 
-  /** Only the leader counts requests. Without its answer, the tasks are all that is known. */
-  #stacks(): Promise<StackListDto> {
-    const own = (): StackListDto => ({
-      items: presentStacks({
-        view: this.store.view(),
-        nowMs: this.clock.nowMs(),
-        requests: this.loop.requests,
-      }),
-    });
-    return Promise.race([
-      this.leader.get('/enxame/v1/stacks', {}, own).catch(() => undefined),
-      sleep(leaderWaitMs, undefined, { ref: false }),
-    ]).then((answer) => answer ?? own());
-  }
-
-  async #withTrouble(shown: DeploymentDto): Promise<DeploymentDto> {
-    if (shown.state !== 'succeeded') return shown;
-    const latest = (await this.#stacks()).items.find(({ name }) => name === shown.stack)?.deployment;
-    return latest?.number === shown.number ? Object.assign(shown, { trouble: latest.trouble }) : shown;
+  #withTrouble(access: Access, row: Readonly<Deployment>): DeploymentDto {
+    const view = this.store.view();
+    const trouble = troubleSince({ view, nowMs: this.clock.nowMs() }, row);
+    return Object.assign(presentDeployment(access, view, row), { trouble });
   }
 
   /** A snapshot's time is by the leader's clock. Undefined if the leader does not answer. */
@@ -329,6 +303,15 @@ export class DeploymentsController {
   #context(access: Access): WriteContext {
     return { view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId };
   }
+}
+
+/** An operator may return to a release as a deployer would, but may not set data back. */
+function undoAccess(access: Access, withData: boolean | undefined): Access {
+  const { token, role, stacks, audit } = access;
+  if (role !== 'operator' || token === undefined) return access;
+  if (withData) throw forbidden(access, 'may not undo with data: that needs the deployer role');
+  const deployer = accessOfToken({ ...token, role: 'deployer', stacks: stacks?.slice() });
+  return Object.assign(deployer, { audit });
 }
 
 function requireCancellable(row: Readonly<Deployment>): void {

@@ -1,4 +1,5 @@
 import { Field } from '../../api/routing/index.js';
+import { rolloutEvidence, type RolloutEvidence } from '#libs/model';
 import {
   dataActions,
   deploymentKinds,
@@ -88,6 +89,11 @@ export class DeploymentRequestDto extends OriginDto {
     description: 'With rollback, a failure starts an undo. Default: stop',
   })
   onFailure?: Deployment['onFailure'];
+  @Field('boolean', {
+    optional,
+    description: 'Accept the release even if requests or checks fail, as for a maintenance page',
+  })
+  allowErrors?: boolean;
   @Field('string', { optional, description: 'The commit that is deployed' }) commit?: string;
   @Field('boolean', {
     optional,
@@ -110,6 +116,11 @@ export class StackUndoRequestDto extends OriginDto {
   stateId?: string;
   @Field('integer', { optional, min: 1, description: undoTo }) to?: number;
   @Field('boolean', { optional, description: undoWithData }) withData?: boolean;
+  @Field('boolean', {
+    optional,
+    description: 'Accept the release even if requests or checks fail, as for a maintenance page',
+  })
+  allowErrors?: boolean;
 }
 
 export class StackUndoQueryDto {
@@ -138,11 +149,7 @@ export class DeploymentQueryDto {
     description: 'With `wait`: wait until the deployment has a later version than this one instead',
   })
   version?: number;
-  @Field('boolean', {
-    optional,
-    description: 'To find `trouble`, also send `GET /` to the web servers. This can take 15 seconds',
-  })
-  probe?: boolean;
+  @Field('boolean', { optional, description: 'Ignored' }) probe?: boolean;
 }
 
 export class StepChangeDto {
@@ -164,14 +171,19 @@ export class DeploymentStepDto {
   @Field('string', { values: [...stepActions, ...dataActions] }) action!: Step['action'] | DataStep['action'];
   @Field('string', {
     values: stepStates,
-    description:
-      'ready: up, but still monitored. waiting: for a promotion. failing: it may still recover. skipped: never started',
+    description: 'ready: started, but still monitored. waiting: for a promotion. skipped: never started',
   })
   state!: Step['state'];
   @Field('boolean', { description: 'Whether the service runs once to completion, as a migration does' })
   isJob!: boolean;
   @Field('string', { description: 'The progress or the result, in words' }) text!: string;
   @Field('string', { optional, description: "The ID of the service's rollout" }) rollout?: string;
+  @Field('string', {
+    optional,
+    values: rolloutEvidence,
+    description: 'For a service that was changed: its tasks passed a check, answered visitors, or only ran',
+  })
+  evidence?: RolloutEvidence;
   @Field([StepChangeDto]) changes!: StepChangeDto[];
   @Field(['string']) warnings!: string[];
 }
@@ -194,15 +206,9 @@ export class DeploymentSummaryDto {
     description: 'For the latest deployment, if it succeeded: why the stack is not up now',
   })
   trouble?: string;
-  @Field('boolean', {
-    optional,
-    description:
-      'In the list of stacks, while it runs: it has taken a working site down, and has run no job. Or it is an undo that has not brought its site back',
-  })
-  isFailing?: boolean;
   @Field('string', {
     optional,
-    description: 'Why it did not succeed. While it is `waiting`: what is failing now',
+    description: 'Why it did not succeed',
   })
   reason?: string;
   @Field('string') author!: string;
@@ -252,12 +258,12 @@ export class DeploymentDto extends DeploymentSummaryDto {
     description: 'For the latest deployment, if it has ended: how the stack differs now',
   })
   since?: string[];
-  @Field('boolean', {
+  @Field(['string'], {
     optional,
     description:
-      'It succeeded, but its version was crashing or failing its requests when a later deployment began',
+      'For a success: the unchanged services that were failing before it, and still were at its end',
   })
-  hasFailedLater?: boolean;
+  notUp?: string[];
   @Field(['string'], {
     optional: true,
     description:

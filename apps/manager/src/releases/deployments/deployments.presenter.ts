@@ -19,12 +19,9 @@ import type {
   StackDto,
   StackSnapshotDto,
 } from './deployments.dto.js';
-import { hasFailedLater } from './failing-releases.js';
 import { isUnapplied } from './mount-notes.js';
-import { type RequestInput } from './request-outcome.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { withoutSharingWarnings } from './shared-volumes.js';
-import { isReleaseFailing } from './urgent-rollouts.js';
 
 export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto {
   const { stack, number, kind, state, reason, author, message, commit, restores, causedBy, undoneBy } = row;
@@ -51,18 +48,19 @@ export function presentDeployment(
   row: Readonly<Deployment>,
 ): DeploymentDto {
   const { version, onFailure, cancel, notes } = row;
-  const steps = presentSteps(access, row);
+  const steps = presentSteps(access, view, row);
   const snapshot = presentSnapshot(
     view,
     keptSnapshots(view, row.stack).find(({ takenBy }) => takenBy === row.number),
   );
   const since = changesSince(view, row);
   const unconfirmed = row.steps
+    .filter(({ action, hasWritten }) => action !== 'keep' || hasWritten)
     .flatMap(({ rolloutId = '' }) => findRollout(view, rolloutId)?.unconfirmed ?? [])
     .map((doubt) => `Not confirmed: ${doubt}.`);
   const summary = {
     ...presentSummary(row),
-    ...(hasFailedLater(view, row) && { hasFailedLater: true }),
+    ...(row.notUp && { notUp: row.notUp }),
     ...(since.length > 0 && { since }),
     ...(unconfirmed.length > 0 && { unconfirmed }),
   };
@@ -114,11 +112,12 @@ function presentData({ action, state, text, volumes }: DataStep): DeploymentStep
 
 export function presentSteps(
   access: Access,
+  view: ClusterView,
   { steps, changes, data, content }: Pick<NewDeployment, 'steps' | 'changes' | 'data' | 'content'>,
 ): DeploymentStepDto[] {
+  const changesOf = new Map(changes.map((each) => [each.name, each]));
   const shown = steps.map(({ kind, name, action, state, text, isJob = false, rolloutId, warnings = [] }) => {
-    const { differences = [], overwrites = [] } =
-      changes.find((each) => kind === 'service' && each.name === name) ?? {};
+    const { differences = [], overwrites = [] } = (kind === 'service' && changesOf.get(name)) || {};
     return {
       kind,
       name,
@@ -127,6 +126,8 @@ export function presentSteps(
       text,
       isJob,
       rollout: rolloutId,
+      evidence:
+        state === 'done' && action !== 'keep' ? findRollout(view, rolloutId ?? '')?.evidence : undefined,
       // A warning may quote a label's value.
       warnings: seesValues(access) ? withoutSharingWarnings({ content, steps }, name, warnings) : [],
       changes: differences.map(({ field, change, before, after }) => ({
@@ -140,7 +141,7 @@ export function presentSteps(
   return [...(data ? presentData(data) : []), ...shown];
 }
 
-export function presentStacks(input: RequestInput): StackDto[] {
+export function presentStacks(input: { view: ClusterView; nowMs: number }): StackDto[] {
   const { view } = input;
   const stacks = new Map<string, StackDto>(
     latestDeployments(view).map((row) => [
@@ -151,7 +152,6 @@ export function presentStacks(input: RequestInput): StackDto[] {
         deployment: {
           ...presentSummary(row),
           trouble: troubleSince(input, row),
-          ...(isReleaseFailing(input, row) && { isFailing: true }),
         },
       },
     ]),

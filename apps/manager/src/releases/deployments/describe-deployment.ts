@@ -20,17 +20,17 @@ export function failureOf(row: Readonly<Deployment>): string {
 export function describeDeployment({ before, after: row }: RowChange<Deployment>): Described[] {
   if (row === undefined || row.kind === 'existing' || row.state === before?.state) return [];
   if (before !== undefined && row.state === 'running') return [];
-  const { stack, state, author, message, reason, undoneBy, causedBy } = row;
+  const { stack, state, author, message, reason, undoneBy, causedBy, notUp } = row;
   const endings = {
     running:
       causedBy === undefined ? `was started by ${author}${because(message)}` : 'was started automatically.',
     waiting: 'waits for promotion.',
-    succeeded: 'succeeded.',
+    succeeded: ['succeeded.', ...(notUp ?? [])].join(' '),
     failed: `failed${because(reason)}`,
     cancelled: `was ${reason}.`,
     replaced: `was replaced${because(reason)}`,
   };
-  const isBad = state === 'failed';
+  const isBad = state === 'failed' || notUp !== undefined;
   // Alert here only if the failure is being undone, and when that is done. A failure that remains is reported as a problem, which has its own
   // alert.
   const alert = { key: `failed-deployment/stack/${stack}`, commands: [`enxame stack history ${stack}`] };
@@ -43,6 +43,7 @@ export function describeDeployment({ before, after: row }: RowChange<Deployment>
       message: `${titleOf(row)} ${endings[state]}${undoneBy === undefined ? '' : ' It is being undone.'}`,
       ...(undoneBy !== undefined && { alert }),
       ...(causedBy !== undefined &&
+        !isBad &&
         state === 'succeeded' && { alert: { ...alert, resolvesSinceMs: row.createdAtMs } }),
     },
   ];

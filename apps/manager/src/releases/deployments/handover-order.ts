@@ -1,5 +1,5 @@
 /** Orders the steps in which a route, a port or a volume passes from one service to another. Pure. */
-import { replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
+import { hasRoute, mountedDataOf, replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
 import { becomesExclusive, EnxameError, isExclusive, type ClusterView, type ServiceSpec } from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import {
@@ -12,7 +12,12 @@ import {
 } from '../../objects/services/exclusive-volumes.js';
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { handsOverSite, specChangeOf } from './site-handover.js';
-import { calls } from './service-calls.js';
+import { changeOf, specIn } from './deployment-table.js';
+
+/** False for a service that has no route, port or data now, so that it need not be compared with every other. */
+export const mayGive = ({ before }: { before?: ServiceSpec | undefined }): boolean =>
+  before !== undefined &&
+  (hasRoute(before) || Boolean(before.EndpointSpec?.Ports?.length) || mountedDataOf(before).length > 0);
 
 /** Adds only waits that form no cycle, so an earlier rule wins over a later one. */
 export function withHandoverOrder(
@@ -27,28 +32,28 @@ export function withHandoverOrder(
     if (!isKnown && !reachedFrom(dependency.name, after).has(name)) own.push(dependency);
   };
   const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
+  const givers = changes.filter(mayGive);
   // A volume's new writer follows the old one, even if only an old task of that one still writes.
   for (const taker of changes)
     for (const { service, volume } of earlierWritersOf(view, taker.after)) {
       const giver = changes.find(({ name }) => name === service.spec.Name);
       if (giver && !writes(giver.after, volume)) wait(taker.name, { name: giver.name, isRequired: true });
     }
-  for (const first of changes)
+  for (const first of givers)
     for (const second of changes)
       if (sharedInTurn(first, second)) wait(second.name, { name: first.name, isRequired: true });
   // A route is given up only after its new owner is up.
-  for (const giver of changes)
+  for (const giver of givers)
     for (const taker of changes)
       if (takesRequestsFrom(taker, giver) && !takesOver(taker, giver))
         wait(giver.name, { name: taker.name, isRequired: true });
   // A port or a volume is given up only once its new owner has nothing else to wait for.
-  const takers = changes.filter((taker) => changes.some((giver) => takesOver(taker, giver)));
+  const takers = changes.filter((taker) => givers.some((giver) => takesOver(taker, giver)));
   for (const taker of takers) {
     const needs = after
       .get(taker.name)!
       .filter(({ name }) => !takers.some((other) => reachedFrom(name, after).has(other.name)));
-    for (const giver of changes)
-      if (takesOver(taker, giver)) for (const need of needs) wait(giver.name, need);
+    for (const giver of givers) if (takesOver(taker, giver)) for (const need of needs) wait(giver.name, need);
   }
   // A service is stopped only after those that no longer depend on it, unless another waits for its port or data.
   for (const stopped of changes) {
@@ -57,8 +62,7 @@ export function withHandoverOrder(
     if (changes.some((taker) => takesOver(taker, { before: stopped.before }))) continue;
     const needsIt = (spec: ServiceSpec | undefined): boolean | undefined =>
       spec &&
-      (calls(view, spec, stopped.before!) ||
-        dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.spec === stopped.before));
+      dependenciesOf(spec).some(({ name }) => findDependency(view, spec, name)?.spec === stopped.before);
     // A dependent that is pruned or stopped too may serve until all services are up.
     const isNeededToTheEnd = [...view.services.all()].some(
       ({ spec }) =>
@@ -86,11 +90,7 @@ export function withLateStops(
       const declared = dependenciesOf(spec).map(
         ({ name }) => findDependency(view, spec, name)?.spec.Name ?? name,
       );
-      const called = steps.flatMap(({ kind, name }) => {
-        const backEnd = kind === 'service' ? view.serviceByName(name) : undefined;
-        return backEnd && calls(view, spec, backEnd.spec) ? name : [];
-      });
-      return [step.name, [...declared, ...called].map((name) => ({ name, isRequired: true }))];
+      return [step.name, declared.map((name) => ({ name, isRequired: true }))];
     }),
   );
   const needed = [...needs.values()].flat().map(({ name }) => name);
@@ -179,17 +179,8 @@ export function routeHeirsOf(
 }
 
 /** True until the giver is written. */
-export function handsOver(
-  view: ClusterView,
-  { content }: Readonly<Deployment>,
-  giver: Step,
-  taker: Step,
-): boolean {
-  const changeOf = ({ name }: Step) => ({
-    before: view.serviceByName(name)?.spec,
-    after: content.services.find(({ spec }) => spec.Name === name)?.spec,
-  });
-  return takesOver(changeOf(taker), changeOf(giver));
+function handsOver(view: ClusterView, deployment: Readonly<Deployment>, giver: Step, taker: Step): boolean {
+  return takesOver(changeOf(view, deployment, taker.name), changeOf(view, deployment, giver.name));
 }
 
 /** The services whose spec has given up a volume that `wanted` takes, while an old task still writes, as before a promotion. */
@@ -241,7 +232,7 @@ export function requireWritersInTurn(
           !steps.some((step) => step.kind === 'service' && step.name === service.spec.Name)
         )
           throw outOfTurn(service.spec.Name, name, volume);
-  for (const first of changes)
+  for (const first of changes.filter(mayGive))
     for (const second of changes) {
       const volume = sharedInTurn(first, second);
       if (volume !== undefined && !reachedFrom(second.name, after).has(first.name))
@@ -261,7 +252,7 @@ export function rivalOf(
   { kind, content }: Pick<Deployment, 'kind' | 'content'>,
   step: Step,
 ): Rival | undefined {
-  const specOf = (name: string) => content.services.find(({ spec }) => spec.Name === name)?.spec;
+  const specOf = (name: string) => specIn({ content }, name);
   const own = step.stage === 'services' ? specOf(step.name) : undefined;
   return (own ? rivalsOf(view, own) : []).find((rival) => {
     const { service, volume } = rival;

@@ -1,6 +1,6 @@
 /** Adds a deployment to a stack's history, and chooses the target of an undo. Pure. */
-import { EnxameError, type Change, type ClusterView, type Service } from '#libs/model';
-import { keptSnapshots, latestRollout, stackSnapshots } from '#libs/orchestrator';
+import { EnxameError, type Change, type ClusterView } from '#libs/model';
+import { failsRequests, keptSnapshots, latestRollout, stackSnapshots } from '#libs/orchestrator';
 import { authorOf } from '../../api/routing/index.js';
 import { dataFields } from './data-history.js';
 import {
@@ -12,14 +12,15 @@ import {
   type NewDeployment,
   type Step,
 } from './deployment-table.js';
-import { failingRelease, hasFailedLater } from './failing-releases.js';
-import { changedServices, failsAfterChange } from './failing-sites.js';
 import { isUp } from './judge-service.js';
 import { endedPause } from './paused-schedules.js';
 import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
 import type { Transaction } from './transaction.js';
+import { closed } from './step-outcome.js';
 
-const recordsMax = 10;
+/** The history keeps this many deployments that changed something, and the last few of any kind. */
+const recordsMax = 50;
+const latestMax = 5;
 /** How long a stack that a deployment has left empty keeps its history. */
 const emptiedMsMax = 7 * 24 * 3_600_000;
 
@@ -74,7 +75,6 @@ export function addRecord(
     author: authorOf(access) + (client ? ` (${client})` : ''),
     caller: { token: access.token, role: access.role, stacks: access.stacks },
     requestId,
-    foundFailing: isAfresh ? undefined : failingRelease(view, stack, transaction.context.nowMs),
     ...fields,
     steps: fields.steps.map((step) =>
       step.stage === 'services' ? { ...step, doneAtIndex: view.index } : step,
@@ -134,11 +134,6 @@ export function isAbandoned(view: ClusterView, stack: string, nowMs: number): bo
   return lastSuccess < 0 || !isEmptied;
 }
 
-/** The step as an ended deployment shows it. */
-export function closed(step: Step): Step {
-  return step.state === 'queued' ? { ...step, state: 'skipped' } : step;
-}
-
 /**
  * Returns the records to keep: the newest ones, and those that an undo needs, however many failed or unchanged
  * deployments follow them.
@@ -163,7 +158,11 @@ function worthKeeping(view: ClusterView, history: History, next: NewDeployment):
     (row?.content.services ?? []).map(({ spec }) => endedPause(view, history, spec.Name)?.row),
   );
   needed.push(...pauses);
-  return history.filter((row, index) => index > history.length - recordsMax || needed.includes(row));
+  const real = history.filter(
+    ({ kind, steps }) => kind === 'existing' || steps.some(({ hasWritten }) => hasWritten),
+  );
+  const kept = new Set([...needed, ...real.slice(1 - recordsMax), ...history.slice(1 - latestMax)]);
+  return history.filter((row) => kept.has(row));
 }
 
 export function lastOtherSuccess(
@@ -171,12 +170,7 @@ export function lastOtherSuccess(
   history: History,
   { content }: Pick<Deployment, 'content'>,
 ): Readonly<Deployment> | undefined {
-  // No deployment has ever proven a stack that was recorded as it was found.
-  const isBroken = (row: Readonly<Deployment>): boolean =>
-    row.kind === 'existing' && row !== history[0] && hasFailedLater(view, row);
-  return history.findLast(
-    (row) => row.state === 'succeeded' && !isSameContent(view, row.content, content) && !isBroken(row),
-  );
+  return history.findLast((row) => row.state === 'succeeded' && !isSameContent(view, row.content, content));
 }
 
 /**
@@ -187,16 +181,8 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
   const history = historyOf(view, stack);
   const latest = history.at(-1);
   if (latest === undefined) throw noDeployment(stack);
-  // If the stack has returned by itself from an undo that failed, the command tries that undo again.
-  // So it does if the return has failed too, and was to a deployment that no undo can name.
-  const isTarget = history.some((row) => row.number === latest.restores && row.state === 'succeeded');
-  const failed =
-    latest.state === 'succeeded' || !isTarget
-      ? history.find((row) => row.number === latest.causedBy)
-      : undefined;
   const number =
     to ??
-    failed?.restores ??
     latest.restores ??
     (isBrokenSince(view, latest) ? latest : lastOtherSuccess(view, history, latest))?.number ??
     (isChangedSince(view, latest) ? latest.number : undefined);
@@ -217,11 +203,11 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
 function isBrokenSince(view: ClusterView, row: Readonly<Deployment>): boolean {
   if (row.state !== 'succeeded') return false;
   if (row.content.services.length > 0 && isRemoved(view, row.stack)) return true;
-  const changed = changedServices(view, row);
-  // Requests may have failed before the change too, which only `failsAfterChange` knows.
-  const isDown = (live: Readonly<Service>): boolean =>
-    !isUp(view, live) && !latestRollout(live).failsRequests;
-  return changed.some(isDown) || (changed.length > 0 && failsAfterChange(view, row));
+  return row.content.services.some(({ spec }) => {
+    const live = view.serviceByName(spec.Name);
+    if (live === undefined || runsOnce(view, spec) || isSameSpec(view, live.spec, spec)) return false;
+    return !isUp(view, live) || failsRequests(view, live, latestRollout(live).startedAtMs);
+  });
 }
 
 /** True if the deployment succeeded, and one of its services has since been changed or removed by other means. */

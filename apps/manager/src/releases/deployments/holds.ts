@@ -2,10 +2,11 @@
 import { isWanted, type Change, type ClusterView } from '#libs/model';
 import { heldServices, holdOn, type HeldService } from '#libs/orchestrator';
 import type { DataStep, Deployment, Step } from './deployment-table.js';
-import { jobHolds, writerWait } from './job-holds.js';
+import { jobHolds } from './job-holds.js';
 import { runsOnce } from './stack-content.js';
-import { awaitedBy, hasFailed } from './step-waits.js';
-import { halt } from './halt.js';
+import { progressOf, waitOf } from './step-waits.js';
+import { halt } from './go-back.js';
+import { hasFailed } from './step-outcome.js';
 
 /** Returns the changes that make the stack's holds match the deployment. An ended deployment holds nothing. */
 export function planHolds(view: ClusterView, deployment: Readonly<Deployment>): Change[] {
@@ -45,9 +46,9 @@ function restoreHolds(view: ClusterView, data: DataStep, steps: readonly Step[])
 
 /** True for a queued job that waits for nothing but its volume's writer. */
 function isDue(view: ClusterView, deployment: Readonly<Deployment>, job: Step): boolean {
-  const { cancel, onFailure, steps } = deployment;
-  if (cancel !== undefined || (onFailure === 'rollback' && steps.some(hasFailed))) return false;
-  return awaitedBy(deployment, job, steps, view).every((wait) => wait === writerWait);
+  const { cancel, steps } = deployment;
+  if (cancel !== undefined || steps.some(hasFailed)) return false;
+  return (waitOf(progressOf(view, deployment, steps), job)?.kind ?? 'writer') === 'writer';
 }
 
 /**

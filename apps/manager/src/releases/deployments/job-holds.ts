@@ -8,15 +8,12 @@ import { needsAnotherTry } from './judge-service.js';
 
 type Plan = Pick<Deployment, 'kind' | 'content'>;
 
-export const writerWait = 'the writer of its exclusive volume to stop';
-
 /** A service that does not wait for the job is left alone, because the job may need it. */
 export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: readonly Step[]) {
   if (kind !== 'deploy' || !job.isJob || job.stage !== 'services') return [];
   const spec = content.services.find((each) => each.spec.Name === job.name)?.spec;
   const live = view.serviceByName(job.name);
   const runs = job.hasWritten || job.action !== 'keep' || (live && needsAnotherTry(view, live));
-  // An earlier leader would never end the hold.
   if (spec === undefined || !runs) return [];
   const own = steps.filter(({ stage }) => stage === 'services');
   return [...own, ...steps.filter(({ stage }) => stage === 'make-way')].flatMap(

@@ -1,13 +1,9 @@
-/**
- * Determines the state of a service's step. The rollout decides the outcome, except where the tasks show that a server
- * has exited for good, or that a failed job has completed after all. The tasks also supply the progress text. Pure.
- */
+/** Copies the state of a service's rollout into its step. The tasks supply the progress text. Pure. */
 import {
-  formatDuration,
   isTerminal,
   isWanted,
   serviceLabels,
-  waitingForPorts,
+  portWaitOf,
   wantedReplicas,
   type ClusterView,
   type Node,
@@ -16,164 +12,105 @@ import {
   type Task,
 } from '#libs/model';
 import {
+  taskFailure,
+  blockageOf,
   findRollout,
-  holdOn,
   isHalted,
   isScheduled,
   latestRollout,
-  loopLifeMsOf,
-  mayRunUnseen,
-  nodesMeantFor,
-  refutationOf,
-  rolloutRules,
   rolloutSettings,
   rolloutWaitOf,
-  stableVersion,
   TemplateComparison,
 } from '#libs/orchestrator';
 import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { jobsAwaitedBy, type Step } from './deployment-table.js';
-import { hasCrashedSince, replicasOf } from './final-verdict.js';
-import { isServer } from './one-off-services.js';
 import { runsOnce } from './stack-content.js';
 
-export interface Verdict extends Pick<Step, 'state' | 'text' | 'isOverridden'> {
-  /**
-   * A task is waiting for a node, a volume or a dependency. A rollout would wait forever, so the deployment sets a time
-   * limit.
-   */
-  isBlocked?: boolean;
-  /** A shorter limit than the usual one. */
-  blockedMsMax?: number;
-}
+export type Verdict = Pick<Step, 'state' | 'text' | 'isOverridden'>;
 
 export function judgeService(view: ClusterView, step: Step): Verdict {
   const service = view.services.get(step.objectId ?? '');
   if (service === undefined) return { state: 'failed', text: 'removed by somebody else', isOverridden: true };
+  if (step.failure !== undefined)
+    return runsOnce(view, service.spec)
+      ? judgeLastTry(view, service, step.failure)
+      : judgeRollback(service, step.failure);
   const rollout = findRollout(view, step.rolloutId ?? '');
-  const unseen = step.isJob ? liveTasks(view, service).find((task) => mayRunUnseen(view, task)) : undefined;
-  if (unseen !== undefined && rollout?.to.revisionId === service.revisionId) {
-    const { hostname } = view.nodes.get(unseen.nodeId!)!.description;
-    return {
-      state: 'running',
-      text: `waiting for ${hostname}, which is down and may still run it`,
-      isBlocked: true,
-    };
-  }
-  // No node accepts the changed service, as after a typo in a constraint. All its tasks have stopped, so the step must
-  // not count as a success.
-  if (rollout?.code === 'no-node' && step.hasWritten && !isScheduled(view, service))
-    return rollout.to.revisionId === service.revisionId
-      ? { state: 'failing', text: causeOf(rollout) }
-      : { state: 'failed', text: 'changed by somebody else', isOverridden: true };
-  if ((rollout?.state === 'succeeded' || rollout?.state === 'untried') && hasStoppedServing(view, service))
-    return {
-      state: 'failed',
-      text: `it exited with code 0, and its restart policy leaves it down. Set restart: always, or run "docker service update --force ${service.spec.Name}"`,
-    };
   // A paused rollout stays `failed` when it is rolled back, so check whether the latest rollout undoes it.
   const isTakenBack =
     rollout?.state === 'failed' && !step.isJob && latestRollout(service).undoes === rollout.id;
-  if (rollout?.state === 'rolled-back' || isTakenBack) return judgeRollback(view, service, rollout);
+  if (rollout?.state === 'rolled-back' || isTakenBack) return judgeRollback(service, causeOf(rollout));
+  // No node accepts the changed service, as after a typo in a constraint. All its tasks have stopped.
+  if (rollout?.code === 'no-node' && step.hasWritten && !isScheduled(view, service))
+    return { state: 'failed', text: causeOf(rollout) };
   switch (rollout?.state) {
-    case 'running': {
-      const withoutNode = judgeWithoutNode(view, service);
-      if (withoutNode !== undefined) return withoutNode;
-      // A service with nothing to run has no progress to show. Its rollout is open only until the leader evaluates it.
-      const isAtRest =
-        isScheduled(view, service) || (!step.hasWritten && liveTasks(view, service).length === 0);
-      if (isAtRest) return { state: 'running', text: 'checking' };
-      const progress = progressOf(view, service, rollout);
-      // As with an update, the dependents wait, because a change of mode may still be rolled back.
-      return step.action === 'recreate' && progress.state === 'ready'
-        ? { ...progress, state: 'running' }
-        : progress;
-    }
+    case 'running':
+      return rollout.overdue
+        ? { state: 'failed', text: rollout.overdue }
+        : progressOf(view, step, service, rollout);
     case 'succeeded':
-      return {
-        state: 'done',
-        text: step.isJob ? 'completed' : countOf(view, service).text + leftBehind(view, service),
-      };
     case 'untried':
-      return { state: 'done', text: isScheduled(view, service) ? 'scheduled' : `untried: ${rollout.reason}` };
-    case 'failed': {
-      const hasEnded =
-        step.isJob && rollout.to.revisionId === service.revisionId && !mayRunAgain(view, service);
-      if (hasEnded && hasCompletedTask(view, service) && !isUnfinished(view, service))
-        return { state: 'done', text: 'completed after failed tries' };
-      const mayRecover = step.isJob
-        ? mayRunAgain(view, service)
-        : !isPaused(service) && liveTasks(view, service).length > 0;
-      return { state: mayRecover ? 'failing' : 'failed', text: causeOf(rollout) };
-    }
+      return { state: 'done', text: resultOf(view, service, rollout) };
+    case 'failed':
+      return step.isJob && !mayRunAgain(view, service)
+        ? judgeLastTry(view, service, causeOf(rollout))
+        : { state: 'failed', text: causeOf(rollout) };
     case 'superseded':
     case undefined:
       return { state: 'failed', text: 'changed by somebody else', isOverridden: true };
   }
 }
 
-function judgeRollback(view: ClusterView, service: Readonly<Service>, rollout: Rollout): Verdict {
+export function resultOf(view: ClusterView, service: Readonly<Service>, { state, reason }: Rollout): string {
+  if (isScheduled(view, service)) return 'scheduled';
+  if (state === 'untried') return `untried: ${reason}`;
+  return runsOnce(view, service.spec) ? 'completed' : countOf(view, service).text + leftBehind(view, service);
+}
+
+/** A job that has been given up is not started again, but its last try may still complete. */
+function judgeLastTry(view: ClusterView, job: Readonly<Service>, cause: string): Verdict {
+  if (mayRunAgain(view, job)) return { state: 'running', text: `${cause}; waiting for its last try to end` };
+  return hasCompletedTask(view, job) && !isUnfinished(view, job)
+    ? { state: 'done', text: 'completed after failed tries' }
+    : { state: 'failed', text: cause };
+}
+
+function judgeRollback(service: Readonly<Service>, cause: string): Verdict {
   const back = latestRollout(service);
-  const cause = causeOf(rollout);
-  if (back.undoes !== rollout.id || back.state === 'succeeded' || back.state === 'untried')
-    return { state: 'rolled-back', text: `rolled back: ${cause}` };
-  if (back.state !== 'running')
+  if (back.state === 'failed')
     return { state: 'failed', text: `${cause}; the rollback failed too: ${causeOf(back)}` };
-  return {
-    state: 'running',
-    text: `rolling back: ${cause}`,
-    isBlocked: Boolean(blockageOf(view, service)),
-  };
-}
-
-/** True if a replica that takes requests has exited with code 0, and will not be restarted. */
-function hasStoppedServing(view: ClusterView, service: Readonly<Service>): boolean {
-  if (wantedReplicas(service) === 0 || !hasCompletedTask(view, service)) return false;
-  const { wanted, resting } = replicasOf(view, service);
-  const left = view.tasksOfService(service.id).filter(isWanted).length;
-  return (left === 0 || (resting > 0 && left < wanted)) && isServer(view, service.spec);
-}
-
-/** Judges a global service or job if none of its nodes can take a task. Its rollout would wait for them forever. */
-function judgeWithoutNode(view: ClusterView, service: Readonly<Service>): Verdict | undefined {
-  const { Mode: mode } = service.spec;
-  if (!(mode?.Global ?? mode?.GlobalJob) || isScheduled(view, service)) return undefined;
-  if (liveTasks(view, service).length > 0) return undefined;
-  const nodes = nodesMeantFor(view, service);
-  if (nodes.some(({ status, spec }) => status.state === 'ready' && spec.Availability === 'active'))
-    return undefined;
-  return nodes.length === 0
-    ? { state: 'running', text: 'checking' }
-    : { state: 'running', text: 'all its nodes are down, paused or drained', isBlocked: true };
+  if (back.state !== 'running' || back.kind === 'update')
+    return { state: 'rolled-back', text: `rolled back: ${cause}` };
+  return back.overdue
+    ? { state: 'failed', text: `${cause}; the old version cannot start yet: ${back.overdue}` }
+    : { state: 'running', text: `rolling back: ${cause}` };
 }
 
 function causeOf({ reason = 'it failed', failedTask }: Rollout): string {
-  const error = failedTask?.error;
-  if (error === undefined || reason.includes(error)) return reason;
+  if (failedTask?.error === undefined) return reason;
   // Swarm's wording has only the task's ID.
-  return `${reason.replace(/^failure or early termination of task \S+$/, 'a task failed')}: ${error}`;
+  return `${reason.replace(taskFailure(failedTask.id), 'a task failed')}: ${failedTask.error}`;
 }
 
-function progressOf(view: ClusterView, service: Readonly<Service>, rollout: Rollout): Verdict {
+function progressOf(view: ClusterView, step: Step, service: Readonly<Service>, rollout: Rollout): Verdict {
   const { spec, updateStatus } = service;
-  const { strategy: chosen, isManual } = rolloutSettings(spec);
+  const { strategy, isManual } = rolloutSettings(spec);
   // Without these labels, the rollout is about to go on by itself.
-  if (rolloutWaitOf(view, service)?.awaits === 'promotion' && chosen !== undefined && isManual)
+  if (rolloutWaitOf(view, service)?.awaits === 'promotion' && strategy !== undefined && isManual)
     return { state: 'waiting', text: `waiting for "enxame rollout promote ${spec.Name}"` };
-  // With these labels, the rollout has its own progress messages and time limits.
-  const { strategy, deadlineMs } = serviceLabels.rollout;
-  if (updateStatus?.state === 'updating' && (strategy.isSetOn(spec) || deadlineMs.isSetOn(spec)))
+  if (updateStatus?.state === 'updating' && serviceLabels.rollout.strategy.isSetOn(spec))
     return { state: 'running', text: updateStatus.message };
+  if (isScheduled(view, service)) return { state: 'running', text: 'checking' };
   const blockage = blockageOf(view, service);
-  if (blockage !== undefined) return { state: 'running', text: blockage, isBlocked: true };
+  if (blockage !== undefined) return { state: 'running', text: blockage };
   const { running, wanted, isComplete, text } = countOf(view, service);
-  if (runsOnce(view, spec))
+  if (step.isJob)
     return { state: 'running', text: running > 0 ? `running${drainWaitOf(view, service)}` : 'starting' };
-  const wait = portWaitOf(view, service, rollout) || crashWaitOf(view, service);
-  // An updated service's dependents wait until its rollout succeeds, because it may still be rolled back.
-  if (rollout.kind === 'update' || (rollout.kind === 'retry' && stableVersion(service) !== undefined))
+  const wait = portWaitText(view, service, rollout);
+  if (rollout.stage === 'replacing')
     return { state: 'running', text: `updating: ${running}/${wanted} tasks${wait}` };
-  return { state: isComplete && running > 0 ? 'ready' : 'running', text: text + wait };
+  const hasStarted = step.action === 'create' && isComplete && running > 0;
+  return { state: hasStarted ? 'ready' : 'running', text: text + wait };
 }
 
 function countOf(view: ClusterView, service: Readonly<Service>) {
@@ -217,29 +154,10 @@ function drainWaitOf(view: ClusterView, job: Readonly<Service>): string {
   return drained === undefined ? '' : `; the drain of ${drained.description.hostname} waits for it`;
 }
 
-function portWaitOf(view: ClusterView, service: Readonly<Service>, rollout: Rollout): string {
-  const messages = [...liveTasks(view, service).map(({ status }) => status.message), rollout.message];
-  const wait = messages.find((message) => message?.startsWith(waitingForPorts));
+function portWaitText(view: ClusterView, service: Readonly<Service>, rollout: Rollout): string {
+  const waiting = liveTasks(view, service).find(({ status }) => portWaitOf(status));
+  const wait = waiting?.status.message ?? (rollout.awaitedPort === undefined ? undefined : rollout.message);
   return wait === undefined ? '' : `, ${wait}`;
-}
-
-/** After crashes, the rollout asks a task's node for a longer uptime than the service's settings do. */
-function crashWaitOf(view: ClusterView, service: Readonly<Service>): string {
-  if (!hasCrashedSince(view, service, 0) && loopLifeMsOf(view, service) === 0) return '';
-  const { monitorMs, delayMs } = rolloutRules(service);
-  const awaited = liveTasks(view, service).flatMap(({ reportAfterMs = [], status }) =>
-    reportAfterMs.filter((ms) => ms > Math.max(monitorMs, delayMs, status.upMs ?? 0)),
-  );
-  if (awaited.length === 0) return '';
-  const seconds = Math.ceil(Math.max(...awaited) / 1_000);
-  return `, waiting until it has run for ${formatDuration(seconds * 1_000)}, because it has crashed`;
-}
-
-function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {
-  return liveTasks(view, service)
-    .filter((task) => task.status.state !== 'running' && holdOn(view, task) === undefined)
-    .map(({ status, waitsFor }) => status.error || waitsFor)
-    .find(Boolean);
 }
 
 function liveTasks(view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] {
@@ -308,12 +226,5 @@ function isUnfinished(view: ClusterView, service: Readonly<Service>): boolean {
 export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
   const { state } = latestRollout(service);
   if (state !== 'succeeded') return state === 'untried';
-  return (
-    isProven(view, service) && liveTasks(view, service).every(({ status }) => status.state === 'running')
-  );
+  return liveTasks(view, service).every(({ status }) => status.state === 'running');
 }
-
-/** True if the service's latest rollout succeeded, and no later failure has refuted its version. */
-export const isProven = (view: ClusterView, service: Readonly<Service>): boolean =>
-  latestRollout(service).state === 'succeeded' &&
-  (stableVersion(service)?.revisionId === service.revisionId || !refutationOf(view, service));

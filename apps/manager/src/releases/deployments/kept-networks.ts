@@ -7,11 +7,9 @@ import { dependenciesOf, exitsOnPurpose, findDependency } from '#libs/orchestrat
 import type { ServiceWrite } from '../../objects/services/service-changes.js';
 import { attempt } from './attempt.js';
 import type { DeployedService, Deployment, Step } from './deployment-table.js';
-import { networksOf, sharesNetwork } from './moved-dependencies.js';
-import { calls } from './service-calls.js';
-import { plainly, writeService } from './service-steps.js';
+import { markDeployed, plainly, writeService } from './service-steps.js';
 import { runsOnce, servicesOf } from './stack-content.js';
-import { hasStoppingUser } from './step-waits.js';
+import { networksOf, sharesNetwork, hasStoppingUser } from './step-waits.js';
 import type { Transaction } from './transaction.js';
 
 export const keptNetworksWarning =
@@ -24,8 +22,7 @@ const withNetworks = (spec: ServiceSpec, Networks: ReturnType<typeof networksOf>
 
 const uses = (view: ClusterView, caller: ServiceSpec, spec: ServiceSpec): boolean =>
   !runsOnce(view, caller) &&
-  (calls(view, caller, spec) ||
-    dependenciesOf(caller).some(({ name }) => findDependency(view, caller, name)?.spec.Name === spec.Name));
+  dependenciesOf(caller).some(({ name }) => findDependency(view, caller, name)?.spec.Name === spec.Name);
 
 /** Undefined if the service need not or cannot stay on a network. */
 export function withOldNetworks(
@@ -44,11 +41,12 @@ export function withOldNetworks(
     return undefined;
   const isIn = (networks: ReturnType<typeof networksOf>) => (network: { Target?: string | undefined }) =>
     networks.some(({ Target }) => Target === network.Target);
+  if (networksOf(live).every(isIn(networksOf(spec)))) return undefined;
   // Only there can a caller reach both the old tasks and the new ones.
   const lasting = withNetworks(spec, networksOf(spec).filter(isIn(networksOf(live))));
   const stranded = content.services.flatMap(({ spec: next, after }) => {
     const caller = view.serviceByName(next.Name)?.spec;
-    const needs = after.some(({ name }) => name === spec.Name) || calls(view, next, spec);
+    const needs = after.some(({ name }) => name === spec.Name);
     const follows = needs && next.Name !== spec.Name && !runsOnce(view, next) && sharesNetwork(next, spec);
     return caller && follows && !sharesNetwork(caller, lasting) ? networksOf(caller) : [];
   });
@@ -90,7 +88,7 @@ export function nextToLeave(view: ClusterView, steps: readonly Step[]): number {
 
 export function leaveOldNetworks(
   transaction: Transaction,
-  { kind, content }: Readonly<Deployment>,
+  { kind, content, allowsErrors }: Readonly<Deployment>,
   { keepsNetworks: _keepsNetworks, ...step }: Step,
 ): Step {
   const { view } = transaction;
@@ -106,13 +104,12 @@ export function leaveOldNetworks(
   const spec = withNetworks(live.spec, networksOf(service.spec));
   return attempt(
     transaction,
-    (draft) => ({
-      ...step,
-      state: 'running',
-      text: 'leaving its old network',
-      rolloutId: writeService(draft, kind, { ...service, spec }).rolloutId,
-      warnings: step.warnings?.filter((each) => each !== keptNetworksWarning),
-    }),
+    (draft) => {
+      const { rolloutId } = writeService(draft, kind, { ...service, spec });
+      markDeployed(draft, step.name, { allowsErrors });
+      const warnings = step.warnings?.filter((each) => each !== keptNetworksWarning);
+      return { ...step, state: 'running', text: 'leaving its old network', rolloutId, warnings };
+    },
     (error) => refused(plainly(error)),
   );
 }

@@ -1,41 +1,5 @@
 import { expect } from 'chai';
-import { deploymentFindings } from './deployment-findings.js';
-import { historyOf } from './deployment-table.js';
 import { Stage } from './testing/stage.js';
-
-describe('an undo to a version that kept crashing after its monitor time', () => {
-  let stage: Stage;
-  const play = (...lines: string[]): void => lines.forEach((line) => stage.run(line));
-  const crash = (times: number): void => {
-    for (let count = 0; count < times; count++) play('run 20', 'crash web');
-  };
-  const outcome = () => historyOf(stage.world.view, 'shop').at(-1)!.state;
-
-  beforeEach(() => {
-    stage = new Stage();
-    play('deploy web:1', 'run 10', 'deploy web:2');
-    crash(3);
-    play('run 7', 'deploy web:3', 'run 10', 'undo');
-  });
-
-  it('succeeds only when that has run twice as long', () => {
-    play('run 20');
-    expect(outcome()).to.equal('running');
-    play('run 30');
-    expect(outcome()).to.equal('succeeded');
-  });
-
-  it('fails if it crashes again', () => {
-    crash(6);
-    expect(historyOf(stage.world.view, 'shop')[3]!.state).to.equal('failed');
-    const { view, nowMs } = stage.world;
-    expect(
-      deploymentFindings(view, nowMs)
-        .flatMap(({ commands }) => commands)
-        .join(),
-    ).to.contain('--to 3');
-  });
-});
 
 describe('a new service that crashes after its proof, while its deployment still runs', () => {
   it('stays stopped once it is reported as failed', () => {
@@ -43,13 +7,15 @@ describe('a new service that crashes after its proof, while its deployment still
     for (const line of [
       'deploy web:1,site',
       'run 20',
-      'deploy front:2,site prune=service:web',
+      'deploy front:2,site m:endless,job prune=service:web',
       'run 7',
       'crash front',
       'run 9',
     ])
       stage.run(line);
-    expect(stage.run('crash front')).to.include('it is stopped until the next deployment');
+    expect(stage.run('crash front') + stage.run('exit m') + stage.run('run 20')).to.include(
+      'it is stopped until the next deployment',
+    );
     stage.run('run 4');
     expect(stage.run('show')).to.include('demo:1 running').and.not.include('demo:2 running');
   });

@@ -27,7 +27,6 @@ import {
   resolveNode,
   type NodeReference,
 } from '#libs/orchestrator';
-import { runs } from './back-end-checks.js';
 import {
   historyOf,
   type DeployedService,
@@ -38,6 +37,7 @@ import {
 import { formerService } from './parked-services.js';
 import { servicesOf } from './route-outcome.js';
 import { isSameSpec } from './stack-content.js';
+import { runs } from './replicas.js';
 
 /** True if no task has a node, and the node of one of the service's volumes is not connected. */
 export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service>): boolean {

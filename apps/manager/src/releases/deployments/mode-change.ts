@@ -3,14 +3,7 @@
  * fails, the old version comes back from the stack's history, with its anonymous volumes if it was parked. Pure.
  */
 import type { ClusterView, Service, ServiceId, TaskImage } from '#libs/model';
-import {
-  isWriter,
-  latestRollout,
-  pauseSchedule,
-  serviceOfRollout,
-  stableVersion,
-  usesAnonymousVolumes,
-} from '#libs/orchestrator';
+import { isWriter, pauseSchedule, stableVersion, usesAnonymousVolumes } from '#libs/orchestrator';
 import { rootAccess } from '../../api/routing/index.js';
 import { modeOf } from '../../objects/services/admission/defaults.js';
 import { planCreate, planRemoval, planRestore } from '../../objects/services/service-changes.js';
@@ -21,69 +14,41 @@ import {
   type Deployment,
   type Step,
 } from './deployment-table.js';
-import { isRunningJob, judgeService, type Verdict } from './judge-service.js';
 import { onFormerService } from './parked-services.js';
 import { endedPause } from './paused-schedules.js';
-import { goesToOlder, mayHaveRun } from './paused-update.js';
-import { isDataRestored, plainly, withAddressesOf } from './service-steps.js';
+import { goesToOlder, mayHaveRun } from './upgraded-data.js';
+import { markDeployed, isDataRestored, plainly, withAddressesOf } from './service-steps.js';
 import { fingerprintOf, runsOnce } from './stack-content.js';
-import { stopIfGivenUp } from './step-writes.js';
 import { withoutTakenPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { withRecordedImage } from './unpinned-images.js';
+import { withOutcome } from './step-outcome.js';
 
-const rollingBack = 'rolling back: ';
-const cannotRollBack = '; cannot roll back: ';
-
-/** True once the step's object is the old version again. Its rollout remains that of the service that failed. */
-export function hasReturned({ action, objectId, rolloutId }: Step): boolean {
-  return action === 'recreate' && rolloutId !== undefined && serviceOfRollout(rolloutId) !== objectId;
-}
-
-/** Judges a step for which `hasReturned` is true. */
-export function judgeReturn(view: ClusterView, step: Step): Verdict {
-  const service = view.services.get(step.objectId ?? '');
-  const verdict = judgeService(view, { ...step, rolloutId: service && latestRollout(service).id });
-  const cause = step.text.replace(rollingBack, '');
-  if (verdict.state === 'done') return { state: 'rolled-back', text: `rolled back: ${cause}` };
-  if (verdict.state === 'running') return { ...verdict, text: step.text };
-  return { ...verdict, state: 'failed', text: `${cause}; the rollback failed too: ${verdict.text}` };
-}
-
-/** Ends the wait for an old version that cannot start. It is not withdrawn, because it should run as soon as it can. */
-export function stuckReturn({ text }: Step): Verdict {
-  return { state: 'failed', text: `${text.replace(rollingBack, '')}; the old version cannot start yet` };
-}
-
-/** Brings back the old version if the step is a change of mode that has been given up. Otherwise returns undefined. */
+/** Returns the step with the old version as its object, or else with the reason why that cannot come back. */
 export function returnToOldMode(
   transaction: Transaction,
   deployment: Readonly<Deployment>,
-  steps: readonly Step[],
   step: Step,
-): Step | undefined {
+  failed: Readonly<Service>,
+): Step {
   const { view, context } = transaction;
-  // The user wants an undo's version, so it stays if the undo is cancelled.
-  const isCancelled = step.state === 'cancelled' && deployment.kind === 'deploy';
-  if (step.action !== 'recreate' || !step.hasWritten || step.isOverridden) return undefined;
-  if ((step.state !== 'failed' && !isCancelled) || hasReturned(step) || step.text.includes(cannotRollBack))
-    return undefined;
-  // The new service is gone already if it never started.
-  const failed = view.serviceByName(step.name);
-  if (failed !== undefined && (failed.id !== step.objectId || isRunningJob(view, failed))) return undefined;
+  const isCancelled = step.state === 'cancelled';
   const old = oldVersion(view, deployment, step);
-  if (old === undefined || isDataRestored(view, deployment.stack)) return undefined;
-  const staying = (why: string): Step => {
-    const explained = { ...step, text: step.text + cannotRollBack + why };
-    return stopIfGivenUp(transaction, steps, explained) ?? explained;
-  };
-  const risk = failed && dataRisk(view, deployment, failed, old);
+  // The user wants an undo's version, so it stays if the undo is cancelled.
+  if (
+    old === undefined ||
+    (isCancelled && deployment.kind === 'undo') ||
+    isDataRestored(view, deployment.stack)
+  )
+    return step;
+  const staying = (why: string): Step => withOutcome(step, `cannot roll back: ${why}`, true);
+  const risk = dataRisk(view, deployment, failed, old);
   if (risk !== undefined) return staying(risk);
 
   // As in any automatic rollback, the version that ran needs no permission. One that may differ from it does.
   const isExact = fingerprintOf(old.spec) === step.fingerprint;
   const draft = new Transaction({ ...context, ...(isExact && { access: rootAccess() }), author: 'enxame' });
-  if (failed !== undefined) draft.add(planRemoval(draft.context, failed));
+  draft.add(planRemoval(draft.context, failed));
   const { spec, step: warned } = withoutTakenPorts(
     draft.view,
     {},
@@ -100,13 +65,14 @@ export function returnToOldMode(
   const pause = endedPause(view, [deployment], step.name);
   if (pause) draft.add(pauseSchedule(draft.view, draft.view.services.get(objectId)!, pause.author));
   transaction.add(draft.changes);
+  markDeployed(transaction, step.name);
 
   const { isNew: _isNew, keepsSites: _keepsSites, keepsNetworks: _keepsNetworks, ...rest } = step;
   const doubt = `it is back as deployment ${old.number} left it, without later changes by other means`;
   const back = { ...rest, objectId, warnings: [...(warned.warnings ?? []), ...(isExact ? [] : [doubt])] };
   return isCancelled
-    ? { ...back, text: 'cancelled; the update is rolled back' }
-    : { ...back, state: 'running', text: rollingBack + step.text.replace(/; it never started.*/, '') };
+    ? withOutcome(back, 'the update is rolled back')
+    : { ...back, state: 'running', text: `rolling back: ${step.text}`, failure: step.text };
 }
 
 /** The last recorded version that worked, if it has another mode. A job or migration is not brought back, because it would run. */

@@ -13,7 +13,7 @@ describe('a release that moves a service away from its data', () => {
     let stage: Stage;
     const nodeAfter = (line: string): string => {
       stage.run(line);
-      stage.run('quietly 60');
+      stage.run('quietly 90');
       const { view } = stage.world;
       const nodes = view
         .tasksOfService(view.serviceByName('shop_web')!.id)

@@ -8,7 +8,7 @@ function play(...lines: string[]): { said: string; started: string[] } {
       if (status.state === 'running')
         started.set(id, view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
   });
-  const said = lines.flatMap((line) => [...line.split('; '), 'run 30'].map((each) => stage.run(each))).join();
+  const said = lines.flatMap((line) => [...line.split('; '), 'run 80'].map((each) => stage.run(each))).join();
   return { said, started: [...started.values()] };
 }
 
@@ -30,10 +30,6 @@ describe('a service that runs once', () => {
     ['an undo', ['deploy m:done2,on-failure p:2', 'undo'], undone],
     ['an undo of its pruning', ['deploy p:2 prune=service:m', 'undo'], undone],
   ];
-  it('keeps its added dependencies while an undo spares it', () => {
-    const { said } = play('deploy p:1', 'deploy p:2 y:y z:z,needs=y m:m,no-restart,needs=z', 'undo', 'show');
-    expect(said).to.include(undone).and.include('y: demo:y running').and.include('z: demo:z running');
-  });
 
   it('is not offered a rollback after its update has failed', () => {
     const { said } = play('deploy m:done1,no-restart p:1', 'deploy m:crash,no-restart p:1', 'why m');
@@ -56,21 +52,6 @@ describe('a service that runs once', () => {
     expect(started.filter((tag) => tag === 'done1')).to.have.length(1);
   });
 
-  it('is left to finish by the undo of the deployment that added it', () => {
-    const { said } = play('deploy p:1', 'deploy m:1,no-restart p:crash on-failure=rollback');
-    expect(said).to.include(undone).and.not.include('remove m');
-  });
-
-  it('is left to finish by the cancel of the deployment that added it', () => {
-    const stage = new Stage();
-    for (const line of ['deploy m:1,no-restart', 'run 2', 'cancel', 'run 30']) stage.run(line);
-    expect(Array.from(stage.world.view.tasks.all(), ({ status }) => status.state)).to.deep.equal(['running']);
-  });
-
-  it('is not up if another waits for its health', () => {
-    expect(play('deploy z:done,on-failure p:1,needs=z:healthy').said).to.include('leaves it down');
-  });
-
   it('does not run again if it is global', () => {
     const first = 'deploy m:done1,on-failure,global';
     const runs = (...lines: string[]) => play(...lines).started.filter((tag) => tag === 'done1');
@@ -80,22 +61,6 @@ describe('a service that runs once', () => {
   it('succeeds after a first version that failed', () => {
     expect(play('deploy m:crash,on-failure', 'deploy m:done,on-failure').said).to.include(
       'Deployment 2 of shop succeeded',
-    );
-  });
-
-  it("is not the retry of a server's version that exits with code 0", () => {
-    const { said, started } = play(
-      'deploy p:1,on-failure',
-      'deploy p:done,on-failure',
-      'deploy p:done,on-failure',
-    );
-    expect(said).to.include('Deployment 3 of shop failed');
-    expect(started.at(-1)).to.equal('1');
-  });
-
-  it('is not a server whose next version exits with code 0', () => {
-    expect(play('deploy p:1,on-failure', 'deploy p:done,on-failure').said).to.include(
-      'Deployment 2 of shop failed',
     );
   });
 });

@@ -19,12 +19,12 @@ import {
   type StackContent,
   type Step,
 } from './deployment-table.js';
-import { replicasOf } from './final-verdict.js';
+import { replicasOf } from './replicas.js';
 
 const conditionOf = ({ TaskTemplate }: ServiceSpec): string => TaskTemplate.RestartPolicy?.Condition || 'any';
 
 /** True if even exit code 0 is an outage. A migration may share a health check with its site, but nobody waits for that. */
-export function isServer(view: ClusterView, spec: ServiceSpec): boolean {
+function isServer(view: ClusterView, spec: ServiceSpec): boolean {
   const awaitsHealth = ({ spec: other }: Readonly<Service>): boolean =>
     dependenciesOf(other).some(
       ({ name, condition }) =>
@@ -41,13 +41,6 @@ const mayRunOnce = (view: ClusterView, spec: ServiceSpec): boolean =>
 
 const neverRestarts = (view: ClusterView, spec: ServiceSpec): boolean =>
   !isJob(spec) && conditionOf(spec) === 'none' && !isScheduled(view, { spec });
-
-/** True for a running service that is not meant to serve. An undo leaves it, because stopping it may damage the data. */
-export const mayBeMigrating = (view: ClusterView, service: Readonly<Service>): boolean =>
-  neverRestarts(view, service.spec) && !isServer(view, service.spec) && replicasOf(view, service).running > 0;
-
-export const sparedNote = (name: string): string =>
-  `Service ${name} does not go back: it is still running, and may be a migration. To stop it, run: docker service rm ${name}`;
 
 /** A server's broken version may exit with code 0 too, but is never proven. */
 export function completionOf(
@@ -95,7 +88,7 @@ export function withLateCompletions(view: ClusterView, content: StackContent): S
     if (
       live &&
       !isJob(live.spec) &&
-      !(neverRestarts(view, spec) && mayBeMigrating(view, live)) &&
+      !neverRestarts(view, spec) &&
       stableVersion(live)?.revisionId === live.revisionId &&
       replicasOf(view, live).running > 0
     )
@@ -116,4 +109,14 @@ export function rerunWarnings(
       ? `Service ${spec.Name} is not a job, so its earlier command runs again. If that is a migration or a seed, it may change the data.`
       : [],
   );
+}
+
+/** For a program that has completed in the undo's target, whose service runs another one now. */
+export function keptVersionNote(view: ClusterView, spec: ServiceSpec): string[] {
+  const { runningProgram = programOf(spec) } = completionOf(view, spec.Name);
+  return runningProgram === programOf(spec)
+    ? []
+    : [
+        `Service ${spec.Name} does not go back, because its earlier command has completed and would run again.`,
+      ];
 }

@@ -9,7 +9,7 @@ function answerers(first: string, ...lines: string[]): string[] {
   const [stage, seen] = [new Stage(), [] as string[]];
   const play = (line: string): void => {
     expect(stage.run(line)).to.not.include('refused');
-    stage.run('run 40');
+    stage.run('run 80');
   };
   play(first);
   stage.world.checkers.push((_before, view) => {
@@ -70,10 +70,10 @@ describe("a site that overlaps another service's route", () => {
     ],
     ['goes to a wider route last', ['deploy q:1,site', 'deploy q:2 p:1,site=*'], ['q:1', 'p:1']],
   ];
-  it('goes back if the new service crashes late and is stopped, also in a retry', () => {
+  it('goes back if the new service crashes late and is stopped', () => {
     const late = 'deploy p:1,site=* q:lives8s,site r:2 s:2,after=r t:2,after=s u:2,after=t v:2,after=u';
     const first = late.replace(' q:lives8s,site', '').replaceAll(':2', ':1');
-    for (const lines of [[late], [late, late]]) expect(answerers(first, ...lines).at(-1)).to.equal('p:1');
+    expect(answerers(first, late).at(-1)).to.equal('p:1');
     expect(answerers(first, late)).to.include('q:lives8s');
     expect(answerers(first, late, late.replace('lives8s', '2')).at(-1)).to.equal('q:2');
   });

@@ -14,7 +14,7 @@ import {
   type NetworkId,
   type ServiceSpec,
 } from '#libs/model';
-import { isHalted, isOnTrial, latestRollout, stableVersion } from '#libs/orchestrator';
+import { failsRequests, isHalted, isOnTrial, latestRollout, stableVersion } from '#libs/orchestrator';
 import { documentOf } from '../../api/edge/body.js';
 import { requireInScope, type Named } from '../../api/routing/index.js';
 import { NetworkCreateDto } from '../../objects/networks/network-create.dto.js';
@@ -38,9 +38,8 @@ import {
   type Step,
 } from './deployment-table.js';
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
-import { isHalfReleased, isUnreleased } from './failed-versions.js';
+import { isHalfReleased, isUnreleased } from './unreleased.js';
 import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handover-order.js';
-import { failsAfterChange } from './failing-sites.js';
 import { addRecord, requireTurn, unrecordedNote } from './history.js';
 import { isUp } from './judge-service.js';
 import { newVolumeNotes, rerunNotes } from './lost-jobs.js';
@@ -61,7 +60,6 @@ import {
   servicesOf,
 } from './stack-content.js';
 import { requireNoAddedWriter } from './added-writers.js';
-import { withMovedBackEnds } from './moved-dependencies.js';
 import { withInheritedPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { withDataNodes } from './left-data.js';
@@ -96,13 +94,12 @@ export function planSubmission(
   each('secret', request.secrets, (body) => putPayload(transaction, stack, 'secret', body));
   each('config', request.configs, (body) => putPayload(transaction, stack, 'config', body));
   const { view } = transaction;
-  const read: DeployedService[] = [];
+  const sent: DeployedService[] = [];
   each(
     'service',
     request.services.map(({ spec }) => spec),
-    () => read.push(readService(view, stack, request.services[read.length]!)),
+    () => sent.push(readService(view, stack, request.services[sent.length]!)),
   );
-  const sent = withMovedBackEnds(view, read);
 
   const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
   const stepsFor = (services: readonly DeployedService[]): Step[] => [
@@ -124,8 +121,8 @@ export function planSubmission(
   requireNoAddedWriter(view, stack, steps, services);
   requireFreeRoutes(view, steps, services);
   for (const step of steps) requireNoUnseenRun(view, step);
-  const stays = (kind: Step['kind'], name: string): boolean =>
-    !steps.some((step) => step.kind === kind && step.name === name);
+  const named = new Set(steps.map(({ kind, name }) => `${kind} ${name}`));
+  const stays = (kind: Step['kind'], name: string): boolean => !named.has(`${kind} ${name}`);
   const present = contentOf(view, stack);
   const others = present.services.filter(({ spec }) => stays('service', spec.Name));
   const specs = [...services, ...others].map(({ spec }) => spec);
@@ -142,6 +139,7 @@ export function planSubmission(
       message: request.message,
       commit: request.commit,
       onFailure: request.onFailure ?? 'stop',
+      ...(request.allowErrors && { allowsErrors: true }),
       ...snapshot,
       notes: [
         ...unrecorded,
@@ -173,7 +171,7 @@ export function planSubmission(
  * Orders the steps by dependency. A service that gives up a port comes before the one that takes it, because a step
  * waits for a port only if an earlier step releases it.
  */
-function orderedSteps(view: ClusterView, stack: string, services: readonly DeployedService[]): Step[] {
+export function orderedSteps(view: ClusterView, stack: string, services: readonly DeployedService[]): Step[] {
   const unordered = services.map((service) =>
     withInheritedPorts(view, serviceStep(view, stack, service), service.spec),
   );
@@ -256,7 +254,7 @@ function recordExisting(
   const tested = restored.filter((service) => isSettled && isOnTrial(service) && stableVersion(service));
   if (
     isHalfReleased(view, stack) ||
-    (!isFirst && failsAfterChange(view, history.at(-1)!)) ||
+    restored.some((service) => changed.includes(service.spec.Name) && failsRequests(view, service)) ||
     !restored.every((service) => tested.includes(service) || isUp(view, service))
   )
     return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];

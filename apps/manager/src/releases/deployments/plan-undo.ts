@@ -34,7 +34,7 @@ import {
   snapshotOffer,
 } from './data-undo.js';
 import {
-  neverStarted,
+  servicesIn,
   historyOf,
   type DeployedService,
   type Deployment,
@@ -43,27 +43,17 @@ import {
   type Step,
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
-import { failingTargetNotes } from './failing-releases.js';
 import { requireWritersInTurn, withLateStops } from './handover-order.js';
 import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
-import { isUp, mayRunAgain } from './judge-service.js';
-import { servingContent } from './late-undo-failure.js';
-import { withUntestedLast } from './live-site.js';
+import { isUp } from './judge-service.js';
 import { withManualChanges } from './manual-changes.js';
 import { mountNotes } from './mount-notes.js';
-import {
-  completionOf,
-  mayBeMigrating,
-  rerunWarnings,
-  sparedNote,
-  withLateCompletions,
-} from './one-off-services.js';
+import { completionOf, keptVersionNote, rerunWarnings, withLateCompletions } from './one-off-services.js';
 import { stayingNotes, withReturnToData } from './left-data.js';
 import { isParked, swapsWithFormer } from './parked-services.js';
 import { pauseNotes } from './paused-schedules.js';
-import type { Submission } from './plan-submission.js';
-import type { Requests } from './request-outcome.js';
-import { inOrder, removalStep, serviceStep, tryOut } from './service-steps.js';
+import { orderedSteps, type Submission } from './plan-submission.js';
+import { removalStep, tryOut } from './service-steps.js';
 import { requireFreeRoutes } from './site-handover.js';
 import { refusal, snapshotFor } from './snapshot-rules.js';
 import {
@@ -77,7 +67,6 @@ import {
 } from './stack-content.js';
 import { requireRoom } from './successors.js';
 import { Transaction } from './transaction.js';
-import { leadsForward, withUndoOrder } from './undo-order.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
 
 export interface UndoRequest extends Origin {
@@ -85,6 +74,7 @@ export interface UndoRequest extends Origin {
   stateId?: string;
   message?: string;
   withData?: boolean;
+  allowErrors?: boolean;
   leaderNowMs?: number | undefined;
   /** The failed deployment, if this undo is automatic. */
   cause?: Readonly<Deployment>;
@@ -95,11 +85,7 @@ export interface Undo extends Submission {
   hasChanges: boolean;
 }
 
-export function planUndo(
-  context: WriteContext & { requests?: Requests },
-  stack: string,
-  request: UndoRequest,
-): Undo {
+export function planUndo(context: WriteContext, stack: string, request: UndoRequest): Undo {
   const { view: before } = context;
   requireTurn(before, stack, request);
   if (request.stateId !== undefined && request.stateId !== stateIdOf(before, stack))
@@ -108,10 +94,7 @@ export function planUndo(
       `a service of ${stack} was changed after the plan was made. Nothing was undone. Start again, to get a new plan`,
     );
   if (!request.withData) requireWholeData(before, stack);
-  const { wayBack } = request.cause ?? {};
-  const target = wayBack
-    ? { ...historyOf(before, stack).at(-2)!, content: wayBack }
-    : undoTarget(before, stack, request.to);
+  const target = undoTarget(before, stack, request.to);
   const since = historyOf(before, stack).filter(({ number }) => number > target.number);
   // An undo adjusts some labels. A repeated undo reuses the previous undo's content, so that it produces the same
   // specs.
@@ -127,13 +110,9 @@ export function planUndo(
     : undefined;
   const restoredVolumes = dataUndo?.volumes.map(({ name }) => name) ?? [];
   const staleJobs = dataUndo?.jobs ?? [];
-  const notes = wayBack
-    ? [`Deployment ${target.number} did not succeed. Only the proven versions that it had left return.`]
-    : dataUndo
-      ? [...dataUndo.notes]
-      : migrationNotes(before, target, since);
+  const notes = dataUndo ? [...dataUndo.notes] : migrationNotes(before, target, since);
   if (request.to === undefined) notes.push(...skippedReleaseNotes(before, since.at(-1)));
-  notes.push(...failingTargetNotes(before, target), ...since.flatMap(unrecordedStateNotes));
+  notes.push(...since.flatMap(unrecordedStateNotes));
   const networkIds = restoreNetworks(transaction, stack, content, notes);
   restorePayloads(transaction, stack, content, notes);
   if (request.cause === undefined) requirePayloads(transaction.view, content);
@@ -150,11 +129,6 @@ export function planUndo(
       ),
     );
   const jobs = content.services.filter(({ spec, hasCompleted }) => hasCompleted || runsOnce(view, spec));
-  for (const { spec, hasCompleted } of jobs) {
-    const live = view.serviceByName(spec.Name);
-    if (hasCompleted && live && exitsOnPurpose(live.spec.TaskTemplate) && mayRunAgain(view, live))
-      notes.push(sparedNote(spec.Name));
-  }
   const withoutJobs = new Transaction(transaction.context);
   for (const job of staleJobs) withoutJobs.add(planRemoval(withoutJobs.context, job));
   const wanted = content.services
@@ -183,48 +157,18 @@ export function planUndo(
           dataUndo?.volumes.length && step.kind === 'service' ? { ...step, stage: 'make-way' } : step,
       ),
   ];
-  const spared = removals.filter(
-    ({ stage, kind, name }) =>
-      stage === 'prune' && kind === 'service' && mayBeMigrating(view, view.serviceByName(name)!),
-  );
-  notes.push(...spared.map(({ name }) => sparedNote(name)));
-  // The list grows during the loop, so that indirect dependencies stay too.
-  for (const { name: user } of spared) {
-    const { spec } = view.serviceByName(user)!;
-    for (const { name } of dependenciesOf(spec)) {
-      const step = removals.find(({ objectId }) => objectId === findDependency(view, spec, name)?.id);
-      if (step?.stage !== 'prune' || spared.includes(step)) continue;
-      spared.push(step);
-      notes.push(`Service ${step.name} stays, because ${user} depends on it.`);
-    }
-  }
   const stepsFor = (services: readonly DeployedService[]): Step[] =>
     withLateStops(
       view,
       [
         ...removals.filter(({ stage }) => stage === 'make-way'),
-        ...inOrder(
-          withUndoOrder(
-            view,
-            services.map((service) => serviceStep(view, stack, service)),
-            services,
-            [target, ...since].flatMap((row) => row.content.services),
-            {
-              restarts: Boolean(dataUndo?.volumes.length),
-              isForward: leadsForward(historyOf(before, stack), target.number),
-              nowMs: context.nowMs,
-              requests: context.requests,
-            },
-          ),
-        ),
-        ...removals.filter((step) => step.stage === 'prune' && !spared.includes(step)),
+        ...orderedSteps(view, stack, withOwnOrder(services, content)),
+        ...removals.filter(({ stage }) => stage === 'prune'),
       ],
       services,
     );
   const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
-  const hasMigrated = dataUndo === undefined && notes.some((note) => note.startsWith('Job '));
-  const steps =
-    hasMigrated && request.cause ? withUntestedLast(view, stepsFor(services), services) : stepsFor(services);
+  const steps = stepsFor(services);
   requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps, services);
   if (request.cause === undefined) requireFreeRoutes(view, steps, services);
@@ -234,6 +178,7 @@ export function planUndo(
     ...pauseNotes(view, target, services),
     ...portNotes(view, services),
     ...rerunWarnings(view, steps, services),
+    ...jobs.flatMap(({ spec }) => keptVersionNote(view, spec)),
     // Any other undo has shown these in its plan.
     ...(request.cause ? services.flatMap((service) => stayingNotes(view, service)) : []),
   );
@@ -248,7 +193,7 @@ export function planUndo(
       state: 'running',
       restores: target.number,
       ...(request.cause && { causedBy: request.cause.number, author: request.cause.author }),
-      ...(hasMigrated && { wayBack: servingContent(context, stack, target.content) }),
+      ...(request.allowErrors && { allowsErrors: true }),
       message: request.message,
       commit: target.commit,
       onFailure: 'stop',
@@ -274,6 +219,21 @@ export function planUndo(
   if (request.cause === undefined) requireRoom(transaction.context, record);
   const hasChanges = hasPrepared || data !== undefined || steps.some(({ action }) => action !== 'keep');
   return { record, changes: transaction.changes, target, hasChanges };
+}
+
+/** An undo leaves out jobs and some services. What waited for one of those waits for its dependencies instead. */
+function withOwnOrder(services: readonly DeployedService[], content: StackContent): DeployedService[] {
+  const included = new Set(services.map(({ spec }) => spec.Name));
+  return services.map((service) => {
+    const after = new Map(service.after.map((each) => [each.name, each]));
+    for (const name of after.keys())
+      for (const next of included.has(name) ? [] : (servicesIn(content).get(name)?.after ?? []))
+        if (!after.has(next.name)) after.set(next.name, next);
+    return {
+      ...service,
+      after: [...after.values()].filter(({ name }) => included.has(name) && name !== service.spec.Name),
+    };
+  });
 }
 
 /** Changing a service's mode removes the service, and with it the anonymous volumes that a working version has filled. */
@@ -343,13 +303,10 @@ function migrationNotes(
     .slice(restored + 1)
     .flatMap(({ steps }) => steps)
     .filter(
-      ({ isJob, hasWritten, name, action, text }) =>
+      ({ isJob, hasWritten, name, action, neverRan }) =>
         hasWritten &&
-        !text.endsWith(neverStarted) &&
-        (isJob ||
-          (action !== 'remove' &&
-            (completionOf(view, name).completedProgram !== undefined ||
-              target.content.services.some(({ spec, hasCompleted }) => hasCompleted && spec.Name === name)))),
+        !neverRan &&
+        (isJob || (action !== 'remove' && completionOf(view, name).completedProgram !== undefined)),
     );
   const notes = [...new Set(jobs.map(({ name }) => name))].map((name) =>
     jobs.some((step) => step.name === name && step.state === 'done')

@@ -2,33 +2,42 @@
  * Holds back what depends on a version that awaits its promotion. The old version still takes the requests then, and the
  * new one may never go live. Pure.
  */
-import type { ClusterView } from '#libs/model';
+import { memoized, type ClusterView } from '#libs/model';
 import { latestRollout, rolloutSettings } from '#libs/orchestrator';
-import { historyOf, type Deployment, type Step } from './deployment-table.js';
+import { type StackContent, historyOf, type Deployment, type Step } from './deployment-table.js';
+import { reachedFrom } from './handover-order.js';
+
+const manualServices = memoized(
+  ({ services }: Readonly<StackContent>) =>
+    new Set(
+      services.flatMap(({ spec }) => {
+        const { strategy, isManual } = rolloutSettings(spec);
+        return strategy !== undefined && isManual ? spec.Name : [];
+      }),
+    ),
+);
 
 /**
- * The steps that must be promoted and finish before `step` starts. An update that awaits a promotion itself starts at
- * once, so that both new versions can be tested together.
+ * A step that must be promoted and finish before `step` starts. An update that awaits a promotion itself starts at once,
+ * so that both new versions can be tested together.
  */
-export function awaitedPromotions(
+export function awaitedPromotion(
   { kind, content }: Readonly<Deployment>,
   step: Step,
   steps: readonly Step[],
-): Step[] {
-  const isManual = ({ name }: Step): boolean => {
-    const { spec } = content.services.find((each) => each.spec.Name === name)!;
-    const { strategy, isManual } = rolloutSettings(spec);
-    return strategy !== undefined && isManual;
-  };
-  if (kind !== 'deploy' || step.stage !== 'services' || step.action === 'keep') return [];
-  if (!step.after?.length || (step.action === 'update' && isManual(step))) return [];
-  // An unchanged service in between is checked at once, so follow its dependencies too.
-  const needed = new Set([step]);
-  for (const { after = [] } of needed)
-    for (const { name, isRequired } of after)
-      if (isRequired) needed.add(steps.find((each) => each.stage === 'services' && each.name === name)!);
-  needed.delete(step);
-  return [...needed].filter((other) => other.state !== 'done' && other.state !== 'ready' && isManual(other));
+): Step | undefined {
+  const manual = manualServices(content);
+  if (kind !== 'deploy' || manual.size === 0 || step.action === 'keep') return undefined;
+  if (step.action === 'update' && manual.has(step.name)) return undefined;
+  // An unchanged service in between is done at once, so follow its dependencies too.
+  const required = new Map(
+    steps.map(({ name, after = [] }) => [name, after.filter((each) => each.isRequired)]),
+  );
+  const needed = reachedFrom(step.name, required);
+  return steps.find(
+    ({ name, state }) =>
+      name !== step.name && needed.has(name) && manual.has(name) && state !== 'done' && state !== 'ready',
+  );
 }
 
 /**

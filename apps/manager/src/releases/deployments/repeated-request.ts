@@ -84,6 +84,7 @@ function deployDifferences(view: ClusterView, row: Row, request: DeploymentReque
     ...payloadDifferences(view, row, request),
     ...(removesOthers ? ['"remove"'] : []),
     ...(commit !== row.commit ? ['"commit"'] : []),
+    ...(Boolean(request.allowErrors) !== Boolean(row.allowsErrors) ? ['"allowErrors"'] : []),
     ...(onFailure !== row.onFailure ? ['"onFailure"'] : []),
     ...(snapshot === false && row.data !== undefined ? ['"snapshot"'] : []),
   ];

@@ -66,26 +66,6 @@ describe('an update by hand', () => {
       'an old task of service shop_p',
     );
   });
-
-  it('gets a warning only while a deployment holds the version back', () => {
-    const stage = new Stage();
-    const warningsAfter = (...lines: string[]): string => {
-      for (const line of lines) stage.run(line);
-      const web = stage.world.view.serviceByName('shop_web')!;
-      const spec = structuredClone(web.spec) as ServiceSpec;
-      spec.TaskTemplate.ContainerSpec!.Env = ['A=1'];
-      return admit(stage.world.view, rootAccess(), web, spec).warnings.join();
-    };
-    const web = 'site,replicas=3,one-by-one';
-    expect(warningsAfter(`deploy web:1,${web}`, 'run 10')).not.to.include('still watching');
-    expect(warningsAfter('requests 2 beside', `deploy web:2,${web}`, 'run 4')).to.include('still watching');
-    // The docker command adds these empty fields to every update.
-    const held = stage.world.view.serviceByName('shop_web')!;
-    const TaskTemplate = { Placement: {}, Resources: { Limits: {} }, ...held.spec.TaskTemplate };
-    expect(
-      admit(stage.world.view, rootAccess(), held, { ...held.spec, TaskTemplate }).warnings.join(),
-    ).not.to.include('still watching');
-  });
 });
 
 describe('a deployment with a route that is served outside its stack', () => {

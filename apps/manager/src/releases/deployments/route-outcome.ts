@@ -7,19 +7,10 @@ import type { RouteDto } from '../../traffic/gateway/gateway.dto.js';
 import { presentRoutes } from '../../traffic/gateway/route-list.js';
 import type { Step } from './deployment-table.js';
 
-/** A gateway starts with the cluster's first route, and takes a port a few seconds after it has become free. */
-const gatewayWaitMs = { starting: 60_000, down: 10_000, disabled: 0, traefik: 0 };
-
-/** The deployment fails with `reason`, once that has been so for `waitMs`. */
+/** The deployment fails with `reason`. A gateway starts with the first route, and takes a port once it is free, so it gets time. */
 export interface RouteFailure {
   reason: string;
-  waitMs: number;
-  /** The service may work by now, so nothing is undone or held against its version. */
-  isDoubt?: boolean;
-  /** Why an automatic undo would make it worse. */
-  whyNoUndo?: string;
-  /** No request counts yet, so the time to wait for them has not begun. */
-  isBeforeWait?: boolean;
+  awaitsGateway: boolean;
 }
 
 /**
@@ -63,12 +54,9 @@ export function routeFailure(
   const more = failed.length > 1 ? ` (and ${failed.length - 1} more)` : '';
   return {
     reason: `service ${first.service} cannot be reached at ${address}: ${failureOf(first)}${more}`,
-    waitMs: Math.min(...failed.map(({ noGateway }) => (noGateway ? gatewayWaitMs[noGateway] : 0))),
+    awaitsGateway: failed.every(({ noGateway }) => noGateway === 'starting' || noGateway === 'down'),
   };
 }
-
-export const isRouted = (view: ClusterView, service: Readonly<Service>): boolean =>
-  presentRoutes(view, [service]).length > 0;
 
 export function servicesOf(view: ClusterView, steps: readonly Step[]): Readonly<Service>[] {
   return steps.flatMap(({ stage, objectId = '' }) =>

@@ -2,9 +2,6 @@
 import { invalidArgument, routeSecretsOf, settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import { certificateSecretsOf, ownCertificateOf } from '../../traffic/certificates/own-certificate.js';
 import { requireUsablePasswords } from '../../objects/secrets-and-configs/password-file.js';
-import type { Deployment } from './deployment-table.js';
-
-const noteEnd = 'gets new content.';
 
 const isRenewed = (before: ClusterView, view: ClusterView, name: string): boolean =>
   before.secretByName(name)?.id !== view.secretByName(name)?.id;
@@ -25,7 +22,4 @@ export const routeSecretNotes = (
 ): string[] =>
   [...new Set(specs.flatMap(routeSecretsOf))]
     .filter((name) => before.secretByName(name) && isRenewed(before, view, name))
-    .map((name) => `The secret ${name} ${noteEnd}`);
-
-export const renewsRouteSecret = ({ notes }: Readonly<Deployment>): boolean =>
-  notes.some((note) => note.endsWith(noteEnd));
+    .map((name) => `The secret ${name} gets new content.`);

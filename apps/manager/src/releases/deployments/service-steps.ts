@@ -13,7 +13,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { undoAction, usesAnonymousVolumes } from '#libs/orchestrator';
+import { amended, latestRollout, undoAction, usesAnonymousVolumes } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { modeOf } from '../../objects/services/admission/defaults.js';
 import {
@@ -110,6 +110,37 @@ export function writeService(
   if (write.refusals.length > 0) throw write.refusals[0];
   transaction.add(live ? write.changes : withAddressesOf(found, write.changes));
   return write;
+}
+
+/** Adds the write to the transaction, or throws its first refusal. */
+export function accepted(transaction: Transaction, write: ServiceWrite): ServiceWrite {
+  if (write.refusals.length > 0) throw write.refusals[0];
+  transaction.add(write.changes);
+  return write;
+}
+
+/**
+ * Gives the rollout that has just begun the rules of a deployment. With `inheritedPorts`, it also fails unless its tasks
+ * listen on those.
+ */
+export function markDeployed(
+  transaction: Transaction,
+  name: string,
+  { allowsErrors, inheritedPorts }: Pick<Deployment, 'allowsErrors'> & Pick<Step, 'inheritedPorts'> = {},
+): void {
+  const service = transaction.view.serviceByName(name)!;
+  const inherited = inheritedPorts && {
+    servedPorts: {
+      ...Object.fromEntries(inheritedPorts.map((port) => [port, 'one' as const])),
+      ...latestRollout(service).servedPorts,
+    },
+  };
+  const { rollouts } = amended(service, {
+    isDeployed: true,
+    ...(allowsErrors && { allowsErrors }),
+    ...inherited,
+  });
+  transaction.add([{ op: 'patch', table: 'services', id: service.id, fields: { rollouts } }]);
 }
 
 /** A service in a new mode keeps the virtual addresses, which its callers may never look up again. The allocator corrects the rest. */

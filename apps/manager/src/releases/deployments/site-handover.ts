@@ -16,13 +16,14 @@ import {
 import { stableVersion } from '#libs/orchestrator';
 import { whyRouteIsTaken } from '../../objects/services/admission/held-claims.js';
 import {
+  changeOf,
   historyOf,
   withheldSitesOf,
   type DeployedService,
   type Deployment,
   type Step,
 } from './deployment-table.js';
-import { replicasOf } from './final-verdict.js';
+import { replicasOf } from './replicas.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
 /** These say where the tasks listen, which may change with the version. */
@@ -40,15 +41,11 @@ const redirectsOldSite = (before: ServiceSpec, after: ServiceSpec): boolean =>
 
 export function handsOverSite(
   view: ClusterView,
-  { content }: Readonly<Deployment>,
+  deployment: Readonly<Deployment>,
   giver: string,
   taker: string,
 ): boolean {
-  const changeOf = (name: string) => ({
-    before: view.serviceByName(name)?.spec,
-    after: content.services.find(({ spec }) => spec.Name === name)?.spec,
-  });
-  return takesSite(changeOf(taker), changeOf(giver));
+  return takesSite(changeOf(view, deployment, taker), changeOf(view, deployment, giver));
 }
 
 export function specChangeOf(view: ClusterView, after: ServiceSpec) {
@@ -69,6 +66,7 @@ export function sitesToWithhold(
   { stack, steps, restores }: Readonly<Deployment>,
   spec: ServiceSpec,
 ): Pick<Step, 'withheldSites'> {
+  if (!Object.keys(spec.Labels ?? {}).some(isRouteLabel)) return {};
   // The undo's target had left these with another service, because this one never ran.
   const { withheldSites } =
     historyOf(view, stack)

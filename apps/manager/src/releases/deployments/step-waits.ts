@@ -2,153 +2,156 @@
 import { replicasMaxOf } from '#libs/compose/changes';
 import { isWanted, type ClusterView, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { dependenciesOf, findDependency, isWorker, stableVersion } from '#libs/orchestrator';
+import { dependenciesOf, findDependency, isWorker } from '#libs/orchestrator';
 import { awaitsEarlierRun, awaitsStandby } from './awaited-jobs.js';
-import { stages, type Deployment, type Step } from './deployment-table.js';
-import { handsOver, independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
-import { awaitsWriter, rivalJobOf, writerWait } from './job-holds.js';
-import { isBeforeLast } from './live-site.js';
-import { networksOf, sharesNetwork } from './moved-dependencies.js';
-import { calls } from './service-calls.js';
-import { awaitedPromotions, awaitsPromotedVersion } from './promotion-order.js';
-import { failureBeforePruning } from './route-outcome.js';
-import { handsOverSite } from './site-handover.js';
-import { awaitsProof } from './undo-order.js';
-
-const standbyWait = 'a standby to take over';
-const promotedWait = 'a promoted version to be proven (promote it again to skip its step time)';
-const drainWait = 'the old tasks of its dependents to exit';
-export const jobWait = 'its running task to end';
-const isBusy = ({ state }: Step): boolean => state === 'running' || state === 'ready';
-export const isUsable = ({ state }: Step): boolean => ['ready', 'waiting', 'done'].includes(state);
-export const hasFailed = ({ state }: Step): boolean => ['failed', 'rolled-back', 'refused'].includes(state);
-
-/** Returns what a queued step is waiting for. */
-export function awaitedBy(
-  deployment: Readonly<Deployment>,
-  step: Step,
-  steps: readonly Step[],
-  view: ClusterView,
-): string[] {
-  // A service makes way only when its successors are about to start, and holds up only its successors.
-  const successors = successorsOf(view, deployment, step, steps);
-  if (successors.length > 0) {
-    const heir = routeHeirsOf(view, deployment, step, steps).find(({ state }) => state !== 'done');
-    if (heir !== undefined) return [heir.name];
-    const others = steps.filter(({ stage }) => stage !== 'make-way');
-    const waitsOf = (each: Step): string[] => [
-      // A job stops its volume's owner only after this removal.
-      ...awaitedBy(deployment, each, others, view).filter((wait) => wait !== writerWait),
-      // A dependency that runs may still crash, and a removal cannot be rolled back.
-      ...(each.after ?? []).flatMap(({ name }) => (serviceStepOf(name, steps).state === 'ready' ? name : [])),
-    ];
-    const unready = independentAmong(view, deployment, successors, steps).find(
-      (each) => waitsOf(each).length > 0,
-    );
-    const waits = (unready ? [unready] : successors).map(waitsOf);
-    return waits.find(({ length }) => length === 0) ?? waits[0]!;
-  }
-  const holdsUp = (other: Step): boolean => {
-    if (stages.indexOf(other.stage) >= stages.indexOf(step.stage) || other.state === 'done') return false;
-    const held =
-      step.stage === 'services' && other.state === 'queued'
-        ? successorsOf(view, deployment, other, steps)
-        : [];
-    return held.length === 0 || held.includes(step);
-  };
-  if (steps.some(holdsUp))
-    return [step.stage === 'prune' ? 'the services' : 'the services that are removed first'];
-  // Remove objects in order: networks, secrets and configs can be removed only after the services that use them.
-  const before = steps.slice(0, steps.indexOf(step));
-  const isInTurn = step.stage === 'prune' || (deployment.kind === 'undo' && step.action === 'remove');
-  if (isInTurn && before.some(({ state }) => state === 'queued')) return ['its turn'];
-  // What an undo removes may be the cause of the trouble, so that does not wait.
-  if (step.stage === 'prune' && deployment.kind === 'deploy' && failureBeforePruning(view, steps))
-    return ['the gateway'];
-  const isUsed = (): boolean =>
-    steps.some(({ keepsNetworks }) => keepsNetworks) || hasStoppingMember(view, step, steps);
-  if (step.kind === 'network' && step.stage === 'prune' && isUsed()) return [drainWait];
-  if (awaitsEarlierRun(view, step)) return [jobWait];
-  if (awaitsStandby(view, deployment, step)) return [standbyWait];
-  if (step.goesLast && steps.some(isBeforeLast)) return ['the other services'];
-  // A migration waits too, because it may break the version that serves meanwhile.
-  const concerned = step.isJob && step.action !== 'keep' ? steps : [step];
-  if (concerned.some((each) => awaitsPromotedVersion(view, deployment, each))) return [promotedWait];
-  const giver = portGiver(deployment, step, before, view);
-  if (giver !== undefined) return [`${giver.name} to release its port`];
-  const unpromoted = awaitedPromotions(deployment, step, steps);
-  if (unpromoted.length > 0)
-    return unpromoted.map(({ name, state }) => (state === 'waiting' ? `the promotion of ${name}` : name));
-  const rival = rivalOf(view, deployment, step)?.service;
-  const writer = rival && steps.find(({ objectId }) => objectId === rival.id);
-  if (writer?.state === 'waiting') return [`the promotion of ${writer.name}`];
-  if (writer && isBusy(writer)) return [writer.name];
-  const stops = (): boolean =>
-    deployment.kind === 'deploy' &&
-    step.action === 'update' &&
-    deployment.content.services.some(({ spec }) => spec.Name === step.name && replicasMaxOf(spec) === 0);
-  if ((step.stage === 'prune' || stops()) && hasStoppingUser(view, step, steps)) return [drainWait];
-  if (deployment.kind === 'undo' && step.after?.some(({ name }) => finishesRequestsTo(view, name, step.name)))
-    return [drainWait];
-  if (strandsStoppingCaller(view, deployment, step, steps)) return [drainWait];
-  const givesFirst = (): boolean =>
-    deployment.kind === 'deploy' &&
-    !step.inheritedPorts &&
-    steps.some((each) => handsOver(view, deployment, step, each));
-  const dependencies = (step.after ?? []).flatMap(({ name, isRequired }) => {
-    const other = serviceStepOf(name, steps);
-    // The new owner of a route may still fail, and this service's next version may not serve the route meanwhile.
-    if (other.state === 'ready' && handsOverSite(view, deployment, step.name, name)) return name;
-    if (other.state === 'ready' && other.withheldSites?.length) return name;
-    if (other.state === 'ready' && isRequired && awaitsProof(view, deployment, step, other)) return name;
-    if (other.state === 'ready' && (givesFirst() || stops())) return name;
-    if (other.state === 'ready' && risksOutage(view, deployment, step, other)) return name;
-    return isUsable(other) || (!isRequired && !isOnItsWay(other, steps)) ? [] : name;
-  });
-  const rivalJob = dependencies.length === 0 ? rivalJobOf(view, deployment, step, steps) : undefined;
-  if (rivalJob !== undefined) return [rivalJob.name];
-  // Last, because this wait stops a service.
-  return dependencies.length === 0 && awaitsWriter(view, deployment, step, steps)
-    ? [writerWait]
-    : dependencies;
-}
+import { specIn, type Deployment, type Step } from './deployment-table.js';
+import { independentAmong, rivalOf, routeHeirsOf, successorsOf } from './handover-order.js';
+import { awaitsWriter, rivalJobOf } from './job-holds.js';
+import { awaitedPromotion, awaitsPromotedVersion } from './promotion-order.js';
+import { hasFailed, isBusy } from './step-outcome.js';
 
 /**
- * True if `step` would make a service that works rely on one that may still crash, and that has no proven version to
- * return to, or that it does not call yet.
+ * `step`: for another step, which may never succeed. The other kinds end by themselves: `job` is for an earlier run of
+ * the same job, `writer` for the owner of its exclusive volume to stop, and `event` for anything else.
  */
-function risksOutage(
+export interface Wait {
+  kind: 'step' | 'job' | 'writer' | 'event';
+  text: string;
+}
+
+/** The state of a deployment while a pass changes its steps. */
+export interface Progress {
+  view: ClusterView;
+  deployment: Readonly<Deployment>;
+  steps: readonly Step[];
+  /** The position of each service's step, except for removals. */
+  positions: ReadonlyMap<string, number>;
+}
+
+export function progressOf(
   view: ClusterView,
-  { kind, content }: Readonly<Deployment>,
-  step: Step,
-  other: Step,
-): boolean {
-  const [live, needed] = [view.serviceByName(step.name), view.serviceByName(other.name)];
-  if (kind !== 'deploy' || step.action !== 'update' || !live || !needed || !stableVersion(live)) return false;
-  const next = content.services.find(({ spec }) => spec.Name === step.name)?.spec;
-  return !stableVersion(needed) || (calls(view, next, needed.spec) && !calls(view, live.spec, needed.spec));
+  deployment: Readonly<Deployment>,
+  steps: readonly Step[],
+): Progress {
+  const positions = new Map(
+    steps.flatMap(({ stage, name }, at) => (stage === 'services' ? [[name, at]] : [])),
+  );
+  return { view, deployment, steps, positions };
+}
+
+const forStep = (text: string): Wait => ({ kind: 'step', text });
+const forDrain: Wait = { kind: 'event', text: 'the old tasks of its dependents to exit' };
+
+export function waitOf(progress: Progress, step: Step): Wait | undefined {
+  if (step.stage === 'make-way') return waitToMakeWay(progress, step);
+  if (step.stage === 'prune') return waitToPrune(progress, step);
+  return removalWait(progress, step) ?? waitToChange(progress, step);
+}
+
+/** A service makes way only when its successors are about to start. */
+function waitToMakeWay(progress: Progress, step: Step): Wait | undefined {
+  const { view, deployment, steps } = progress;
+  const successors = successorsOf(view, deployment, step, steps);
+  if (successors.length === 0) return jobWait(view, step);
+  const heir = routeHeirsOf(view, deployment, step, steps).find(({ state }) => state !== 'done');
+  if (heir !== undefined) return forStep(heir.name);
+  // A removal cannot be rolled back, so the dependencies must be proven. A job stops its volume's owner only afterwards.
+  const waitOfSuccessor = (each: Step): Wait | undefined => {
+    const wait = waitToChange(progress, {
+      ...each,
+      action: each.action === 'create' ? 'update' : each.action,
+    });
+    return wait?.kind === 'writer' ? undefined : wait;
+  };
+  const unready = independentAmong(view, deployment, successors, steps).map(waitOfSuccessor).find(Boolean);
+  const waits = successors.map(waitOfSuccessor);
+  return unready ?? (waits.includes(undefined) ? undefined : waits[0]);
+}
+
+/** A service that makes way holds up its successors, or all services if it has none. */
+function removalWait({ view, deployment, steps }: Progress, step: Step): Wait | undefined {
+  for (const removal of steps) {
+    if (removal.stage !== 'make-way') break;
+    if (removal.state === 'done') continue;
+    const held = removal.state === 'queued' ? successorsOf(view, deployment, removal, steps) : [];
+    if (held.length === 0 || held.includes(step)) return forStep('the services that are removed first');
+  }
+  return undefined;
+}
+
+/** Objects go in order, because networks, secrets and configs can be removed only after the services that use them. */
+function waitToPrune({ view, steps }: Progress, step: Step): Wait | undefined {
+  if (steps.some(({ stage, state }) => stage !== 'prune' && state !== 'done')) return forStep('the services');
+  if (steps.find(({ state }) => state === 'queued') !== step) return forStep('its turn');
+  const isUsed =
+    step.kind === 'network'
+      ? steps.some(({ keepsNetworks }) => keepsNetworks) || hasStoppingMember(view, step, steps)
+      : hasStoppingUser(view, step, steps);
+  return isUsed ? forDrain : jobWait(view, step);
+}
+
+const jobWait = (view: ClusterView, step: Step): Wait | undefined =>
+  awaitsEarlierRun(view, step) ? { kind: 'job', text: 'its running task to end' } : undefined;
+
+function waitToChange(progress: Progress, step: Step): Wait | undefined {
+  const { view, deployment, steps } = progress;
+  const earlier = jobWait(view, step) ?? dependencyWait(progress, step);
+  if (earlier !== undefined || (step.action === 'keep' && !step.isJob)) return earlier;
+  if (awaitsStandby(view, deployment, step)) return { kind: 'event', text: 'a standby to take over' };
+  // A migration waits too, because it may break the version that serves meanwhile.
+  const concerned = step.isJob && step.action !== 'keep' ? steps : [step];
+  if (concerned.some((each) => awaitsPromotedVersion(view, deployment, each)))
+    return {
+      kind: 'event',
+      text: 'a promoted version to be proven (promote it again to skip its step time)',
+    };
+  const giver = portGiver(progress, step);
+  if (giver !== undefined) return forStep(`${giver.name} to release its port`);
+  const rival = rivalOf(view, deployment, step)?.service;
+  const writer = rival && steps.find(({ objectId }) => objectId === rival.id);
+  const other =
+    awaitedPromotion(deployment, step, steps) ??
+    (writer && (isBusy(writer) || writer.state === 'waiting')
+      ? writer
+      : rivalJobOf(view, deployment, step, steps));
+  if (other !== undefined)
+    return forStep(other.state === 'waiting' ? `the promotion of ${other.name}` : other.name);
+  const stops = step.action === 'update' && replicasMaxOf(specIn(deployment, step.name)!) === 0;
+  if ((stops && hasStoppingUser(view, step, steps)) || strandsStoppingCaller(progress, step)) return forDrain;
+  // Last, because this wait stops a service.
+  return awaitsWriter(view, deployment, step, steps)
+    ? { kind: 'writer', text: 'the writer of its exclusive volume to stop' }
+    : undefined;
+}
+
+/** A service changes after its dependencies have succeeded. Only for a first start is it enough that they have started. */
+function dependencyWait({ steps, positions }: Progress, { action, after = [] }: Step): Wait | undefined {
+  const awaited = after.filter(({ name, isRequired }) => {
+    const other = steps[positions.get(name)!]!;
+    if (other.state === 'ready') return action !== 'create' || Boolean(other.withheldSites?.length);
+    return other.state !== 'done' && other.state !== 'waiting' && (isRequired || !hasFailed(other));
+  });
+  return awaited.length === 0 ? undefined : forStep(awaited.map(({ name }) => name).join(', '));
 }
 
 /**
  * Returns an earlier step whose service still holds a port that `step` publishes. The leader's allocator releases the
  * port a moment after that step's write.
  */
-function portGiver(
-  { content }: Readonly<Deployment>,
-  step: Step,
-  before: readonly Step[],
-  view: ClusterView,
-): Step | undefined {
-  const spec = content.services.find((each) => each.spec.Name === step.name)?.spec;
-  if (step.stage !== 'services' || step.action === 'keep') return undefined;
-  const holders = (spec?.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort, Protocol = 'tcp' }) =>
+function portGiver({ view, deployment, steps, positions }: Progress, step: Step): Step | undefined {
+  const spec = specIn(deployment, step.name)!;
+  const holders = (spec.EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort, Protocol = 'tcp' }) =>
     PublishedPort ? view.servicesOfPort(`${PublishedPort}/${Protocol}`) : [],
   );
-  if (holders.length === 0 || findPortConflict(view, { id: step.objectId, spec: spec! }) === undefined)
+  if (holders.length === 0 || findPortConflict(view, { id: step.objectId, spec }) === undefined)
     return undefined;
-  return before.find(
-    (other) => (other.state === 'queued' || isBusy(other)) && holders.some(({ id }) => id === other.objectId),
-  );
+  return steps
+    .slice(0, positions.get(step.name))
+    .filter(({ stage }) => stage === 'services')
+    .find(
+      (other) =>
+        (other.state === 'queued' || isBusy(other)) && holders.some(({ id }) => id === other.objectId),
+    );
 }
 
 const isStopping = (view: ClusterView, task: Readonly<Task>): boolean =>
@@ -174,9 +177,7 @@ function isStoppingUser(view: ClusterView, task: Readonly<Task>, needed: string)
   const specs = new Set<ServiceSpec>([
     { Name: revision.serviceName, Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate },
   ]);
-  const backEnd = view.serviceByName(needed)?.spec;
   for (const spec of specs) {
-    if (backEnd && calls(view, spec, backEnd)) return true;
     for (const { name } of dependenciesOf(spec)) {
       const next = findDependency(view, spec, name)?.spec;
       if (next?.Name === needed) return true;
@@ -192,15 +193,15 @@ export const hasStoppingUser = (view: ClusterView, { kind, name }: Step, steps: 
     view.tasksOfService(objectId as ServiceId).some((task) => isStoppingUser(view, task, name)),
   );
 
+export const networksOf = ({ TaskTemplate }: ServiceSpec) => TaskTemplate.Networks ?? [];
+
+export const sharesNetwork = (one: ServiceSpec, other: ServiceSpec): boolean =>
+  networksOf(one).some(({ Target }) => networksOf(other).some((each) => each.Target === Target));
+
 /** True if the step takes a service off the only network on which a stopping task still reaches it. */
-function strandsStoppingCaller(
-  view: ClusterView,
-  { content }: Readonly<Deployment>,
-  { name, action }: Step,
-  steps: readonly Step[],
-): boolean {
+function strandsStoppingCaller({ view, deployment, steps }: Progress, { name, action }: Step): boolean {
   const live = action === 'update' ? view.serviceByName(name)?.spec : undefined;
-  const next = content.services.find(({ spec }) => spec.Name === name)?.spec;
+  const next = specIn(deployment, name);
   if (live === undefined || next === undefined) return false;
   if (networksOf(live).every(({ Target }) => networksOf(next).some((each) => each.Target === Target)))
     return false;
@@ -212,45 +213,5 @@ function strandsStoppingCaller(
       const own = { ...caller.spec, TaskTemplate: view.revisions.get(task.revisionId)!.taskTemplate };
       return sharesNetwork(own, live) && !sharesNetwork(own, next);
     });
-  });
-}
-
-/** An undo does not wait for a worker, which may take many minutes to stop. */
-function finishesRequestsTo(view: ClusterView, name: string, needed: string): boolean {
-  const service = view.serviceByName(name);
-  return (
-    service !== undefined &&
-    !isWorker(view, service) &&
-    view.tasksOfService(service.id).some((task) => isStoppingUser(view, task, needed))
-  );
-}
-
-function serviceStepOf(name: string, steps: readonly Step[]): Step {
-  return steps.find((step) => step.stage === 'services' && step.name === name)!;
-}
-
-function isOnItsWay(step: Step, steps: readonly Step[]): boolean {
-  if (step.state !== 'queued') return step.state === 'running';
-  return (step.after ?? []).every(({ name, isRequired }) => {
-    const other = serviceStepOf(name, steps);
-    return !isRequired || isUsable(other) || isOnItsWay(other, steps);
-  });
-}
-
-export function isUnderWay(
-  deployment: Readonly<Deployment>,
-  steps: readonly Step[],
-  view: ClusterView,
-): boolean {
-  if (steps.some(isBusy)) return true;
-  if (steps.some(({ keepsNetworks }) => keepsNetworks) && steps.every(({ state }) => state === 'done'))
-    return true;
-  if (deployment.onFailure === 'rollback' && steps.some(hasFailed)) return false;
-  return steps.some((step) => {
-    const awaited = step.state === 'queued' ? awaitedBy(deployment, step, steps, view) : undefined;
-    return (
-      awaited?.length === 0 ||
-      [jobWait, standbyWait, promotedWait, drainWait, writerWait].includes(awaited?.[0] ?? '')
-    );
   });
 }

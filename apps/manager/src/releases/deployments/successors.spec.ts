@@ -57,7 +57,7 @@ describe('a deployment that stops a service before its successor starts', () => 
       it(`changes nothing for ${what} with ${cause}`, async () => {
         expect(await stateAfter(15, `deploy ${before}`)).to.equal('succeeded');
         const tasks = wantedTasks();
-        expect(await stateAfter(20, after.replace('NEW', version))).to.equal('failed');
+        expect(await stateAfter(70, after.replace('NEW', version))).to.equal('failed');
         expect(latest().reason).to.include(cause).and.include('because shop_web would stop for it');
         expect(wantedTasks()).to.deep.equal(tasks);
         expect(await stateAfter(40, after.replace('NEW', after.includes('NEW,job') ? 'done' : '3'))).to.equal(
@@ -70,7 +70,7 @@ describe('a deployment that stops a service before its successor starts', () => 
     const { id } = stage.world.view.serviceByName('shop_web')!;
     const { nodeId } = stage.world.view.tasksOfService(id)[0]!;
     await stateAfter(5, `cut-off ${nodeId}`);
-    expect(await stateAfter(20, 'deploy site:1,volume prune=service:web:first')).to.equal('failed');
+    expect(await stateAfter(70, 'deploy site:1,volume prune=service:web:first')).to.equal('failed');
     expect(latest().reason).to.include('because shop_web would stop for it');
     await stateAfter(10, `revive ${nodeId}`);
     expect(stage.run('show')).to.match(/^web: demo:1 running$/m);

@@ -12,19 +12,16 @@ import {
   type ServiceSpec,
   type Task,
 } from '#libs/model';
-import { isLostVolume, isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
+import { limits, isLostVolume, isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
 import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { fitOf } from '../../objects/services/admission/dry-run.js';
 import type { FitInput } from '../../scheduling/placement/check-fit.js';
 import { rollbackConfigOf } from './consequences.js';
-import type { DeployedService, Deployment } from './deployment-table.js';
-import { successorsOf } from './handover-order.js';
+import { changeOf, type Step, type DeployedService, type Deployment } from './deployment-table.js';
+import { mayGive, successorsOf } from './handover-order.js';
 import { ownersOf } from './job-holds.js';
-import { runs } from './back-end-checks.js';
+import { runs } from './replicas.js';
 
-/** Long enough for the nodes to connect to a new leader. */
-const noNodeMs = 15_000;
-const pullMsMax = 600_000;
 const answerMs = 10_000;
 
 type Plan = Pick<Deployment, 'kind' | 'steps' | 'content' | 'data'>;
@@ -73,10 +70,10 @@ export class SuccessorImages {
         signal: AbortSignal.timeout(ms),
       });
     try {
-      await ask('image', pullMsMax);
+      await ask('image', limits.startMs);
       return undefined;
     } catch (error) {
-      // A task runs a local image if the registry fails. A node that is silent, or too old to answer, proves nothing.
+      // A task runs a local image if the registry fails. A node that is silent proves nothing.
       return (await ask('has-image', answerMs).catch(() => true)) ? undefined : describeError(error);
     }
   }
@@ -99,7 +96,7 @@ export function obstacleOf(
         name,
         text: 'waiting for a node',
         reason: refusal(fit.reason ?? 'no node accepts it'),
-        waitMs: noNodeMs,
+        waitMs: limits.shortWaitMs,
       };
     const error = input.images?.pull(service, referenceTo(node));
     if (error === undefined) return [];
@@ -165,8 +162,12 @@ const changedServices = (steps: Plan['steps']): string[] =>
 function fitsOf(input: FitInput, plan: Plan) {
   // The room of every service that changes counts as free, so that only a hopeless case is refused.
   const changed = changedServices(plan.steps);
+  const givers = plan.steps.filter(
+    (step) =>
+      step.kind === 'service' && step.action !== 'keep' && mayGive(changeOf(input.view, plan, step.name)),
+  );
   return plan.content.services.flatMap((service) => {
-    const stopped = stoppedFor(input.view, plan, service.spec);
+    const stopped = stoppedFor(input.view, plan, service.spec, givers);
     const [fit] =
       (stopped.length > 0 && fitOf(input, [service.spec], [...stopped, ...changed])?.services) || [];
     return fit !== undefined && fit.wanted > 0 ? { service, stopped: stopped[0]!, fit } : [];
@@ -182,26 +183,27 @@ const servesOrMoves = (task: Readonly<Task>): boolean =>
   runs(task) || (task.cause === 'drain' && isWanted(task) && !isTerminal(task.status.state));
 
 /** The running services that stop before this one starts, or before it can be updated. */
-function stoppedFor(view: ClusterView, deployment: Plan, spec: ServiceSpec): string[] {
-  const { steps, content, data } = deployment;
+function stoppedFor(
+  view: ClusterView,
+  deployment: Plan,
+  spec: ServiceSpec,
+  candidates: readonly Step[],
+): string[] {
+  const { steps, data } = deployment;
   const step = steps.find(({ stage, name }) => stage === 'services' && name === spec.Name);
   if (step === undefined || isScheduled(view, { spec })) return [];
-  const changeOf = (name: string) => ({
-    before: view.serviceByName(name)?.spec,
-    after: content.services.find((each) => each.spec.Name === name)?.spec,
-  });
-  const isWritten = step.action !== 'keep';
-  const givers = steps.filter(
-    (other) =>
-      isWritten &&
-      other.kind === 'service' &&
-      (other === step
-        ? step.action === 'recreate' ||
-          losesPort(changeOf(step.name)) ||
-          steps.some((job) => ownersOf(view, deployment, job, steps).some((owner) => owner.step === step))
-        : takesOver(changeOf(step.name), changeOf(other.name)) ||
-          successorsOf(view, deployment, other, steps).includes(step)),
-  );
+  const change = changeOf(view, deployment, step.name);
+  const stopsItself = (): boolean =>
+    step.action === 'recreate' ||
+    losesPort(change) ||
+    (mayGive(change) &&
+      steps.some((job) => ownersOf(view, deployment, job, steps).some((owner) => owner.step === step)));
+  const givesWay = (other: Step): boolean =>
+    other !== step &&
+    (takesOver(change, changeOf(view, deployment, other.name)) ||
+      successorsOf(view, deployment, other, steps).includes(step));
+  const givers =
+    step.action === 'keep' ? [] : [...(stopsItself() ? [step] : []), ...candidates.filter(givesWay)];
   const restored = data?.stops.includes(step.name) && !step.isJob ? [step] : [];
   return [
     ...givers,

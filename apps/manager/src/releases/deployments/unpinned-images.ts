@@ -3,13 +3,26 @@
  * records which images its tasks ran, and an undo names those by digest. Pure.
  */
 import { mountedDataOf, replicasMaxOf } from '#libs/compose/changes';
-import { isWanted, wantedReplicas, type ClusterView, type Task } from '#libs/model';
-import { hasTagMoved, isTaskOf, tasksOf, unpinnedImageOf, withImage } from '#libs/orchestrator';
+import { type Service, isWanted, wantedReplicas, type ClusterView, type Task } from '#libs/model';
+import {
+  exitsOnPurpose,
+  mayExit,
+  hasTagMoved,
+  isTaskOf,
+  tasksOf,
+  unpinnedImageOf,
+  withImage,
+} from '#libs/orchestrator';
 import type { DeployedService, Deployment, StackContent, Step } from './deployment-table.js';
-import { isPeriodic } from './recent-requests.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
 
 const isRunning = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
+
+/** A worker that exits with code 0 and is started again has no task between its runs. */
+const isPeriodic = (view: ClusterView, service: Readonly<Service>): boolean =>
+  mayExit(view, service) &&
+  !exitsOnPurpose(service.spec.TaskTemplate) &&
+  view.tasksOfService(service.id).some(({ status }) => status.state === 'complete');
 
 /** Adds the images that the tasks run. A service that sleeps or waits for its schedule counts with its last task. */
 export function withRunningImages(view: ClusterView, content: StackContent): StackContent {

@@ -13,10 +13,11 @@ import {
   type TrafficReport,
 } from '#libs/model';
 import { countRequests, hasJustLostTask, nodesOnTrial } from '#libs/orchestrator';
+import { ReleaseCounter, releaseOf } from './release-counter.js';
 
 interface Batch {
   sinceMs: number;
-  /** The version that was on trial. */
+  /** The service's version at the time. */
   revisionId: RevisionId;
   reports: ServiceTraffic['revisions'][];
   /**
@@ -33,6 +34,7 @@ interface Batch {
 const heartbeatsMax = 5;
 
 export class PendingReports {
+  readonly releases = new ReleaseCounter();
   readonly #batches = new Map<string, Batch>();
 
   get isEmpty(): boolean {
@@ -42,12 +44,13 @@ export class PendingReports {
   add(view: ClusterView, report: TrafficReport, nowMs: number): void {
     for (const [id, { revisions }] of Object.entries(report.services)) {
       const service = view.services.get(id);
-      if (service?.rollout === undefined) continue;
-      const { revisionId } = service.rollout;
+      if (service === undefined) continue;
+      const { revisionId } = service;
       const batch: Batch = this.#batches.get(id) ?? { sinceMs: nowMs, revisionId, reports: [] };
       this.#batches.set(id, batch);
       batch.reports.push(revisions);
-      if (revisions[revisionId]?.errors) batch.unheard ??= new Set(nodesOnTrial(view, service));
+      const isJudged = service.rollout !== undefined || releaseOf(view, service)?.counts;
+      if (isJudged && revisions[revisionId]?.errors) batch.unheard ??= new Set(nodesOnTrial(view, service));
     }
   }
 
@@ -66,10 +69,12 @@ export class PendingReports {
     return [...this.#batches].flatMap(([id, { sinceMs, revisionId, reports, unheard }]) => {
       const service = view.services.get(id);
       const counts =
-        service?.rollout?.revisionId === revisionId && !(unheard && hasJustLostTask(view, service, nowMs));
+        service?.revisionId === revisionId && !(unheard && hasJustLostTask(view, service, nowMs));
       if (counts && unheard?.size && nowMs - sinceMs < waitMs) return [];
       this.#batches.delete(id);
-      return counts ? countRequests(view, service, reports) : [];
+      return counts
+        ? [...countRequests(view, service, reports), ...this.releases.add(view, service, reports, nowMs)]
+        : [];
     });
   }
 }

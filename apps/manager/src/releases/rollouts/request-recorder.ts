@@ -1,7 +1,4 @@
-/**
- * Stores the gateways' request counts for services in a canary or blue-green rollout. The leader's planner evaluates
- * the stored counts.
- */
+/** Stores the gateways' request counts, by which rollouts and deployments are judged. */
 import type { Log } from '#libs/log';
 import type { ClusterStore, NodeId, TrafficReport } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
@@ -14,12 +11,14 @@ import { PendingReports } from './pending-reports.js';
 
 /** However many gateways and rollouts there are, they cause at most two writes a second. */
 const restMs = 500;
+const sweepMs = 30_000;
 const pingWaitMs = 3_000;
 
 @Injectable()
 export class RequestRecorder extends LeaderLoop {
   /** A failed write loses its reports, which affects both versions equally. */
   #pending = new PendingReports();
+  #sweptAtMs = 0;
   readonly #pinged = new Set<NodeId>();
 
   constructor(
@@ -65,10 +64,13 @@ export class RequestRecorder extends LeaderLoop {
 
   protected async run(): Promise<number> {
     const nowMs = this.clock.nowMs();
-    const changes = this.#pending.take(this.store.view(), nowMs);
-    this.wakeAt(this.#pending.isEmpty ? undefined : nowMs + restMs);
-    if (changes.length === 0) return 0;
-    await this.store.propose(changes);
+    const isSweepDue = Math.abs(nowMs - this.#sweptAtMs) >= sweepMs;
+    if (isSweepDue) this.#sweptAtMs = nowMs;
+    // A transaction changes a row only once, so the reports wait while old rows are swept.
+    const view = this.store.view();
+    const changes = isSweepDue ? this.#pending.releases.sweep(view, nowMs) : this.#pending.take(view, nowMs);
+    this.wakeAt(this.#pending.isEmpty ? this.#sweptAtMs + sweepMs : nowMs + restMs);
+    if (changes.length > 0) await this.store.propose(changes);
     return restMs;
   }
 }

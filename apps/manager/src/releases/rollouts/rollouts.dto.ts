@@ -1,4 +1,12 @@
-import { rolloutKinds, rolloutStates, verdicts, type Rollout, type Verdict } from '#libs/model';
+import {
+  rolloutEvidence,
+  type RolloutEvidence,
+  rolloutKinds,
+  rolloutStates,
+  verdicts,
+  type Rollout,
+  type Verdict,
+} from '#libs/model';
 import { outcomes } from '#libs/orchestrator';
 import { Field } from '../../api/routing/index.js';
 
@@ -50,6 +58,12 @@ export class RolloutRecordDto {
       'What was not seen to work when it succeeded, such as a published port that no task had opened',
   })
   unconfirmed?: string[];
+  @Field('string', {
+    optional: true,
+    values: rolloutEvidence,
+    description: 'For a success: its tasks passed a check, answered visitors, or only ran',
+  })
+  evidence?: RolloutEvidence;
   @Field(FailedTaskDto, { optional: true }) failedTask?: FailedTaskDto;
   @Field('string', {
     optional: true,

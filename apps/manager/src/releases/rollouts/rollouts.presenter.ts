@@ -71,6 +71,7 @@ export function presentRecord(view: ClusterView, rollout: Readonly<Rollout>): Ro
     state,
     reason,
     unconfirmed: rollout.unconfirmed,
+    evidence: rollout.evidence,
     failedTask,
     waitsFor: open && rolloutWaitOf(view, open)?.awaits,
     from: from?.number,

@@ -13,7 +13,6 @@ import {
   type Deployment,
 } from '../../releases/deployments/deployment-table.js';
 import { newRouteTable, readingOf, settle } from './cluster-routes.js';
-import { failingServices, hasFailingVersion, shareOfFailing, withSplits } from './failing-versions.js';
 import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
@@ -40,9 +39,6 @@ export function gatewayItemKinds(): ItemKind[] {
   /** Services with sites that a deployment withholds. */
   const withholding = new Set<string>();
 
-  const isSplit = (view: ClusterView, id: string): boolean =>
-    hasFailingVersion(view, id, table.get(id)?.routes ?? []);
-
   function follow(change: AppliedChange, view: ClusterView): Iterable<ServiceId> {
     if (change.table === 'services') {
       table.set(change.id, change.after);
@@ -52,8 +48,6 @@ export function gatewayItemKinds(): ItemKind[] {
         ? changed
         : changed.add(change.id as ServiceId);
     }
-    if (change.table === deployments.name)
-      return [change.before, change.after].flatMap((row) => failingServices(row as Deployment | undefined));
     if (change.table === 'secrets') {
       table.secretsChanged();
       return settle(table, view);
@@ -111,7 +105,7 @@ export function gatewayItemKinds(): ItemKind[] {
         kind: 'gateway/routes',
         id: resolved.service.id,
         name: resolved.service.name,
-        routes: withoutSites(isSplit(view, id) ? withSplits(resolved.routes, id) : resolved.routes, withheld),
+        routes: withoutSites(resolved.routes, withheld),
       };
     },
     onChange({ table: name, id, after }, _view, rebuild) {
@@ -134,7 +128,7 @@ export function gatewayItemKinds(): ItemKind[] {
       if (service === undefined || !table.isReached(id) || !gatewaySettings(view).isEnabled) return undefined;
       const { spec } = service;
       const all = gatewayEndpoints(view, service.id, kept);
-      const traffic = service.traffic ?? (isSplit(view, id) ? shareOfFailing(service, all) : undefined);
+      const { traffic } = service;
       if (all.length === 0) unserved.add(id);
       const graceMs = all.length === 0 ? oldTaskGraceMs(view, service.id) : undefined;
       return {

@@ -19,14 +19,13 @@ import type { RouteDto } from './gateway.dto.js';
 const answerWaitMs = 3_000;
 const askedTasksMax = 8;
 
-/** Has no `listeners` if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
-export async function askPorts(
+/** Undefined if the task's runtime hides its sockets. Rejects if the task's node does not answer. */
+export async function askListeners(
   client: Pick<EngineClient, 'call'>,
   { id, nodeId, networks, status: { container } }: Readonly<Task>,
-  greetings: readonly string[] = [],
-): Promise<Pick<NodeHealth, 'listeners' | 'speaks' | 'spoke' | 'rootStatuses' | 'isConnected'>> {
-  if (nodeId === undefined || container === undefined) return { listeners: [] };
-  const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&greet=${greetings.join()}&brief=1`;
+): Promise<ListeningPort[] | undefined> {
+  if (nodeId === undefined || container === undefined) return [];
+  const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&brief=1`;
   const { status, body } = await client.call(
     nodeId,
     'GET',
@@ -36,14 +35,8 @@ export async function askPorts(
   );
   if (status >= 400)
     throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
-  const { listeners, speaks, spoke, rootStatuses, isConnected } = (body ?? {}) as Partial<NodeHealth>;
-  return {
-    listeners: listeners && seenByClients(listeners, { networks }),
-    speaks,
-    spoke,
-    rootStatuses,
-    isConnected,
-  };
+  const { listeners } = (body ?? {}) as Partial<NodeHealth>;
+  return listeners && seenByClients(listeners, { networks });
 }
 
 /**
@@ -70,7 +63,7 @@ export async function findListeners(
         const task = view.tasks.get(taskId)!;
         const port = routedPortOf(view, target, task);
         const listeners =
-          port === undefined ? undefined : (await askPorts(client, task).catch(() => undefined))?.listeners;
+          port === undefined ? undefined : await askListeners(client, task).catch(() => undefined);
         return listeners && { port: port!, listeners };
       }),
   );

@@ -4,13 +4,17 @@ import {
   isTerminal,
   isWanted,
   reachablePorts,
+  supportedFeatures,
   waitingForPorts,
   type AwaitedPorts,
+  type CheckRequest,
+  type CheckResult,
   type ListeningPort,
   type NodeId,
   type ServiceId,
   type ServiceSpec,
   type Task,
+  type TaskStatus,
 } from '#libs/model';
 import { rollbackAction, specHistory } from '#libs/orchestrator';
 import { expect } from 'chai';
@@ -46,14 +50,17 @@ export interface Options {
   hasTwoNodes?: true;
   constraint?: string;
   monitorS?: number;
+  /** The value of `enxame.check`. */
+  check?: string;
+  deadline?: string;
+  /** The nodes run version 0.9.0, which cannot send a check. */
+  hasOldAgents?: true;
   /** Long waits pass in large steps. */
   hurries?: true;
 }
 
 export interface Events {
   newLeaderAtS?: number;
-  /** The earlier leader stored the rollout in format 7. */
-  isUpgrade?: true;
   silentForS?: number;
   /** The release is left as it is at this time. */
   untilS?: number;
@@ -70,8 +77,9 @@ export class Cluster {
   readonly #world = new World({ prepareMs: () => 0, startMs: () => 1e9, stopMs: () => 0, lifeMs: () => 0 });
   readonly #started = new Map<string, { atMs: number; ports: AwaitedPorts }>();
   readonly #options: Options;
-  #watch!: PortWatch;
   #silentForS = 0;
+  /** Every version answers 503, as when its database is down. */
+  isBroken = false;
   /** In the last release: the seconds without a task that serves, and with one that takes connections but refuses them. */
   downS = 0;
   refusingS = 0;
@@ -84,14 +92,19 @@ export class Cluster {
   readonly published = new Set<string>();
   /** The `TAG PROTOCOL:PORT` to which clients were ever sent in vain, although that task had served them before. */
   readonly cut = new Set<string>();
-  /** What each task's node remembers. */
-  readonly #spoke = new Map<string, string[]>();
+  /** The `TAG PATH` of every check that was sent. */
+  readonly checks = new Set<string>();
   readonly #hasServed = new Set<string>();
 
   constructor(options: Options) {
     this.#options = options;
-    this.#world.addNode('n1');
-    if (options.hasTwoNodes) this.#world.addNode('n2');
+    for (const name of options.hasTwoNodes ? ['n1', 'n2'] : ['n1']) {
+      const id = this.#world.addNode(name);
+      const features = supportedFeatures.filter((each) => !options.hasOldAgents || each !== 'rollout-checks');
+      this.#world.patchNode(id, {
+        description: { ...this.#world.view.nodes.get(id)!.description, features },
+      });
+    }
     this.#world.checkers.push(() => this.#noteCuts());
     this.#world.tasksPerPassMax = 1_000;
     this.#beginWatch();
@@ -99,22 +112,14 @@ export class Cluster {
 
   #beginWatch(): void {
     const watch = new PortWatch({
-      portsOf: async (task, greetings) => {
+      listenersOf: async (task) => {
         if (this.tookS < this.#silentForS) throw new Error('the node is reconnecting');
-        const tag = this.#tagOf(task);
-        const speaks = this.#greet(task, greetings);
-        const spoke = this.#spoke.get(task.id);
-        const isConnected = /^(lock|stuck)/.test(tag);
-        return {
-          listeners: this.#listeners(task),
-          isConnected,
-          ...(tag !== 'onoldnode' && { speaks, spoke }),
-        };
+        return this.#listeners(task);
       },
+      sendCheck: async (task, request) => this.#check(task, request),
       replan: () => undefined,
       nowMs: () => this.#world.leaderMs,
     });
-    this.#watch = watch;
     this.#world.entrancesOf = (view, service) => watch.entrancesOf(view, service);
   }
 
@@ -122,31 +127,23 @@ export class Cluster {
     return this.#world.view.revisions.get(revisionId)!.taskTemplate.ContainerSpec!.Image!.split(':')[1]!;
   }
 
-  #greet(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean | null> {
-    const reached = greetings.filter((each) => this.#serves(task, Number(each.split(':')[1])));
-    const speaks = this.#speaks(task, reached);
-    const spoken = Object.keys(speaks).filter((key) => speaks[key]);
-    this.#spoke.set(task.id, [...new Set([...(this.#spoke.get(task.id) ?? []), ...spoken])]);
-    return speaks;
+  #protocolOf(task: Readonly<Task>): string {
+    return this.#tagOf(task).startsWith('grpc') ? 'h2c' : 'http';
   }
 
-  /** The tag `hangs3` stops answering after 3 s, and `closes3-8` closes its port after 3 s and opens it 8 s later. */
-  #isLapsing(task: Readonly<Task>, how: 'hangs' | 'closes'): boolean {
-    const [, fromS, forS = Infinity] = new RegExp(`^${how}(\\d+)(?:-(\\d+))?`).exec(this.#tagOf(task)) ?? [];
-    const lateS =
-      (this.#world.nowMs - (this.#started.get(task.id)?.atMs ?? Infinity)) / 1_000 - Number(fromS);
-    return lateS >= 0 && lateS < Number(forS);
-  }
-
-  #speaks(task: Readonly<Task>, greetings: readonly string[]): Record<string, boolean | null> {
-    // The tag `grpc-loads20` listens at once, and answers after 20 s.
+  /** The tag `loads20` listens at once, and answers 503 for 20 s. */
+  #statusOf(task: Readonly<Task>): number {
     const loadMs = Number(/loads(\d+)/.exec(this.#tagOf(task))?.[1] ?? 0) * 1_000;
     const isLoading = loadMs > 0 && this.#world.nowMs - this.#started.get(task.id)!.atMs < loadMs;
-    const isMute = isLoading || this.#isLapsing(task, 'hangs');
-    const own = this.#tagOf(task).startsWith('grpc') ? 'h2c' : 'http';
-    return Object.fromEntries(
-      greetings.map((each) => [each.split(':', 2).join(':'), isMute ? null : each.startsWith(own)]),
-    );
+    return isLoading || this.isBroken ? 503 : 200;
+  }
+
+  #check(task: Readonly<Task>, { path, protocol }: CheckRequest): CheckResult {
+    this.checks.add(`${this.#tagOf(task)} ${path}`);
+    if (protocol !== this.#protocolOf(task))
+      return { passes: false, text: `GET ${path} got no ${protocol} response` };
+    const status = path === '/typo' ? 404 : this.#statusOf(task);
+    return { passes: status === 200, text: `GET ${path} got status ${status}` };
   }
 
   #alive(): Readonly<Task>[] {
@@ -167,7 +164,6 @@ export class Cluster {
       case 'both':
         return [...at80(true), { port: 8080, isLoopback: false }];
       case 'hung':
-      case 'stuck':
         return [];
       case 'mute':
         throw new Error('the node does not answer');
@@ -177,10 +173,10 @@ export class Cluster {
         return at80(task.slot !== 2);
       case 'elected':
         return at80(this.#alive()[0]?.id === task.id);
-      case 'lock':
-        return at80(this.#alive().find(({ slot }) => slot === task.slot)?.id === task.id);
+      case 'closes':
+        return at80(ageMs < 3_000);
       default:
-        return at80(!this.#isLapsing(task, 'closes'));
+        return at80(true);
     }
   }
 
@@ -193,7 +189,6 @@ export class Cluster {
     const adviser = new PortAdviser({
       view: () => world.view,
       listenersOf: async (task) => this.#listeners(task),
-      oldVersionOf: (service) => this.#watch.oldVersionOf(service),
     });
     for (const task of world.view.tasksOfService(web)) {
       if (task.status.state !== 'starting' || !isWanted(task)) continue;
@@ -202,17 +197,28 @@ export class Cluster {
         await adviser.answer(task.nodeId!, { taskId: task.id, exposedPort: 0 }),
       ];
       if (known === undefined) this.#started.set(task.id, { atMs: world.nowMs, ports: answer });
-      else if (known.ports.failsAfterMs > 0 && answer.failsAfterMs > 0) known.ports = answer;
-      const { atMs, ports } = this.#started.get(task.id)!;
-      const givesUp = ports.failsAfterMs === 0 && world.nowMs - atMs >= 120_000;
-      const isOpen = ports.entryPorts.some((port) => this.#serves(task, port));
-      const isReady = isOpen && Object.values(this.#greet(task, ports.greetings)).every(Boolean);
-      const runs = task.cause === 'create' || ports.entryPorts.length === 0 || isReady || givesUp;
-      const message = runs ? 'started' : `${waitingForPorts} port 80`;
-      if (message === task.status.message) continue;
-      const status = { state: runs ? 'running' : 'starting', atMs: world.nowMs, message } as const;
+      else if (known.ports.failsAfterMs > 0 || known.ports.check) known.ports = answer;
+      const status = { ...this.#nextStatus(task), atMs: world.nowMs };
+      if (status.message === task.status.message) continue;
       world.commit([{ op: 'patch', table: 'tasks', id: task.id, fields: { status } }]);
     }
+  }
+
+  /** As the agent's `PortWait`. */
+  #nextStatus(task: Readonly<Task>): Omit<TaskStatus, 'atMs'> {
+    const { atMs, ports } = this.#started.get(task.id)!;
+    const { hasOldAgents } = this.#options;
+    const isLate = this.#world.nowMs - atMs >= (ports.failsAfterMs || 120_000);
+    const closed = ports.requiredPorts.filter((port) => !this.#serves(task, port));
+    const message = `${waitingForPorts} port ${closed[0] ?? ports.check?.port}`;
+    const check = hasOldAgents ? undefined : ports.check;
+    if (closed.length > 0 && (!isLate || (check && ports.mustPass)))
+      return { state: 'starting', message, ...(!hasOldAgents && { portWait: {} }) };
+    if (check === undefined) return { state: 'running', message: 'started' };
+    const { passes, text } = this.#check(task, check);
+    return passes
+      ? { state: 'running', message: 'started', isChecked: true }
+      : { state: 'starting', message: `${message}: ${text}`, portWait: { checkFault: text } };
   }
 
   /** Returns how the release's rollout ended, once the service is at rest. */
@@ -231,6 +237,8 @@ export class Cluster {
       isGlobal,
       constraint,
       monitorS,
+      check,
+      deadline,
     } = { ...this.#options, ...more };
     const spec: ServiceSpec = {
       Name: web,
@@ -263,6 +271,8 @@ export class Cluster {
       },
     };
     if (more.alsoRoutes) spec.Labels!['enxame.http'] += `,b.test:${more.alsoRoutes}`;
+    if (check) spec.Labels!['enxame.check'] = check;
+    if (deadline) spec.Labels!['enxame.rollout.deadline'] = deadline;
     if (this.#options.canSleep) spec.Labels!['enxame.scale'] = '0..2';
     if (strategy)
       Object.assign(spec.Labels!, { 'enxame.rollout': strategy, 'enxame.rollout.step-time': '10s' });
@@ -311,7 +321,6 @@ export class Cluster {
       if (this.tookS === more.drainAtS)
         world.patchNode('n1' as NodeId, { spec: { Role: 'worker', Availability: 'drain' } });
       if (this.tookS === more.newLeaderAtS) {
-        if (more.isUpgrade) this.#storeAsVersion8();
         this.#beginWatch();
         world.changeLeader(0, 3_600_000);
       }
@@ -320,8 +329,9 @@ export class Cluster {
       await nextTurn();
       world.replan(web);
       const running = this.#alive().filter((task) => isWanted(task) && task.status.state === 'running');
-      if (!running.some((task) => this.#serves(task))) this.downS++;
-      if (!running.every((task) => this.#serves(task))) this.refusingS++;
+      const works = (task: Readonly<Task>): boolean => this.#serves(task) && this.#statusOf(task) === 200;
+      if (!running.some(works)) this.downS++;
+      if (!running.every(works)) this.refusingS++;
       if (awaitsPorts(world.service(web))) this.awakeS++;
       const skippedS = this.#options.hurries && this.tookS >= 15 ? 19 : 0;
       this.tookS += skippedS;
@@ -339,8 +349,13 @@ export class Cluster {
     if (service === undefined) return [];
     const path = (taskId: Task['id'], protocol: string, port = 0) => {
       const task = view.tasks.get(taskId)!;
-      const speaks = protocol === 'tcp' || this.#speaks(task, [protocol])[protocol] === true;
-      return { task, protocol, port, works: speaks && this.#serves(task, port) };
+      const speaks = protocol === 'tcp' || protocol === this.#protocolOf(task);
+      return {
+        task,
+        protocol,
+        port,
+        works: speaks && this.#statusOf(task) === 200 && this.#serves(task, port),
+      };
     };
     const item = balanceItem(view, service);
     const published = (item?.endpoint.ports ?? []).flatMap(({ PublishedPort, TargetPort }) =>
@@ -376,15 +391,6 @@ export class Cluster {
     return paths.length > 0 && paths.every(({ works }) => works);
   }
 
-  #storeAsVersion8(): void {
-    const rollouts = this.#world
-      .service(web)
-      .rollouts!.map(({ servedPorts, ...rest }) =>
-        servedPorts ? { ...rest, message: 'the old tasks served port 80' } : rest,
-      );
-    this.#world.commit([{ op: 'patch', table: 'services', id: web, fields: { rollouts } }]);
-  }
-
   async restartAll(seconds: number): Promise<void> {
     for (const task of this.#alive()) this.#world.failTask(task);
     this.#world.settle();
@@ -408,6 +414,14 @@ export class Cluster {
 
   get history(): string[] {
     return specHistory(this.#world.view, this.#world.service(web)).map(({ outcome }) => outcome);
+  }
+
+  get evidence(): string | undefined {
+    return this.#world.service(web).rollouts!.at(-1)!.evidence;
+  }
+
+  get taskIds(): string[] {
+    return this.#alive().map(({ id }) => id);
   }
 
   get isStable(): boolean {

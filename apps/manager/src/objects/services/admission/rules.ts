@@ -16,6 +16,7 @@ import {
 } from '../exclusive-volumes.js';
 import { constraintRule } from '../service-rules.js';
 import { passwordRule } from '../../secrets-and-configs/password-file.js';
+import { checkRule } from '../../../traffic/check-request.js';
 import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import {
   addedVolumeRule,
@@ -32,7 +33,6 @@ import { deploymentClaimRule, heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule } from './label-rules.js';
 import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
-import { watchedVersionRule } from './watched-version-rule.js';
 
 /** Rules about a single service and the features that it combines. These never reject a rollback. */
 export const specRules: readonly ServiceRule[] = [
@@ -41,6 +41,7 @@ export const specRules: readonly ServiceRule[] = [
   ignoredLabelRule,
   privatePortRule,
   siteRule,
+  checkRule,
   certificateRule,
   passwordRule,
   rolloutRule,
@@ -56,7 +57,6 @@ export const specRules: readonly ServiceRule[] = [
   boundVolumeRule,
   placementLabelRule,
   ambiguousNameRule,
-  watchedVersionRule,
   absentNodeRule,
   lastReplicaRule,
   secondReplicaRule,

@@ -52,6 +52,8 @@ import { serviceHealth } from '../../../problems/health/service-health.js';
 import { describeCancel } from '../cancel-plan.js';
 import { changesSince } from '../changes-since.js';
 import { neededImages } from '../consequences.js';
+import { ReleaseCounter } from '../../rollouts/release-counter.js';
+import type { FinalChecks } from '../final-checks.js';
 import { planHolds } from '../holds.js';
 import { deploymentFindings } from '../deployment-findings.js';
 import { deployments, historyOf, isOpen, type Deployment } from '../deployment-table.js';
@@ -62,12 +64,10 @@ import { judgeService } from '../judge-service.js';
 import { planDeployment, type Watches } from '../plan-deployment.js';
 import { planSubmission } from '../plan-submission.js';
 import { planUndo } from '../plan-undo.js';
-import type { RootAnswers } from '../root-answers.js';
-import type { Requests } from '../request-outcome.js';
 import { newSnapshot, planDiscards } from '../snapshot-rules.js';
 import type { SuccessorImages } from '../successors.js';
 import { digest, proxyConfigsOf, serviceOf, stack } from './service-text.js';
-import type { Visitors } from './visitors.js';
+import { Visitors } from './visitors.js';
 
 const tickMs = 500;
 
@@ -87,36 +87,14 @@ export class Stage {
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
   #access = rootAccess();
-  /** The tags that get no request (`none`), no answer (`fail`), or new errors (`bug`, `beside` old tasks that have none, or `part` for some) or old ones (`err`). */
-  readonly #erring = new Map<string, string | undefined>();
-  readonly #described: Requests = {
-    countedSinceMs: -Infinity,
-    isInherited: () => false,
-    of: (_view, { spec }, atMs) => {
-      const how = this.#erring.get(spec.TaskTemplate.ContainerSpec!.Image.split(/[:@]/)[1]!);
-      const errors = ['fail', 'bug', 'beside', 'part', 'err'].includes(how ?? '') ? 9 : 0;
-      const counts = {
-        requests: how === 'part' ? 12 : errors || 10,
-        errors,
-        rejected: 0,
-        stuck: 0,
-        unanswered: how === 'fail' ? 9 : 0,
-      };
-      const batch = { atMs, ...counts, hasOwnError: how === 'bug' || how === 'beside' };
-      const recent = how === 'none' ? [] : [batch];
-      const older = how === 'beside' ? [{ ...batch, errors: 0 }] : [];
-      return { recent, current: recent, older, before: how === 'err' ? [batch] : [], waiting: 0 };
-    },
-  };
+  /** The tags whose requests fail, for the command `requests`. */
+  readonly #erring = new Set<string>();
 
-  /** Replaces the described requests with counted ones. */
+  /** Called after each transaction of a deployment. */
+  afterWrite: (() => void) | undefined;
   visitors: Visitors | undefined;
-  answers: RootAnswers | undefined;
+  checks: Pick<FinalChecks, 'of'> | undefined;
   images: SuccessorImages | undefined;
-
-  get #requests(): Requests {
-    return this.visitors?.requests ?? this.#described;
-  }
 
   constructor(
     readonly world = new World({
@@ -155,6 +133,13 @@ export class Stage {
       .replace(/\b[a-z0-9]{25}\b/g, 'ID');
   }
 
+  /** The next leader knows only what is stored. */
+  elect(afterMs: number, skewMs = 0): void {
+    this.#watches = new Map();
+    if (this.visitors) this.visitors.counter = new ReleaseCounter();
+    this.world.changeLeader(afterMs, skewMs);
+  }
+
   #do({ name, words, options }: ReturnType<typeof parseCommand>): void {
     const world = this.world;
     const { view, nowMs, newId } = world;
@@ -178,12 +163,13 @@ export class Stage {
             first: Boolean(when),
           })),
           onFailure: options.get('on-failure')?.[0],
+          allowErrors: options.has('allow-errors'),
           snapshot: options.get('snapshot')?.map((value) => value === 'yes')[0],
         } as DeploymentRequestDto;
         return this.#commit(planSubmission(context, stack, request).changes);
       }
       case 'undo': {
-        const { changes, record } = planUndo({ ...context, requests: this.#requests }, stack, {
+        const { changes, record } = planUndo(context, stack, {
           to: first ? Number(first) : undefined,
           withData: options.has('data'),
         });
@@ -239,7 +225,11 @@ export class Stage {
         return void this.#lines.push(`stable: ${Image}; history: ${history.join(', ')}${held}`);
       }
       case 'requests':
-        return void this.#erring.set(first, words[1]);
+        this.#erring[words[1] === 'fail' ? 'add' : 'delete'](first);
+        this.visitors ??= new Visitors(2, (web, api) =>
+          this.#erring.has(web) || this.#erring.has(api) ? 'error' : 'ok',
+        );
+        return;
       case 'tag':
         world.agents.taggedImage = first;
         return;
@@ -407,13 +397,12 @@ export class Stage {
           world.completeTask(task);
         return this.#commit([]);
       case 'new-leader':
-        this.#watches = new Map();
-        return world.changeLeader(1_000 * Number(first || 1), Number(words[1] ?? 0));
+        return this.elect(1_000 * Number(first || 1), Number(words[1] ?? 0));
       case 'run':
       case 'quietly':
         for (let tick = 0; tick < (Number(first) * 1_000) / tickMs; tick++) {
           world.runFor(tickMs);
-          if (this.visitors) world.commit(this.visitors.visit(world.view, world.leaderMs, world.newId));
+          if (this.visitors) world.commit(this.visitors.visit(world.view, world.leaderMs));
           this.#commit([]);
         }
         if (name === 'quietly')
@@ -457,15 +446,14 @@ export class Stage {
       world.settle();
       const open = historyOf(world.view, stack).find(isOpen);
       if (open === undefined) return;
+      if (next.length > 0) this.afterWrite?.();
       const { view, leaderMs: nowMs, newId } = world;
       ({ changes: next, watches: this.#watches } = planDeployment(
         {
           view,
           nowMs,
           newId,
-          requests: this.#requests,
-          backEnds: this.visitors?.backEnds,
-          answers: this.answers,
+          checks: this.checks,
           images: this.images,
         },
         open,

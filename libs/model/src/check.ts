@@ -1,0 +1,43 @@
+/** `enxame.check`: the only request that the cluster itself sends to a service's tasks. */
+import { isJob, type ServiceSpec } from './docker-spec.js';
+import { settingsOf, type StatusRange } from './labels/index.js';
+
+/** The route on which a manager has a node send a task's check once. It takes a `CheckOrder`, and returns a `CheckResult`. */
+export const taskCheckPath = '/_enxame/task-check';
+
+/** How long a task gets to begin its response. */
+export const checkWaitMs = 5_000;
+
+export interface CheckRequest {
+  port: number;
+  path: string;
+  /** `http`, `h2c` or `https`. */
+  protocol: string;
+  /** The host name of the route that leads to the port. Empty if there is none. */
+  host: string;
+  statuses: StatusRange[];
+}
+
+export interface CheckOrder {
+  containerId: string;
+  request: CheckRequest;
+}
+
+export interface CheckResult {
+  passes: boolean;
+  /** `GET /ready got status 500` */
+  text: string;
+}
+
+/** A job's tasks take no connections, so they are never checked. */
+export function hasCheck(spec: Readonly<ServiceSpec>): boolean {
+  return settingsOf(spec).check.target !== undefined && !isJob(spec);
+}
+
+/** The ports of the program that the spec publishes over TCP. */
+export function publishedTargetsOf({ EndpointSpec }: Readonly<ServiceSpec>): number[] {
+  const targets = (EndpointSpec?.Ports ?? []).flatMap(({ Protocol, TargetPort }) =>
+    (Protocol || 'tcp') === 'tcp' && TargetPort ? TargetPort : [],
+  );
+  return [...new Set(targets)];
+}
