@@ -151,8 +151,12 @@ export class Agents {
       }
       case 'ready':
         return task.desiredState === 'ready' ? undefined : { afterMs: 0, to: 'starting' };
-      case 'starting':
-        return { afterMs: this.#times.startMs(), to: behaviour === 'crash' ? 'failed' : 'running' };
+      case 'starting': {
+        // The tag `starts90s` becomes ready after 90 s.
+        const afterMs =
+          1_000 * Number(/:starts(\d+)s/.exec(imageOf(view, task))?.[1]) || this.#times.startMs();
+        return { afterMs, to: behaviour === 'crash' ? 'failed' : 'running' };
+      }
       case 'running':
         return this.#nextOfRunning(view, task, nowMs);
       default:

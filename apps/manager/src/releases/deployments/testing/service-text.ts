@@ -22,6 +22,7 @@ export function serviceOf(text: string): ServiceRequestDto {
         'enxame.rollout.step-time': '1s',
       }),
       ...(has('canary') && { 'enxame.rollout': 'canary' }),
+      ...(has('check') && { 'enxame.check': '/' }),
       ...(has('volume') && { 'enxame.volumes': 'pinned', ...(has('copied') && { 'enxame.standby': '1m' }) }),
       ...(has('pinned') && { 'enxame.volumes': 'pinned' }),
       ...(has('sleeps') && { 'enxame.scale': '0..3' }),
