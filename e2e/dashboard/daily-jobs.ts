@@ -172,7 +172,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await press('Undo');
     await shows('enxame/demo:1', dialog().locator('ins'));
     await press('Cancel');
-    // blog_mail stays for the operator's test, because the cluster soon forgets the deployments of an empty stack.
+    // blog_mail stays for the tests of other roles, because the cluster soon forgets the deployments of an empty stack.
     await cluster.ask(1, 'DELETE', '/services/blog_web');
   });
 
@@ -335,7 +335,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await isRefused('volumes', 'Restore: notes_data', 'deployer');
   });
 
-  itAs('operator', 'review the promotion of a canary, and abort it', async () => {
+  itAs('operator', 'review the promotion of a canary, abort it, and review an undo', async () => {
     const update = 'service update -d --no-resolve-image --image enxame/demo:2 shop_web';
     await cluster.docker(update.split(' '));
     await visit(page, 'services/shop_web');
@@ -349,11 +349,15 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await shows('enxame/demo:1', dialog().locator('ins'));
     await press('Abort rollout');
     await shows('Rolled back', page.locator('.rollout'));
-    await isRefused('stacks/blog', 'Undo', 'deployer');
-    await cluster.ask(1, 'DELETE', '/services/blog_mail');
+    await visit(page, 'stacks/blog');
+    await press('Undo');
+    await shows('Return blog to deployment 1?');
+    await press('Cancel');
   });
 
   itAs('viewer', 'only look', async () => {
+    await isRefused('stacks/blog', 'Undo', 'operator');
+    await cluster.ask(1, 'DELETE', '/services/blog_mail');
     await isRefused('jobs', 'Run now: shop_report', 'operator');
     await isRefused('volumes', 'Back up: notes_data', 'deployer');
     await isRefused('volumes', 'Restore: notes_data', 'deployer');

@@ -2,6 +2,7 @@
 import axe from 'axe-core';
 import { expect } from 'chai';
 import type { Browser, Locator, Page } from 'playwright-core';
+import { busyboxImage } from '../harness/busybox-image.js';
 import { enxameMain, eventually, run, TestCluster } from '../harness/cluster.js';
 import { launchBrowser, loginLink, newPage, visit } from './browser.js';
 import { testDailyJobs } from './daily-jobs.js';
@@ -218,7 +219,6 @@ describe('the dashboard', function () {
       await cluster.ask(1, 'POST', path, { body: { services: [{ spec }], message: hostile } });
       expect(await inspect(`${path}/${index + 1}?wait=20`)).to.include({ state: 'succeeded' });
     }
-    await visit(page, 'services');
     await follow('Deployments');
     await follow('notes');
     await shows('enxame/demo:2', page.locator('ins'));
@@ -237,7 +237,33 @@ describe('the dashboard', function () {
     }
     await page.setViewportSize({ width: 1440, height: 900 });
     await cluster.docker(['service', 'rm', 'notes_web']);
-    await visit(page, 'services/shop_web');
+  });
+
+  it("shows a deployment's evidence, and a failed one's last output with a link to the service", async () => {
+    const path = '/enxame/v1/stacks/mail/deployments';
+    for (const [index, [script, state]] of [
+      ['exec sleep 99999', 'succeeded'],
+      ['echo cannot reach the relay | tr a-z A-Z; exit 3', 'failed'],
+    ].entries()) {
+      const spec = {
+        Name: 'mail_sender',
+        UpdateConfig: { Order: 'start-first', Monitor: 2e9 },
+        TaskTemplate: {
+          ContainerSpec: { Image: busyboxImage, Command: ['sh', '-c', script], StopGracePeriod: 1e8 },
+        },
+      };
+      await cluster.ask(1, 'POST', path, { body: { services: [{ spec }] } });
+      expect(await inspect(`${path}/${index + 1}?wait=50`)).to.include({ state });
+    }
+    await visit(page, 'stacks/mail');
+    await shows('only ran', page.locator('.history > li').last());
+    await shows('CANNOT REACH THE RELAY', page.locator('.history > li').first().locator('.output'));
+    await checkAccessibility();
+    await follow('mail_sender');
+    await page.getByRole('heading', { name: 'mail_sender' }).waitFor();
+    await follow('mail');
+    await shows('Deployment 2');
+    await cluster.docker(['service', 'rm', 'mail_sender']);
   });
 
   it('shows, searches and follows the logs of a task on another node, and opens a shell in it', async () => {
@@ -497,8 +523,8 @@ describe('the dashboard', function () {
     await viewer.close();
   });
 
-  it("takes a pasted token on another manager's HTTPS port, shows only its stack, and logs out", async () => {
-    const body = { name: 'shop-ops', role: 'operator', stacks: ['shop'] };
+  it("takes a pasted token on another manager's HTTPS port, shows only its stacks and their problems, and logs out", async () => {
+    const body = { name: 'shop-ops', role: 'operator', stacks: ['shop', 'pay'] };
     const { token, url } = (
       await cluster.ask<{ token: string; url: string }>(2, 'POST', '/enxame/v1/tokens', { body })
     ).body;
@@ -515,11 +541,13 @@ describe('the dashboard', function () {
       await other.getByText('crashing').count(),
       await other.evaluate('document.cookie'),
     ]).to.deep.equal([0, '']);
+    await shows('Failing', other.getByRole('row').filter({ hasText: 'checkout' }));
     await button('Restart: shop_db', other).click();
     await button('Restart', other.getByRole('dialog')).click();
     await shows('Restarting shop_db', other);
     await other.getByRole('link', { name: 'Overview' }).click();
-    await shows('Your stacks', other);
+    await shows('Requests to service checkout are failing', other);
+    expect(await other.locator('.problems').first().innerText()).not.to.match(/crashing|hung|node-\d/);
     await shows(/ \d+ tasks?$/, other.locator('.node-card'));
     expect(sent).to.include('of=services').and.not.include('of=cluster');
     await button('Log out', other).click();

@@ -167,6 +167,7 @@ export async function deployQuietFailures(cluster: TestCluster): Promise<() => v
   await enxame(cluster, 'alert', 'add', 'ops', '--webhook', webhook.url, '--after', '1s');
   const host = 'checkout.localhost';
   await createService(cluster, 'checkout', {
+    stack: 'pay',
     template,
     labels: { ...routed(host), 'enxame.http.port': '81' },
   });

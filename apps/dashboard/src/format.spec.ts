@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { bytes, number, parseLabels, relativeTime, shortImage, shortTaskName } from './format.js';
+import { bytes, exactFirst, number, parseLabels, relativeTime, shortImage, shortTaskName } from './format.js';
 
 describe('formatting in the dashboard', () => {
   it('shortens numbers, sizes and times', () => {
@@ -33,5 +33,14 @@ describe('formatting in the dashboard', () => {
       );
     });
     fc.assert(property, { seed: 1 });
+  });
+
+  it('puts an exact match first, and keeps the order of the others', () => {
+    const results = ['blog_web', 'shop_web', 'web'].map((title) => ({ title }));
+    expect(exactFirst('Web', results).map(({ title }) => title)).to.deep.equal([
+      'web',
+      'blog_web',
+      'shop_web',
+    ]);
   });
 });

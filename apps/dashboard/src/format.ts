@@ -36,6 +36,12 @@ export function matches(search: string, ...texts: (string | undefined)[]): boole
   return texts.some((text) => text?.toLowerCase().includes(wanted));
 }
 
+/** Moves the results whose title is the search text to the front. */
+export function exactFirst<T extends { title: string }>(search: string, results: readonly T[]): T[] {
+  const rank = ({ title }: T): number => (title.toLowerCase() === search.toLowerCase() ? 0 : 1);
+  return results.toSorted((a, b) => rank(a) - rank(b));
+}
+
 /** One `KEY=VALUE` per line. Throws for a line without a key. */
 export function parseLabels(text: string): Record<string, string> {
   const entries = text.split('\n').flatMap((line, index) => {

@@ -32,12 +32,12 @@ export function useCronJobs(): Map<string, CronJob> {
   return useMemo(() => new Map(data?.items.map((job) => [job.serviceId, job])), [data]);
 }
 
-/** Status, total traffic and the audit log cover the whole cluster, so a token that is limited to stacks does not get them. */
+/** Alerts, total traffic and the audit log cover the whole cluster, so a token that is limited to stacks does not get them. */
 export const seesWholeCluster = (): boolean =>
   identity.value !== undefined && identity.value.stacks === undefined;
 
-export const useStatus = (): Live<Status> =>
-  useLive('getStatus', seesWholeCluster() && {}, { everySeconds: 5 });
+/** A token that is limited to stacks gets only their problems. */
+export const useStatus = (): Live<Status> => useLive('getStatus', {}, { everySeconds: 5 });
 
 /** The crashes of the last 24 hours, by service name. */
 export function useRestarts(): Map<string, Restarts> {

@@ -36,6 +36,16 @@ export function Problem({ tone, message, details, link, children }: ProblemProps
   );
 }
 
+export function LastOutput({ lines }: { lines: readonly string[] }) {
+  if (lines.length === 0) return null;
+  return (
+    <>
+      <p class="muted">Last output</p>
+      <pre class="output">{lines.join('\n')}</pre>
+    </>
+  );
+}
+
 const shownAtFirst = 10;
 
 export function Findings({

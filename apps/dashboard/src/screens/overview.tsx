@@ -83,22 +83,15 @@ export function OverviewScreen() {
 
 function useVerdict(): { tone: Tone; icon: IconName; title: string; text: string } {
   const { data, error } = useStatus();
-  if (!seesWholeCluster())
-    return {
-      tone: 'idle',
-      icon: 'lock',
-      title: 'Your stacks',
-      text: 'Your token is limited to specific stacks. Each service’s page shows its problems.',
-    };
   if (error) return { tone: 'warn', icon: 'alert', title: 'Cannot check for problems', text: error.message };
-  if (!data) return { tone: 'idle', icon: 'clock', title: 'Checking…', text: 'Asking every node.' };
+  if (!data) return { tone: 'idle', icon: 'clock', title: 'Checking…', text: 'Looking for problems.' };
   const { length } = data.problems;
   if (length === 0)
     return {
       tone: 'good',
       icon: 'check',
       title: 'Everything is fine',
-      text: 'No problems found in nodes, services, jobs, backups or the network.',
+      text: `No problems found in ${seesWholeCluster() ? 'nodes, services, jobs, backups or the network' : 'the services and jobs of your stacks'}.`,
     };
   return {
     tone: 'bad',

@@ -143,12 +143,7 @@ export function ServicesScreen() {
     <Page
       title="Services"
       summary={services.data && counted(services.data.length, 'service')}
-      actions={
-        <>
-          <Filter label="Filter services" />
-          <Action label="Deployments" icon="activity" needs="viewer" run={href('stacks')} />
-        </>
-      }
+      actions={<Filter label="Filter services" />}
     >
       {content()}
     </Page>

@@ -4,11 +4,13 @@ import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
 import { ask, askWhenPlanned, notifyFailure } from '../components/dialog.js';
+import { LastOutput, Problem } from '../components/findings.js';
 import { Badge, Empty, Missing, Page, Time, type State } from '../components/parts.js';
 import { shownPlan } from '../components/plan.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, sentence } from '../format.js';
 import { href } from '../shell/router.js';
+import { askToPromote } from './service/rollout.js';
 
 type Stack = Operations['listStacks']['response']['items'][number];
 type Deployment = Operations['getDeployment']['response'];
@@ -23,10 +25,22 @@ const states: Record<Deployment['state'], State> = {
   replaced: { tone: 'idle', text: 'Replaced' },
 };
 
-const stateOf = ({ state, trouble }: Pick<Deployment, 'state' | 'trouble'>): State =>
-  trouble ? { tone: 'bad', text: 'Not up now' } : states[state];
+function stateOf({ state, trouble, notUp }: Pick<Deployment, 'state' | 'trouble' | 'notUp'>): State {
+  if (trouble) return { tone: 'bad', text: 'Not up now' };
+  return notUp?.length ? { tone: 'warn', text: 'Not all up' } : states[state];
+}
 
-const parents = [{ title: 'Services', to: href('services') }];
+const evidenceWords: Record<NonNullable<Step['evidence']>, string> = {
+  checked: 'passed its check',
+  visited: 'answered visitors',
+  ran: 'only ran',
+};
+
+/** Each explanation asks the nodes for logs. */
+const explainedStepsMax = 3;
+
+const hasFailed = ({ kind, state }: Step): boolean =>
+  kind === 'service' && (state === 'failed' || state === 'rolled-back');
 
 const NoDeployments = () => (
   <Empty icon="service" title="No deployments yet" commands={['enxame deploy']}>
@@ -67,11 +81,7 @@ export function StacksScreen() {
     if (live.data.items.length === 0) return <NoDeployments />;
     return <Table label="Stacks" columns={columns} rows={live.data.items} keyOf={({ name }) => name} />;
   };
-  return (
-    <Page title="Deployments" parents={parents}>
-      {content()}
-    </Page>
-  );
+  return <Page title="Deployments">{content()}</Page>;
 }
 
 export function StackScreen({ name }: { name: string }) {
@@ -84,7 +94,7 @@ export function StackScreen({ name }: { name: string }) {
     return (
       <ol class="history">
         {live.data.items.toReversed().map((each) => (
-          <Entry key={each.number} deployment={each} isLatest={each === latest} refusal={refusal} />
+          <Entry key={each.number} deployment={each} latest={latest.number} refusal={refusal} />
         ))}
       </ol>
     );
@@ -92,11 +102,11 @@ export function StackScreen({ name }: { name: string }) {
   return (
     <Page
       title={name}
-      parents={[...parents, { title: 'Deployments', to: href('stacks') }]}
+      parents={[{ title: 'Deployments', to: href('stacks') }]}
       state={latest && stateOf(latest)}
       actions={
         latest && (
-          <Action label="Undo" icon="undo" needs="deployer" refusal={refusal} run={() => askToUndo(name)} />
+          <Action label="Undo" icon="undo" needs="operator" refusal={refusal} run={() => askToUndo(name)} />
         )
       }
     >
@@ -105,8 +115,8 @@ export function StackScreen({ name }: { name: string }) {
   );
 }
 
-function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: string | false }) {
-  const { deployment, isLatest, refusal } = props;
+function Entry(props: { deployment: Deployment; latest: number; refusal: string | false }) {
+  const { deployment, latest, refusal } = props;
   const {
     stack,
     number,
@@ -121,7 +131,10 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
     notes,
     snapshot,
   } = deployment;
-  const badge: State = deployment.hasFailedLater ? { tone: 'warn', text: 'Found failing' } : states[state];
+  const badge = stateOf(deployment);
+  // The cluster explains a service as it is now, which says nothing about an older failure.
+  const explained =
+    number === latest || deployment.undoneBy === latest ? deployment.steps.filter(hasFailed) : [];
   return (
     <li class={`card padded ${badge.tone}`}>
       <div class="section-head">
@@ -146,11 +159,11 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
               run={() => askToUndo(stack, snapshot.dataOf, true)}
             />
           )}
-          {state === 'succeeded' && !isLatest && (
+          {state === 'succeeded' && number !== latest && (
             <Action
               label="Return to this"
               icon="undo"
-              needs="deployer"
+              needs="operator"
               refusal={refusal}
               run={() => askToUndo(stack, number)}
             />
@@ -160,10 +173,18 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
       {message && <p>{message}</p>}
       {reason && <p>{sentence(reason)}</p>}
       {deployment.trouble && <p>{sentence(`now ${deployment.trouble}`)}</p>}
+      {deployment.notUp?.map((name) => (
+        <p key={name}>
+          <ServiceLink name={name} /> was not changed, and was failing before and after this deployment.
+        </p>
+      ))}
+      {explained.slice(0, explainedStepsMax).map(({ name }) => (
+        <Failure key={name} service={name} />
+      ))}
       {kind === 'existing' ? (
         <p class="muted">The stack as it was found before the next deployment.</p>
       ) : (
-        <Changes steps={deployment.steps} notes={notes} />
+        <Changes steps={deployment.steps} notes={notes} hasLinks />
       )}
       {snapshot?.copies.map(({ name, node, sizeBytes }) => (
         <p key={name} class="muted">
@@ -174,7 +195,58 @@ function Entry(props: { deployment: Deployment; isLatest: boolean; refusal: stri
   );
 }
 
-function Changes({ steps, notes }: { steps: readonly Step[]; notes: readonly string[] }) {
+const ServiceLink = ({ name }: { name: string }) => (
+  <a href={href('services', name)}>
+    <strong>{name}</strong>
+  </a>
+);
+
+/** The failed task's last output and health check, as `enxame deploy` prints them. */
+function Failure({ service }: { service: string }) {
+  const why = useLive('explainService', { params: { id: service } }, { everySeconds: 5 }).data;
+  // The step says what became of the rollout.
+  const causes = why?.causes.filter(({ kind }) => kind !== 'rollout') ?? [];
+  if (causes.length === 0) return null;
+  return (
+    <ul class="card problems">
+      {causes.map(({ message, details, logLines }, index) => (
+        <Problem key={index} tone="bad" message={message} details={details}>
+          <LastOutput lines={logLines} />
+        </Problem>
+      ))}
+    </ul>
+  );
+}
+
+function StepLine({ step, hasLinks }: { step: Step; hasLinks?: boolean }) {
+  const { kind, name, action, state, text, evidence, rollout } = step;
+  const remarks = [state === 'skipped' ? 'not started' : text, evidence && evidenceWords[evidence]];
+  return (
+    <>
+      <p>
+        {hasLinks && kind === 'service' ? <ServiceLink name={name} /> : <strong>{name}</strong>} {action}
+        {kind !== 'service' && ` ${kind}`}
+        <span class="muted">{remarks.map((remark) => remark && ` · ${remark}`)}</span>
+      </p>
+      {hasLinks && (hasFailed(step) || state === 'waiting') && (
+        <div class="actions">
+          <Action label="Logs" icon="logs" needs="operator" run={href('services', name, 'logs')} />
+          {state === 'waiting' && (
+            <Action
+              label="Promote"
+              icon="check"
+              needs="operator"
+              run={() => askToPromote(name, rollout)}
+              isPrimary
+            />
+          )}
+        </div>
+      )}
+    </>
+  );
+}
+
+function Changes({ steps, notes, hasLinks }: Pick<Deployment, 'steps' | 'notes'> & { hasLinks?: boolean }) {
   const shown = steps.filter(
     ({ action, state, changes }) =>
       action !== 'keep' || changes.length > 0 || !['queued', 'skipped', 'done'].includes(state),
@@ -182,16 +254,12 @@ function Changes({ steps, notes }: { steps: readonly Step[]; notes: readonly str
   return (
     <>
       {shown.length === 0 && <p class="muted">No service changes.</p>}
-      {shown.map(({ kind, name, action, state, text, changes }) => (
-        <div key={`${kind} ${name}`}>
-          <p>
-            <strong>{name}</strong> {action}
-            {kind !== 'service' && ` ${kind}`}
-            <span class="muted">{state === 'skipped' ? ' · not started' : text && ` · ${text}`}</span>
-          </p>
-          {changes.length > 0 && (
+      {shown.map((step) => (
+        <div key={`${step.kind} ${step.name}`}>
+          <StepLine step={step} hasLinks={hasLinks} />
+          {step.changes.length > 0 && (
             <dl class="differences">
-              {changes.map(({ field, change, before, after, overwrites }) => (
+              {step.changes.map(({ field, change, before, after, overwrites }) => (
                 <div key={field}>
                   <dt>{field}</dt>
                   <dd>

@@ -36,7 +36,7 @@ function Frame() {
       <a class="skip" href="#content">
         Skip to content
       </a>
-      <Sidebar current={section === 'tasks' || section === 'stacks' ? 'services' : section} />
+      <Sidebar current={section === 'tasks' ? 'services' : section} />
       <main id="content" tabIndex={-1} class={staleSinceMs.value === undefined ? '' : 'stale'}>
         <ConnectionBanner />
         {identity.value && <Screen key={`${section}/${name}`} section={section} name={name} tab={tab} />}

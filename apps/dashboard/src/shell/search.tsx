@@ -1,4 +1,4 @@
-/** The search that `/` opens: pages, services, nodes, routes and tasks. */
+/** The search that `/` opens: pages, services, stacks, nodes, routes and tasks. */
 import type { ServiceSummary } from '#libs/api-client';
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
@@ -6,12 +6,13 @@ import { useNodeNames, useNodes, useServices } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { Modal } from '../components/dialog.js';
 import { Icon, type IconName } from '../components/icons.js';
-import { matches, shortImage, shortTaskName } from '../format.js';
+import { exactFirst, matches, shortImage, shortTaskName } from '../format.js';
 import { href, navigate } from './router.js';
 
 export const sections: readonly { path: string; title: string; icon: IconName }[] = [
   { path: '', title: 'Overview', icon: 'overview' },
   { path: 'services', title: 'Services', icon: 'service' },
+  { path: 'stacks', title: 'Deployments', icon: 'upload' },
   { path: 'nodes', title: 'Nodes', icon: 'node' },
   { path: 'volumes', title: 'Volumes', icon: 'volume' },
   { path: 'routes', title: 'Routes', icon: 'route' },
@@ -48,6 +49,7 @@ function useResults(text: string): Result[] {
   const { data: nodes = [] } = useNodes();
   const nodeNames = useNodeNames();
   const routes = useLive('listRoutes', {}).data?.items ?? [];
+  const stacks = useLive('listStacks', {}).data?.items ?? [];
   const search = text.trim();
   const query = { search, ended: false, limit: perKindMax };
   const tasks = useLive('listTasks', search.length > 1 && { query }, { onChange: false }).data?.items ?? [];
@@ -66,6 +68,14 @@ function useResults(text: string): Result[] {
   });
   const kinds: Result[][] = [
     services.filter(isNamed).map(ofService),
+    stacks
+      .filter(({ name }) => matches(search, name))
+      .map(({ name }) => ({
+        icon: 'upload',
+        title: name,
+        note: 'Stack · deployments',
+        to: href('stacks', name),
+      })),
     nodes
       .filter(({ name, address, labels }) => matches(search, name, address, ...labelsOf(labels)))
       .map(({ id, name, address }) => ({
@@ -94,7 +104,10 @@ function useResults(text: string): Result[] {
       to: href('tasks', id),
     })),
   ];
-  return kinds.flatMap((results) => results.slice(0, perKindMax));
+  return exactFirst(
+    search,
+    kinds.flatMap((results) => exactFirst(search, results).slice(0, perKindMax)),
+  );
 }
 
 function SearchDialog({ close }: { close(): void }) {
@@ -128,7 +141,7 @@ function SearchDialog({ close }: { close(): void }) {
           aria-expanded={results.length > 0}
           aria-controls="results"
           aria-activedescendant={chosen < 0 ? undefined : `result-${chosen}`}
-          placeholder="Search services, tasks, nodes and routes"
+          placeholder="Search services, stacks, tasks, nodes and routes"
           autocomplete="off"
           spellcheck={false}
           maxLength={200}

@@ -23,3 +23,10 @@ export function withVariable(env: readonly string[], name: string, value: string
 
 /** Docker restarts a service by raising this counter. */
 export const isRestartCounter = ({ field }: Differences[number]): boolean => /(^|\.)ForceUpdate$/.test(field);
+
+type Revision = Pick<HistoryEntry, 'number' | 'restores' | 'outcome'>;
+
+/** True for a revision that a rollback once left, if the service has since returned to that version and it works. */
+export function isRestored({ number, restores = number, outcome }: Revision, current: Revision): boolean {
+  return outcome === 'rolled-back' && current.outcome === 'succeeded' && current.restores === restores;
+}

@@ -7,7 +7,7 @@ import { askWhenPlanned } from '../../components/dialog.js';
 import { Badge, Missing, Time, type State } from '../../components/parts.js';
 import { Differences, shownPlan } from '../../components/plan.js';
 import { sentence, shortImage, withWarnings } from '../../format.js';
-import { isRestartCounter } from './changes.js';
+import { isRestartCounter, isRestored } from './changes.js';
 import { Steps } from './rollout.js';
 
 const outcomes: Record<HistoryEntry['outcome'], State> = {
@@ -25,8 +25,8 @@ export function History({ service }: { service: ServiceSummary }) {
   const { entries } = live.data;
   return (
     <ol class="history">
-      {entries.toReversed().map((entry, index) => (
-        <Revision key={entry.number} service={service} entry={entry} isCurrent={index === 0} />
+      {entries.toReversed().map((entry) => (
+        <Revision key={entry.number} service={service} entry={entry} current={entries.at(-1)!} />
       ))}
     </ol>
   );
@@ -35,13 +35,14 @@ export function History({ service }: { service: ServiceSummary }) {
 function Revision({
   service: { id, name },
   entry,
-  isCurrent,
+  current,
 }: {
   service: ServiceSummary;
   entry: HistoryEntry;
-  isCurrent: boolean;
+  current: HistoryEntry;
 }) {
   const { number, time, author, outcome, reason, restores, image, steps } = entry;
+  const badge: State = isRestored(entry, current) ? { tone: 'good', text: 'Restored' } : outcomes[outcome];
   const differences = entry.differences.filter((each) => !isRestartCounter(each));
   const isRestart = restores === undefined && differences.length === 0 && entry.differences.length > 0;
   const rollBack = (): void =>
@@ -58,17 +59,17 @@ function Revision({
       })),
     );
   return (
-    <li class={`card padded ${outcomes[outcome].tone}`}>
+    <li class={`card padded ${badge.tone}`}>
       <div class="section-head">
         <h2>Revision {number}</h2>
-        <Badge {...outcomes[outcome]} />
+        <Badge {...badge} />
         <span class="muted">
           <Time at={time} />
           {author && ` by ${author}`}
           {restores !== undefined && `, restores revision ${restores}`}
         </span>
         <div class="actions">
-          {isCurrent ? (
+          {entry === current ? (
             <span class="label">current</span>
           ) : (
             <Action label="Roll back to this" icon="undo" needs="operator" run={rollBack} />

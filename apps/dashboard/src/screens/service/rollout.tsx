@@ -16,6 +16,7 @@ import { Badge, Section, Time, type State } from '../../components/parts.js';
 import { shownPlan } from '../../components/plan.js';
 import { Honeycomb, useCurrentTasks } from '../../components/tasks.js';
 import { latency, number, percent, sentence, shortImage, withWarnings } from '../../format.js';
+import { runsOnce } from './state.js';
 
 const states: Record<Rollout['state'], State> = {
   'in-progress': { tone: 'busy', text: 'In progress' },
@@ -47,7 +48,10 @@ export function RolloutCard({
   const rollout = useLive('getRollout', { params: { service: service.id } }, { everySeconds: 1 }).data;
   // The first deployment has no old version to compare with.
   if (rollout === undefined || rollout.state === 'completed' || rollout.number === 1) return null;
-  const { state, message, strategy, steps, startedAt, stepEndsAt } = rollout;
+  const { state, message, strategy, steps, startedAt, stepEndsAt, record } = rollout;
+  // A check, as after scaling, keeps the version. There is nothing to compare or abort, and only its failure is news.
+  const isCheck = record.kind === 'check';
+  if (runsOnce(service) || (isCheck && state === 'in-progress')) return null;
   // Strip the last step's result, which is listed below. In the headline, its counts would seem to contradict the live
   // ones.
   const headline = message.replace(/ \(the step at .*\)$/s, '');
@@ -66,7 +70,7 @@ export function RolloutCard({
           )}
         </>
       }
-      actions={!isOver && <RolloutActions service={service} rollout={rollout} />}
+      actions={!isOver && !isCheck && <RolloutActions service={service} rollout={rollout} />}
     >
       <div class="card padded rollout">
         <p>
@@ -78,31 +82,34 @@ export function RolloutCard({
             </span>
           )}
         </p>
-        {!isOver && <Versions service={service} rollout={rollout} history={history} />}
+        {!isOver && !isCheck && <Versions service={service} rollout={rollout} history={history} />}
         <Steps steps={steps} />
       </div>
     </Section>
   );
 }
 
+/** The request names the rollout, so that one that begins while the dialog is open is left alone. */
+export function askToPromote(name: string, rolloutId: string | undefined): void {
+  const request = { params: { service: name }, query: { id: rolloutId } };
+  askWhenPlanned(
+    api.call('planRolloutPromotion', request).then((plan) => ({
+      title: `Promote the new version of ${name}?`,
+      ...shownPlan(plan),
+      confirm: 'Promote',
+      run: () => api.call('promoteRollout', request).then(() => `Promoted ${name}`),
+    })),
+  );
+}
+
 function RolloutActions({
   service: { id, name },
-  rollout: { state, strategy, record },
+  rollout: { strategy, record },
 }: {
   service: ServiceSummary;
   rollout: Rollout;
 }) {
-  // The requests name the rollout, so that one that begins while the dialog is open is left alone.
   const request = { params: { service: id }, query: { id: record.id } };
-  const promote = (): void =>
-    askWhenPlanned(
-      api.call('planRolloutPromotion', request).then((plan) => ({
-        title: `Promote the new version of ${name}?`,
-        ...shownPlan(plan),
-        confirm: 'Promote',
-        run: () => api.call('promoteRollout', request).then(() => `Promoted ${name}`),
-      })),
-    );
   const abort = (): void =>
     askWhenPlanned(
       api.call('planRolloutAbort', request).then((plan) => ({
@@ -116,7 +123,7 @@ function RolloutActions({
             .then(({ warnings }) => withWarnings(`Rolling back ${name}`, warnings)),
       })),
     );
-  const isBack = state === 'rolling-back' && 'It is already being rolled back.';
+  const isBack = record.kind === 'rollback' && 'This is already a rollback. Choose a revision under History.';
   return (
     <>
       <Action label="Abort" icon="stop" needs="operator" run={abort} refusal={isBack} />
@@ -124,7 +131,7 @@ function RolloutActions({
         label="Promote"
         icon="check"
         needs="operator"
-        run={promote}
+        run={() => askToPromote(name, record.id)}
         isPrimary
         refusal={isBack || (!strategy && 'Only canary and blue-green rollouts can be promoted.')}
       />

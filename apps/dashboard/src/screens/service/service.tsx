@@ -4,7 +4,7 @@ import { useCronJobs, useProblems, useRestarts, useServices, type CronJob } from
 import { measured, useLive, useLivePath } from '../../api/live.js';
 import type { Mark } from '../../components/chart.js';
 import { RangeChoice, TrafficCharts, UsageCharts, useHistory } from '../../components/charts.js';
-import { Findings, Problem } from '../../components/findings.js';
+import { Findings, LastOutput, Problem } from '../../components/findings.js';
 import { Command, Empty, Inspect, Missing, Page, Section, Tabs, Time } from '../../components/parts.js';
 import { TaskList } from '../../components/tasks.js';
 import { counted, number, sentence, shortImage } from '../../format.js';
@@ -68,7 +68,11 @@ function Service({ service, tab }: { service: ServiceSummary; tab: string }) {
           <Time at={restarts.lastAt} />
         </span>
       )}
-      {stack && <span>stack {stack}</span>}
+      {stack && (
+        <span>
+          stack <a href={href('stacks', stack)}>{stack}</a>
+        </span>
+      )}
       {inspected.data?.Endpoint?.Ports?.slice(0, 5).map(({ PublishedPort, TargetPort, Protocol }, index) => (
         <span key={index}>
           port {PublishedPort ?? 'any'} → {TargetPort}/{Protocol}
@@ -184,8 +188,10 @@ function Causes({ service: { id, name } }: { service: ServiceSummary }) {
   // The rollout has a card of its own.
   const causes = why?.causes.filter(({ kind }) => kind !== 'rollout') ?? [];
   if (why === undefined || causes.length + findings.length === 0) return null;
+  // The summary lags behind the header's count while tasks start, so it is shown only with a failure.
+  const hasFailure = causes.some(({ kind }) => !harmless.includes(kind));
   return (
-    <Section title="Why" note={causes.length > 0 ? why.summary : undefined}>
+    <Section title="Why" note={hasFailure ? why.summary : undefined}>
       {causes.length === 0 ? (
         <Findings findings={findings} tone="bad" />
       ) : (
@@ -197,12 +203,7 @@ function Causes({ service: { id, name } }: { service: ServiceSummary }) {
               message={message}
               details={details}
             >
-              {logLines.length > 0 && (
-                <>
-                  <p class="muted">Last output</p>
-                  <pre class="output">{logLines.join('\n')}</pre>
-                </>
-              )}
+              <LastOutput lines={logLines} />
               {suggestions.map(({ text, command }) => (
                 <div key={text} class="fixes">
                   <p>{text}</p>

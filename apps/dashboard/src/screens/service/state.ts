@@ -2,6 +2,10 @@ import type { Finding, ServiceSummary } from '#libs/api-client';
 import type { CronJob } from '../../api/cluster.js';
 import type { State } from '../../components/parts.js';
 
+/** A job such as a migration. It succeeds or fails, and has no earlier version to go back to. */
+export const runsOnce = ({ mode, isScheduled }: ServiceSummary): boolean =>
+  mode.endsWith('job') && !isScheduled;
+
 /** Summarizes a service's state for its badge. `problems` are those that `enxame status` reports for the service. */
 export function serviceState(
   service: ServiceSummary,
@@ -9,7 +13,8 @@ export function serviceState(
   job: CronJob | undefined,
 ): State {
   const { rollout, mode, runningTasks, desiredTasks } = service;
-  if (rollout === 'paused' || rollout === 'rollback_paused') return { tone: 'bad', text: 'Paused' };
+  const isPaused = rollout === 'paused' || rollout === 'rollback_paused';
+  if (isPaused && !runsOnce(service)) return { tone: 'bad', text: 'Paused' };
   const hasProblem = problems.length > 0;
   const has = (wanted: string): boolean => problems.some(({ check }) => check === wanted);
   if (runningTasks > 0 && has('requests')) return { tone: 'bad', text: 'Failing' };

@@ -13,6 +13,14 @@ import { readEvidence, type Evidence } from './task-evidence.js';
 const servicesPerTurn = 20;
 const tasksAskedMax = 32;
 
+export function surveyService(view: ClusterView, service: Readonly<Service>, nowMs: number) {
+  const { spec, updateStatus } = service;
+  const health = serviceHealth(view, service, nowMs);
+  const UpdateStatus = updateStatus && { State: updateStatus.state, Message: updateStatus.message };
+  const shown = { Spec: spec, ServiceStatus: serviceStatus(view, service), UpdateStatus };
+  return { ...serviceFacts(shown, health), health };
+}
+
 export class ServiceSurvey {
   readonly #client: Pick<EngineClient, 'call' | 'open'>;
   readonly facts = new Map<ServiceId, ServiceFacts>();
@@ -44,13 +52,9 @@ export class ServiceSurvey {
   }
 
   #assess(view: ClusterView, service: Readonly<Service>, nowMs: number): void {
-    const { id, spec, updateStatus } = service;
-    const health = serviceHealth(view, service, nowMs);
-    const UpdateStatus = updateStatus && { State: updateStatus.state, Message: updateStatus.message };
-    const facts = serviceFacts(
-      { Spec: spec, ServiceStatus: serviceStatus(view, service), UpdateStatus },
-      health,
-    );
+    const { id } = service;
+    const facts = surveyService(view, service, nowMs);
+    const { health } = facts;
     this.facts.set(id, facts);
     const changesWithTime =
       health.isScheduled ||

@@ -3,13 +3,21 @@
  * same checks.
  */
 import { send } from '#libs/http';
-import { clusterHealth, EnxameError, type ClusterHealth, type NodeConfig } from '#libs/model';
+import {
+  clusterHealth,
+  EnxameError,
+  type ClusterHealth,
+  type ClusterStore,
+  type NodeConfig,
+} from '#libs/model';
 import { observationsPath, problemsOf, readCluster, type ClusterFacts, type Info } from '#libs/status';
 import { Controller, Get, Inject } from '@nestjs/common';
 import { json } from 'node:stream/consumers';
-import { configToken } from '../../api/edge/providers.js';
+import { clockToken, configToken, storeToken } from '../../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access, type Role } from '../../api/routing/index.js';
 import { withPermittedLogs } from '../../access/tokens/https/permitted-logs.js';
+import type { Clock } from '../../timing/clock.js';
+import { stackStatus } from './stack-status.js';
 import { ObservationsDto, StatusDto } from './status.dto.js';
 import { ProblemWatch } from './problem-watch.js';
 
@@ -25,13 +33,19 @@ export class StatusController {
 
   constructor(
     @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(clockToken) private readonly clock: Clock,
     @Inject(ProblemWatch) private readonly watch: ProblemWatch,
   ) {}
 
   @Get()
-  @Permission('viewer')
+  @Permission('viewer', { scoped: true })
   @Operation({ summary: "List the cluster's problems with their causes and fixes", response: StatusDto })
-  getStatus(@Caller() access: Access): Promise<StatusDto> {
+  async getStatus(@Caller() access: Access): Promise<StatusDto> {
+    if (access.stacks !== undefined) {
+      const observations = await this.watch.observations();
+      return stackStatus(access, this.store.view(), observations, this.clock.nowMs());
+    }
     const { role } = access;
     const reading = this.#readings.get(role) ?? this.#read(access).finally(() => this.#readings.delete(role));
     this.#readings.set(role, reading);
