@@ -10,7 +10,7 @@ export function addDeployCommand(program: CliCommand): void {
   program
     .command('deploy')
     .description(
-      'Build and deploy a Compose project, and wait for the result. Exits 1 if the deployment fails',
+      'Build and deploy a Compose project, and wait for the result. Exits 1 if the deployment fails or a service is not up',
     )
     .option(
       '-f, --file <file>',
@@ -69,6 +69,11 @@ export function addDeployCommand(program: CliCommand): void {
       )
         .choices(['stop', 'rollback'])
         .default('stop'),
+    )
+    .option(
+      '--allow-errors',
+      'Accept this release even if requests or checks fail, as for a maintenance page',
+      false,
     )
     .option(
       '--snapshot',

@@ -26,7 +26,7 @@ export function addStackCommands(program: CliCommand): void {
     .example('enxame stack status --watch shop')
     .action(stacks.showStatus);
 
-  command('history', 'List the last ten deployments, with what each one changed and whether it succeeded')
+  command('history', 'List the recent deployments, with what each one changed and whether it succeeded')
     .option('--json', 'Print JSON', false)
     .action(stacks.showHistory);
 
@@ -42,6 +42,11 @@ export function addStackCommands(program: CliCommand): void {
     .option(
       '--with-data',
       'Also restore the snapshot that "enxame deploy --snapshot" took. The replaced data is kept',
+      false,
+    )
+    .option(
+      '--allow-errors',
+      'Accept this release even if requests or checks fail, as for a maintenance page',
       false,
     )
     .option('--dry-run', 'Show what would change', false)

@@ -19,13 +19,16 @@ export function builtImagesIn({ services }: Plan): Set<string> {
   );
 }
 
-export async function countCopies(api: ApiClient, image: string): Promise<ImageCopies> {
+export async function countCopies(
+  api: ApiClient,
+  image: string,
+): Promise<ImageCopies & { isForbidden?: boolean }> {
   const query = { [imageCopiesParameter]: 1 };
   try {
     return await api.json<ImageCopies>('GET', `/distribution/${image}/json`, { query });
   } catch (error) {
     if (!(error instanceof ApiError) || error.status === 503) throw error;
-    return { copies: 0, wanted: 0 };
+    return { copies: 0, wanted: 0, isForbidden: error.status === 403 };
   }
 }
 

@@ -9,7 +9,7 @@ import { apiClient } from '../api.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
-import { awaitTurn, origin, requireDeployments, type Deployment } from '../stacks/deployments.js';
+import { awaitTurn, origin, type Deployment } from '../stacks/deployments.js';
 import { reportDetached, watchToEnd } from '../stacks/watch.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
@@ -18,7 +18,7 @@ import { awaitCopies } from './built-copies.js';
 import { checkData } from './check-data.js';
 import { dataLines } from './data-report.js';
 import { commitOf, lacksCommit, requestOf } from './deployment-request.js';
-import { readDataPlaces, readExistingData } from './existing-data.js';
+import { readDataPlaces, readExistingData, unless } from './existing-data.js';
 import { chooseFirstData, copyFirstData, withFirstData } from './initial-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
@@ -97,8 +97,6 @@ async function readSources(options: DeployOptions): Promise<Sources> {
 async function planAndDeploy(options: DeployOptions, sources: Sources, terminal: Terminal): Promise<void> {
   const { api, stack, logins, commit } = sources;
   const images = sources.images.withSameSources();
-  // The first request also logs in, if the context uses ssh.
-  await requireDeployments(api);
   const isPlanOnly = options.dryRun || (options.json && !options.yes);
   const basedOn = isPlanOnly ? 0 : await takeTurn(sources, options, terminal);
   const client = new StackClient(api, stack);
@@ -223,8 +221,8 @@ async function confirmLostVolumes(
 }
 
 async function requireNotOvertaken({ client, stack, basedOn }: Attempt): Promise<void> {
-  const { items } = await client.api.call('listDeployments', { params: { stack: stack.name } });
-  const latest = items.at(-1);
+  const params = { stack: stack.name, number: 'latest' };
+  const latest = await unless(404, client.api.call('getDeployment', { params }));
   if (latest && (latest.number !== basedOn || latest.state === 'running')) throw new Overtaken();
 }
 
@@ -232,7 +230,8 @@ async function submit(attempt: Attempt, plan: Plan, commit: string | undefined):
   const { stack, options, client, logins, basedOn } = attempt;
   const { message, onFailure, snapshot } = options;
   const parts = await requestOf(client.api, plan, logins, options.prune);
-  const body = { ...parts, ...origin(), message, commit, onFailure, snapshot, basedOn };
+  const allowErrors = options.allowErrors || undefined;
+  const body = { ...parts, ...origin(), message, commit, onFailure, allowErrors, snapshot, basedOn };
   try {
     return await retryDuringOutage(() =>
       client.api.call('createDeployment', { params: { stack: stack.name }, body }),

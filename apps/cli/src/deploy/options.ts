@@ -17,6 +17,7 @@ export interface DeployOptions {
   withRegistryAuth: boolean;
   detach: boolean;
   onFailure: 'stop' | 'rollback';
+  allowErrors?: boolean;
   /** If undefined, the label `enxame.snapshot` decides. */
   snapshot?: boolean;
   message?: string;

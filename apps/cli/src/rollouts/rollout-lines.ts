@@ -1,6 +1,7 @@
 /** Formats a rollout and a service's history as text. Pure. */
 import type { Operations } from '#libs/api-client';
 import { aligned, printable } from '../output.js';
+import { checkAdvice } from '../stacks/stack-lines.js';
 import { shownTime } from '../tokens/tokens.js';
 
 export type Rollout = Operations['getRollout']['response'];
@@ -23,12 +24,9 @@ export function outcomeLine({ id, to, state, reason }: RolloutRecord): string {
 export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
   const { service, number, restores, state, message, percent, steps, currentStep, stepEndsAt } = rollout;
   const { record } = rollout;
-  // Show the rollout record's state if it is `untried`, or `failed` without a pause, because the service's `state`
-  // cannot express those outcomes.
-  const shownState =
-    record.state === 'untried' || (record.state === 'failed' && !message.includes('paused due to'))
-      ? record.state
-      : state;
+  // The service's `state` cannot express an untried rollout, or the failure of one that had no update to pause.
+  const isUnpaused = record.state === 'failed' && (record.kind === 'create' || record.kind === 'check');
+  const shownState = record.state === 'untried' || isUnpaused ? record.state : state;
   const left = stepEndsAt && `, ${Math.max(0, Math.ceil((Date.parse(stepEndsAt) - nowMs) / 1000))}s left`;
   const rows = [
     ...steps.map((step) => stepRow(step, verdictWords[step.verdict])),
@@ -46,6 +44,7 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
       ['Rollout:', record.id],
       ['State:', shownState.replace('-', ' ')],
       ['Message:', printable(message)],
+      ...(record.evidence ? [['Evidence:', evidenceWords[record.evidence]]] : []),
       ...(record.failedTask?.error ? [['Error:', printable(record.failedTask.error)]] : []),
       ...(record.unconfirmed ?? []).map((doubt) => ['Not confirmed:', printable(doubt)]),
       ['Tasks:', `${rollout.updatedTasks} updated, ${rollout.oldTasks} old`],
@@ -57,6 +56,12 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
       : []),
   ];
 }
+
+const evidenceWords = {
+  checked: 'checked',
+  visited: 'visited',
+  ran: `only ran. ${checkAdvice}`,
+} satisfies Record<NonNullable<RolloutRecord['evidence']>, string>;
 
 const verdictWords = {
   pass: 'pass',

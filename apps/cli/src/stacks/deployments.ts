@@ -1,6 +1,5 @@
 /** Helpers shared by the commands that start or watch a deployment. */
 import type { ApiClient, Operations } from '#libs/api-client';
-import { features } from '#libs/model';
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { unless } from '../deploy/existing-data.js';
@@ -13,15 +12,6 @@ export type Step = Deployment['steps'][number];
 
 /** Well below the client's request timeout. */
 const pollSecondsMax = 20;
-
-export async function requireDeployments(api: ApiClient): Promise<void> {
-  const known = await unless(404, api.call('listFeatures'));
-  const behind = known?.items.find(({ name }) => name === 'deployments')?.managersBehind;
-  if (behind?.length === 0) return;
-  throw new UserError(
-    `this command needs Enxame ${features.deployments} or newer on every manager${behind ? `, and ${behind.join(', ')} ${behind.length === 1 ? 'is' : 'are'} older` : ''}. Run "enxame upgrade", or use the enxame command of the cluster's version`,
-  );
-}
 
 /** Returns the user and host that send a request, and a request ID that makes a retry safe if the response is lost. */
 export function origin(): { client: string; requestId: string } {
@@ -39,23 +29,12 @@ export function nextVersion(api: ApiClient, { stack, number, version }: Deployme
 
 export const deadlineOf = (seconds = Infinity): number => performance.now() + seconds * 1_000;
 
-/**
- * Waits until no deployment of the stack is running. Returns the number of the latest one, or 0. `onFailing` is called
- * once for a deployment that has a site down.
- */
+/** Waits until no deployment of the stack is running. Returns the number of the latest one, or 0. */
 export async function awaitTurn(
   api: ApiClient,
   stack: string,
   terminal: Terminal,
-  {
-    timeout,
-    onFailing,
-    onWait,
-  }: {
-    timeout?: number | undefined;
-    onFailing?: (number: number) => Promise<void>;
-    onWait?: (number: number) => void;
-  },
+  { timeout, onWait }: { timeout?: number | undefined; onWait?: (number: number) => void } = {},
 ): Promise<number> {
   const untilMs = deadlineOf(timeout);
   for (;;) {
@@ -70,22 +49,10 @@ export async function awaitTurn(
       `Waiting for ${whose}. To stop ${awaitsJob ? 'its job' : 'it'}, run: enxame stack cancel ${stack}${awaitsJob ? ' --stop-jobs' : ''}`,
     );
     onWait?.(number);
-    let react = onFailing;
     while (latest.state === 'running') {
       if (performance.now() >= untilMs)
         throw new UserError(`--timeout expired while ${whose} was still running. Nothing was changed`);
-      if (react && (await isFailing(api, latest))) {
-        await react(number);
-        react = undefined;
-      }
-      latest = await nextVersion(api, latest, react ? deadlineOf(1) : untilMs);
+      latest = await nextVersion(api, latest, untilMs);
     }
   }
-}
-
-async function isFailing(api: ApiClient, { stack, number }: Deployment): Promise<boolean> {
-  const { items } = await retryDuringOutage(() => api.call('listStacks'));
-  return items.some(
-    ({ name, deployment }) => name === stack && deployment?.number === number && deployment.isFailing,
-  );
 }

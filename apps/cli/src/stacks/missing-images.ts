@@ -11,8 +11,12 @@ type Needed = NonNullable<Operations['planStackUndo']['response']['images']>;
 /** Returns warnings. Throws if the undo would stop what serves for a version that cannot start. */
 export async function checkImages(api: ApiClient, stack: string, needed: Needed = []): Promise<string[]> {
   const errors = new Map<string, string>();
+  const warnings = new Set<string>();
   await forEachLimited([...new Set(needed.map(({ image }) => image))], requestsAtOnce, async (image) => {
-    if ((await retryDuringOutage(() => countCopies(api, image))).copies > 0) return;
+    const { copies, isForbidden } = await retryDuringOutage(() => countCopies(api, image));
+    // An operator may undo, but may not look at images.
+    if (isForbidden) warnings.add('this token may not check that the earlier images still exist');
+    if (isForbidden || copies > 0) return;
     try {
       await api.json('GET', `/distribution/${image}/json`);
     } catch (error) {
@@ -21,7 +25,7 @@ export async function checkImages(api: ApiClient, stack: string, needed: Needed 
     }
   });
   const missing = needed.filter(({ image }) => errors.has(image));
-  if (missing.length === 0) return [];
+  if (missing.length === 0) return [...warnings];
   const facts = missing.map(
     ({ service, image }) =>
       `service ${service} needs the image ${image}, which no connected node has and which cannot be pulled: ${errors.get(image)}`,
@@ -29,5 +33,9 @@ export async function checkImages(api: ApiClient, stack: string, needed: Needed 
   const advice = `Load or push the image again, or choose another deployment with --to (see "enxame stack history ${stack}")`;
   if (missing.some(({ stopsFirst }) => stopsFirst))
     throw new UserError([...facts, `Nothing was changed. ${advice}`].join('\n'));
-  return [...facts, `the undo will probably fail, and take back only the other services. ${advice}`];
+  return [
+    ...warnings,
+    ...facts,
+    `the undo will probably fail, and take back only the other services. ${advice}`,
+  ];
 }

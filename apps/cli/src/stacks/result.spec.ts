@@ -1,7 +1,7 @@
 import { ApiClient } from '#libs/api-client';
 import { expect } from 'chai';
 import { Readable } from 'node:stream';
-import { printFailure, printSuccess, undoAdvice, wayOutOfUndo } from './result.js';
+import { printFailure, printSuccess, wayOutOfUndo } from './result.js';
 
 const route = {
   name: 'shop_web@enxame',
@@ -26,11 +26,20 @@ async function printed(
   api: ApiClient,
   stack = 'shop',
   since?: string[],
-  steps: object[] = [],
+  fields: object = {},
 ): Promise<string[]> {
   const lines: string[] = [];
   const add = (...more: string[]): void => void lines.push(...more);
-  const deployment = { stack, number: 4, kind: 'deploy', state: 'succeeded', steps, notes: [], since };
+  const deployment = {
+    stack,
+    number: 4,
+    kind: 'deploy',
+    state: 'succeeded',
+    steps: [],
+    notes: [],
+    since,
+    ...fields,
+  };
   await printSuccess(api, deployment as never, String, { print: add, warn: add } as never).catch(
     ({ message }: Error) => add(`error: ${message.split('\n').at(-1)!.trim()}`),
   );
@@ -61,33 +70,14 @@ describe('the result of a deployment that succeeded', () => {
     ]);
   });
 
-  it('does not call a stack up while a paused node runs its old version', async () => {
-    const text = '2/3 running; the old version stays on n3, where no new task can start';
-    expect(
-      await printed(apiWith([{}]), 'shop', [], [{ kind: 'service', action: 'update', text }]),
-    ).to.deep.equal(['shop is running, but some nodes keep the old version: https://a.test']);
+  it('names the evidence before the last line', async () => {
+    const steps = [{ name: 'web', evidence: 'checked' }];
+    expect(await printed(apiWith([{}]), 'shop', [], { steps })).to.deep.equal(['Checked: web', up]);
   });
 
-  it('does not call a stack up whose web server has never answered without an error', async () => {
-    const step = {
-      kind: 'service',
-      action: 'create',
-      text: '1/1 running',
-      warnings: ['GET / gets a 5xx status'],
-    };
-    expect(await printed(apiWith([{}]), 'shop', undefined, [step])).to.deep.equal([
-      'shop is running, but recent requests have failed: https://a.test',
-    ]);
-  });
-
-  it('does not call a stack up whose services all have 0 replicas or a schedule', async () => {
-    const stopped = { kind: 'service', action: 'update', text: 'untried: the service has 0 replicas' };
-    const resultOf = (...steps: object[]) => printed(apiWith([{}]), 'shop', undefined, steps);
-    expect(await resultOf(stopped)).to.deep.equal(['shop is deployed, but runs no task: https://a.test']);
-    expect(await resultOf(stopped, { ...stopped, text: '1/1 running' })).to.deep.equal([up]);
-    expect(await resultOf(stopped, { ...stopped, text: 'scheduled' })).to.deep.equal([
-      'shop is scheduled, but this deployment has tried none of its jobs: https://a.test',
-    ]);
+  it('fails if an unchanged service is still failing', async () => {
+    const notUp = ['Service shop_db keeps crashing.'];
+    expect(await printed(apiWith([{}]), 'shop', [], { notUp })).to.deep.equal([`error: ${notUp[0]}`]);
   });
 
   it('names no address whose gateway has gone since', async () => {
@@ -111,28 +101,71 @@ describe('the result of a deployment that succeeded', () => {
   });
 });
 
-describe('the result of a deployment whose service was removed', () => {
-  async function adviceWith(services: number): Promise<string | undefined> {
-    const step = { kind: 'service', name: 'web', state: 'failed', text: 'removed by somebody else' };
-    const failed = { stack: 'shop', number: 2, kind: 'deploy', state: 'failed', steps: [step], notes: [] };
+describe('the result of a deployment that failed', () => {
+  const web = { kind: 'service', name: 'web', action: 'update', state: 'rolled-back', text: 'a task failed' };
+  const api = { ...web, name: 'api', state: 'done' };
+  const job = { ...web, state: 'failed', isJob: true };
+  const served = { number: 1, state: 'succeeded' };
+  const cause = {
+    kind: 'exit',
+    message: 'Task web.1 exited with code 1.',
+    details: [],
+    logLines: ['KEY is not set'],
+    suggestions: [
+      { text: 'Read the whole log', command: 'enxame logs web' },
+      { text: 'Look at the tasks', command: 'docker service ps web' },
+    ],
+  };
+
+  async function linesOf(fields: object, history: object[] = [served]): Promise<string[]> {
+    const failed = { stack: 'shop', number: 3, kind: 'deploy', state: 'failed', notes: [], ...fields };
     const answers: Record<string, object> = {
-      explainService: { asDeclared: true },
-      listDeployments: { items: [{ number: 1, state: 'succeeded' }, failed] },
-      listStacks: { items: [{ name: 'shop', services }] },
+      explainService: { summary: 'Service web has 1/1 replicas running.', causes: [cause] },
+      listDeployments: { items: [...history, failed] },
     };
-    const api = { call: (operation: string) => Promise.resolve(answers[operation]) };
+    const client = { call: (operation: string) => Promise.resolve(answers[operation]) };
     const lines: string[] = [];
     const print = (...more: string[]): void => void lines.push(...more);
-    await printFailure(api as never, failed as never, String, { print } as never);
-    return lines.at(-1);
+    await printFailure(client as never, failed as never, String, { print } as never);
+    return lines;
   }
 
-  it('advises an undo only if the stack still exists', async () => {
-    expect(await adviceWith(1)).to.include('enxame stack undo shop');
-    expect(await adviceWith(0)).to.equal(
-      'The stack shop was removed meanwhile. To bring it back, deploy it again.',
-    );
+  it('shows the cause with its log lines, and one command', async () => {
+    expect(await linesOf({ steps: [web] })).to.deep.equal([
+      '',
+      'web: a task failed',
+      '  Service web has 1/1 replicas running.',
+      '  Task web.1 exited with code 1.',
+      '    Last log lines:',
+      '      | KEY is not set',
+      '',
+      'Rolled back to the previous version: web',
+      'Read the whole log: enxame logs web',
+    ]);
   });
+
+  const [logs, undo] = ['enxame logs web', 'enxame stack undo shop'];
+  const failedUndo = { number: 2, state: 'failed', restores: 1 };
+  const cases: [string, object, object[], string[]][] = [
+    ['an undo if a change stays', { steps: [api, web] }, [served], [undo]],
+    ['no undo without an earlier success', { steps: [api, web] }, [], [logs]],
+    ['no undo that has failed', { steps: [api, web] }, [served, failedUndo], ['enxame stack history shop']],
+    [
+      'no undo for a new service',
+      { steps: [{ ...web, action: 'create', state: 'failed' }] },
+      [served],
+      [logs],
+    ],
+    ['no undo for a job', { steps: [job] }, [served], [logs]],
+    ['the snapshot for a job', { steps: [job], snapshot: { dataOf: 1 } }, [served], [`${undo} --with-data`]],
+    ['the status after a refusal', { steps: [{ ...web, state: 'refused' }] }, [served], ['enxame status']],
+    ['nothing during an automatic undo', { steps: [api, web], undoneBy: 4 }, [served], []],
+  ];
+  for (const [title, fields, history, commands] of cases)
+    it(`suggests ${title}`, async () => {
+      const text = (await linesOf(fields, history)).join('\n');
+      expect(text.match(/(enxame|docker) .*/g) ?? []).to.deep.equal(commands);
+    });
 });
 
 describe('an undo that has failed', () => {
@@ -147,57 +180,22 @@ describe('an undo that has failed', () => {
     steps,
   });
   const served = { number: 2, kind: 'deploy', state: 'succeeded', steps: [] };
-  const back = [
-    'To return the whole stack to the version from before the undo, run: enxame stack undo shop --to 2',
-  ];
-  const other = [
-    'To try another version from "enxame stack history shop", run: enxame stack undo shop --to NUMBER',
-  ];
-  const cases: [string, object, object[], string[]][] = [
+  const back =
+    'To return the whole stack to the version from before the undo, run: enxame stack undo shop --to 2';
+  const other = 'To choose another version for an undo with --to, run: enxame stack history shop';
+  const cases: [string, object, object[], string | undefined][] = [
     ['names the version from before it', undo(3, web), [served], back],
     ['names it if a service is back already', undo(3, { ...web, state: 'rolled-back' }), [served], back],
     ['names it when repeated', undo(4, { ...web, action: 'keep' }), [undo(3, web), served], back],
     ['does not name its own target', undo(3, web), [{ ...served, number: 1 }], other],
+    ['names none on replaced data', undo(3, { kind: 'volume' }, web), [served], undefined],
     [
-      'names none after a migration',
-      { ...undo(3, web), notes: ['Job m has run since then. The data stays migrated'] },
-      [{ ...served, number: 1 }],
-      ['If this version does not fit the migrated data, deploy one that does.'],
+      'names none when repeated on replaced data',
+      undo(4, web),
+      [undo(3, { kind: 'volume' }), served],
+      undefined,
     ],
-    ['names none on replaced data', undo(3, { kind: 'volume' }, web), [served], []],
-    ['names none when repeated on replaced data', undo(4, web), [undo(3, { kind: 'volume' }), served], []],
   ];
   for (const [title, failed, history, advice] of cases)
     it(title, () => expect(wayOutOfUndo(failed as never, history as never)).to.deep.equal(advice));
-});
-
-describe('the advice after a failed deployment', () => {
-  it('does not repeat an undo that has failed', () => {
-    const history = [
-      { number: 1, state: 'succeeded' },
-      { number: 2, state: 'failed' },
-    ] as const;
-    expect(undoAdvice('shop', history)).to.match(/undo shop$/);
-    expect(undoAdvice('shop', [...history, { number: 3, state: 'failed', restores: 1 }])).to.match(
-      /--to NUMBER$/,
-    );
-  });
-
-  it('says that it would go further back after a deployment that changed nothing', () => {
-    const history = [
-      { number: 1, state: 'succeeded' },
-      { number: 2, state: 'succeeded' },
-      { number: 3, state: 'failed' },
-    ] as const;
-    expect(undoAdvice('shop', history, true)).to.include('would take back deployment 2 too');
-  });
-
-  it('passes over a version that failed after its success', () => {
-    const history = [
-      { number: 1, state: 'succeeded' },
-      { number: 2, state: 'succeeded', hasFailedLater: true },
-      { number: 3, state: 'failed' },
-    ] as const;
-    expect(undoAdvice('shop', history)).to.match(/undo shop --to 1$/);
-  });
 });

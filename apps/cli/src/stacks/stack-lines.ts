@@ -9,6 +9,7 @@ type Stack = Operations['listStacks']['response']['items'][number];
 type UndoPlan = Operations['planStackUndo']['response'];
 
 const changesShownMax = 8;
+const namesShownMax = 8;
 const valueLengthMax = 200;
 
 export function shortName(stack: string, name: string): string {
@@ -20,36 +21,27 @@ export function progressText(stack: string, { state, text }: Step): string {
   return state === 'queued' || state === 'skipped' ? text.replaceAll(` ${stack}_`, ' ') : text;
 }
 
-/** What an undo that succeeded has achieved, as the end of a sentence about the stack. */
-export function undoResult({ restores, notes }: Pick<Deployment, 'restores' | 'notes'>): string {
-  if (notes.some((note) => note.includes('Only the proven versions')))
-    return `is back at the versions that had proven themselves by the end of deployment ${restores}`;
-  return notes.some(isAboutDigests)
-    ? `has the specs of deployment ${restores} again, but perhaps not its images`
-    : `is back at deployment ${restores}${notes.some(isAboutMigrations) ? ', but its data may have later migrations' : ''}`;
+const evidenceTitles = {
+  checked: 'Checked',
+  visited: 'Visited',
+  ran: 'Only ran',
+} satisfies Record<NonNullable<Step['evidence']>, string>;
+
+export const checkAdvice = 'To add a check, set a healthcheck or a label such as enxame.check=/health';
+
+/** Says what has shown that each changed service works. */
+export function evidenceLines(steps: readonly Step[], nameOf: (name: string) => string): string[] {
+  return Object.entries(evidenceTitles).flatMap(([kind, title]) => {
+    const names = steps.flatMap(({ name, evidence }) => (evidence === kind ? nameOf(name) : []));
+    if (names.length === 0) return [];
+    const more = names.splice(namesShownMax).length;
+    const line = `${title}: ${names.join(', ')}${more === 0 ? '' : ` and ${more} more`}`;
+    return kind === 'ran' ? `${line}. ${checkAdvice}` : line;
+  });
 }
 
-export const isAboutMigrations = (note: string): boolean =>
-  /^The data of deployment \d+ still has|so the data may not fit deployment/.test(note);
-
-export const isAboutDigests = (note: string): boolean => note.startsWith('No digest was recorded');
-
-/**
- * Returns `stop` for a service that an undo stops instead of removing it, because it has anonymous volumes. The API
- * reports that step as `remove`, so only the notes show the difference.
- */
-function actionOf({ kind, name, action }: Step, notes: readonly string[]): string {
-  const isStopped = notes.some((note) => note.startsWith(`Service ${name} is stopped instead of removed`));
-  return kind === 'service' && action === 'remove' && isStopped ? 'stop' : action;
-}
-
-function stateText({
-  state,
-  causedBy,
-  trouble,
-  hasFailedLater,
-}: Pick<Deployment, 'state' | 'causedBy' | 'trouble' | 'hasFailedLater'>): string {
-  const caveat = trouble ? ', but not up now' : hasFailedLater ? ', but found failing' : '';
+function stateText({ state, causedBy, trouble }: Pick<Deployment, 'state' | 'causedBy' | 'trouble'>): string {
+  const caveat = trouble ? ', but not up now' : '';
   const text = state === 'waiting' ? 'waiting for promotion' : state + caveat;
   return causedBy === undefined ? text : `${text} (undo after ${causedBy} failed)`;
 }
@@ -82,15 +74,16 @@ export function statusLines(deployment: Deployment): string[] {
   );
   const rows = steps.map((step) => [
     titleOf(stack, step),
-    actionOf(step, notes),
+    step.action,
     step.state.replace('-', ' '),
     step.state === 'refused' ? step.text : progressText(stack, step),
   ]);
+  const remarks = [...evidenceLines(steps, (name) => shortName(stack, name)), ...notes];
   return [
     ...aligned(Object.entries(facts).flatMap(([name, value]) => (value ? [[`${name}:`, value]] : []))),
     ...(rows.length === 0 ? [] : ['', ...aligned([['NAME', 'ACTION', 'STATE', 'DETAILS'], ...rows])]),
     ...(warnings.length === 0 ? [] : ['', ...warnings]),
-    ...(notes.length === 0 ? [] : ['', ...notes.map(printable)]),
+    ...(remarks.length === 0 ? [] : ['', ...remarks.map(printable)]),
     ...(deployment.since
       ? ['', 'Since this deployment:', ...deployment.since.map((line) => `  ${line}`)]
       : []),
@@ -101,23 +94,17 @@ const afterChanges = (numbers: readonly number[]): string =>
   `from after deployment${numbers.length > 1 ? 's' : ''} ${numbers.join(', ')}, which may have migrated the data`;
 
 /** Says how to restore the data after a failure. If its own snapshot has later changes, an undo prefers one without. */
-export function dataAdvice({ stack, snapshot }: Deployment, history: readonly Deployment[]): string[] {
-  if (snapshot?.dataOf === undefined) return [];
+export function dataAdvice(
+  { stack, snapshot }: Deployment,
+  history: readonly Deployment[],
+): string | undefined {
+  if (snapshot?.dataOf === undefined) return undefined;
   const { dataOf, changedBy } = snapshot;
   const command = `enxame stack undo ${stack} --with-data`;
-  // The advice before this one skips a release that has failed since its success.
-  const working = history.findLast(({ state, hasFailedLater }) => state === 'succeeded' && !hasFailedLater);
-  if (
-    working !== undefined &&
-    history.some(({ number, hasFailedLater }) => number === dataOf && hasFailedLater)
-  )
-    return history.some((each) => each.snapshot?.dataOf === working.number)
-      ? [`To bring its data back too, run: ${command} --to ${working.number}`]
-      : [];
   return changedBy === undefined ||
     history.some((each) => each.snapshot?.dataOf === dataOf && !each.snapshot.changedBy)
-    ? [`To bring its data back too, run: ${command}`]
-    : [`The snapshot is ${afterChanges(changedBy)}. To see the choices, run: ${command} --dry-run`];
+    ? `To return to the last version that succeeded, and to its data, run: ${command}`
+    : `The snapshot is ${afterChanges(changedBy)}. To see the choices, run: ${command} --dry-run`;
 }
 
 function snapshotText({ takenAt, dataOf, changedBy, copies }: NonNullable<Deployment['snapshot']>): string {
@@ -163,13 +150,9 @@ function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment)
   if (kind === 'existing') return ['the stack as it was found before the next deployment'];
   const changes = steps
     .filter((step) => step.action !== 'keep' || step.changes.length > 0)
-    .map((step) => `${titleOf(stack, step)}: ${actionText(step, notes)}${unappliedText(step)}`);
-  // No step shows a change of a secret that only a route names.
-  const renewed = notes.flatMap(
-    (note) => /^The (secret \S+) gets (new|its earlier) content/.exec(note)?.[1] ?? [],
-  );
-  const unlisted = renewed.filter((secret) => !steps.some(({ kind, name }) => `${kind} ${name}` === secret));
-  changes.push(...(changes.length === 0 ? renewed : unlisted).map((secret) => `${secret}: update`));
+    .map((step) => `${titleOf(stack, step)}: ${actionText(step)}${unappliedText(step)}`);
+  // Only a note shows the change of a secret that only a route names.
+  if (changes.length === 0) changes.push(...notes);
   const more = changes.splice(changesShownMax).length;
   return [
     ...(message ? [`"${message}"`] : []),
@@ -182,7 +165,7 @@ function summaryOf({ stack, kind, restores, message, steps, notes }: Deployment)
 export function undoPlanLines({ target, steps, notes, consequences = [], stops }: UndoPlan): string[] {
   const { stack, number, startedAt, author, message } = target;
   const changing = steps.filter(({ action }) => action !== 'keep');
-  const lines = columns(changing.map((step) => [titleOf(stack, step), actionOf(step, notes)]));
+  const lines = columns(changing.map((step) => [titleOf(stack, step), step.action]));
   return [
     `${stack}: back to deployment ${number} of ${shownTime(startedAt)} UTC by ${author}${message ? ` (${message})` : ''}`,
     ...changing.flatMap(({ changes }, index) => [lines[index]!, ...changes.map(changeLine)]),
@@ -202,8 +185,8 @@ function titleOf(stack: string, { kind, name }: Step): string {
   return kind === 'service' ? shortName(stack, name) : `${kind} ${name}`;
 }
 
-function actionText(step: Step, notes: readonly string[]): string {
-  const action = actionOf(step, notes);
+function actionText(step: Step): string {
+  const { action } = step;
   const fields = step.changes.map(({ field }) => field);
   if (fields.length > 5) fields.splice(4, Infinity, `${fields.length - 4} more`);
   return fields.length === 0 ? action : `${action === 'keep' ? 'update' : action} (${fields.join(', ')})`;
@@ -222,14 +205,11 @@ export function changeLine({ field, change, before, after, overwrites }: Step['c
   return `      ${sign} ${field}${values.length > 0 ? `: ${values.join(' -> ')}` : ''}${note}`;
 }
 
-/** Says what a cancelled deployment leaves behind. */
-export function cancelResult({
-  stack,
-  steps,
-  restores,
-  undoneBy,
-  since,
-}: Pick<Deployment, 'stack' | 'steps' | 'restores' | 'undoneBy' | 'since'>): string {
+/** Says which finished changes a cancelled deployment leaves behind. The interrupted steps tell their own outcomes. */
+export function cancelResult(
+  { stack, steps, restores, undoneBy }: Pick<Deployment, 'stack' | 'steps' | 'restores' | 'undoneBy'>,
+  stopsJobs = false,
+): string {
   if (undoneBy !== undefined)
     return `A port, route or volume was changing hands, so the deployment is being undone. To follow that, run: enxame stack status --watch ${stack}`;
   const advice =
@@ -237,17 +217,13 @@ export function cancelResult({
       ? `To take them back, run: enxame stack undo ${stack}`
       : `To finish the undo, repeat it. To take them back, undo with --to and a number from "enxame stack history ${stack}"`;
   const kept = steps.filter(staysChanged).map(({ action, name }) => `${action} ${name}`);
-  const none = since ? 'Once the rollbacks succeed, no service stays changed.' : 'No service stays changed.';
-  const result = kept.length === 0 ? none : `These changes stay: ${kept.join(', ')}. ${advice}`;
-  return steps.some(({ text }) => text.endsWith('stopped and removed'))
+  const result =
+    kept.length === 0 ? 'No change had finished.' : `These changes stay: ${kept.join(', ')}. ${advice}`;
+  return stopsJobs && steps.some(({ isJob, state }) => isJob && state === 'cancelled')
     ? `What the stopped job has changed stays, and a database may still finish its last statement.\n${result}`
     : result;
 }
 
-/** A step that was cancelled or has failed says so if its change is gone. */
-function staysChanged({ kind, action, state, text }: Step): boolean {
-  if (kind === 'volume' || action === 'keep' || text === 'not removed') return false;
-  if (state !== 'cancelled' && state !== 'failed') return state === 'done';
-  if (text.includes('the update is rolled back')) return false;
-  return action === 'recreate' || !/, and was removed$|stopped and removed$/.test(text);
-}
+/** A step that has gone back is `rolled-back`, not `failed`. */
+export const staysChanged = ({ kind, action, state }: Step): boolean =>
+  kind !== 'volume' && action !== 'keep' && (state === 'done' || state === 'failed');

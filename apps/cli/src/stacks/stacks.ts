@@ -3,21 +3,13 @@ import { ApiError, type ApiClient } from '#libs/api-client';
 import { apiClient } from '../api.js';
 import { unless } from '../deploy/existing-data.js';
 import { Terminal } from '../deploy/terminal.js';
-import { askWhetherToGoOn, offer } from '../machines/prompts.js';
+import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printable } from '../output.js';
 import { printJson } from '../print-json.js';
 import { retryDuringOutage, retryDuringRestart } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { awaitStandbys } from '../volumes/standby-wait.js';
-import {
-  awaitTurn,
-  deadlineOf,
-  nextVersion,
-  origin,
-  requireDeployments,
-  type Deployment,
-  type Step,
-} from './deployments.js';
+import { awaitTurn, deadlineOf, nextVersion, origin, type Deployment, type Step } from './deployments.js';
 import { checkImages } from './missing-images.js';
 import { cancelResult, historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
 import { reportDetached, watchToEnd } from './watch.js';
@@ -28,24 +20,18 @@ interface Output {
   json: boolean;
 }
 
-async function connect(): Promise<ApiClient> {
-  const api = apiClient();
-  await requireDeployments(api);
-  return api;
-}
-
 const latestOf = (api: ApiClient, stack: string): Promise<Deployment> =>
-  api.call('getDeployment', { params: { stack, number: 'latest' }, query: { probe: true } });
+  api.call('getDeployment', { params: { stack, number: 'latest' } });
 
 export async function listStacks({ json }: Output): Promise<void> {
-  const list = await (await connect()).call('listStacks');
+  const list = await apiClient().call('listStacks');
   if (json) printJson(list);
   else console.log(stackListLines(list.items).join('\n'));
 }
 
 export async function showStatus(stack: string, { json, watch }: Output & { watch: boolean }): Promise<void> {
   const api = apiClient();
-  const read = (): Promise<Deployment> => requireDeployments(api).then(() => latestOf(api, stack));
+  const read = (): Promise<Deployment> => latestOf(api, stack);
   let deployment = await (watch ? retryDuringRestart(read) : read());
   if (watch && !json) {
     const terminal = new Terminal(process.stdout);
@@ -60,6 +46,7 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
     process.exitCode = 1;
   if (deployment.trouble || (deployment.state === 'waiting' && deployment.reason !== undefined))
     process.exitCode = 1;
+  if (watch && deployment.notUp) process.exitCode = 1;
   if (deployment.state !== 'running') return;
   // A running deployment has no outcome, but one with such a step can no longer succeed.
   if (deployment.steps.some(({ state }) => ['failed', 'refused', 'rolled-back'].includes(state)))
@@ -71,13 +58,13 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
 /** An automatic undo may have succeeded, so its own lines do not explain the exit code. */
 async function causeLines(api: ApiClient, { stack, causedBy }: Deployment): Promise<string[]> {
   if (causedBy === undefined) return [];
-  const { items } = await api.call('listDeployments', { params: { stack } });
-  const reason = items.find(({ number }) => number === causedBy)?.reason;
+  const params = { stack, number: String(causedBy) };
+  const reason = (await unless(404, api.call('getDeployment', { params })))?.reason;
   return reason === undefined ? [] : ['', printable(`Deployment ${causedBy} failed: ${reason}`)];
 }
 
 export async function showHistory(stack: string, { json }: Output): Promise<void> {
-  const api = await connect();
+  const api = apiClient();
   const history = await api.call('listDeployments', { params: { stack } });
   if (json) return printJson(history);
   if (history.items.length === 0)
@@ -88,13 +75,13 @@ export async function showHistory(stack: string, { json }: Output): Promise<void
 }
 
 export async function cancel(stack: string, { stopJobs }: { stopJobs: boolean }): Promise<void> {
-  const api = await connect();
+  const api = apiClient();
   const terminal = new Terminal(process.stdout);
   let deployment = await api.call('cancelDeployment', {
     params: { stack, number: 'latest' },
     body: { stopJobs },
   });
-  const isBusy = ({ state }: Step): boolean => ['running', 'ready', 'waiting', 'failing'].includes(state);
+  const isBusy = ({ state }: Step): boolean => ['running', 'ready', 'waiting'].includes(state);
   const isLeftRunning = ({ steps }: Deployment): boolean =>
     !stopJobs && steps.some(isBusy) && steps.filter(isBusy).every(({ isJob }) => isJob);
   do deployment = await nextVersion(api, deployment, deadlineOf(2));
@@ -103,42 +90,18 @@ export async function cancel(stack: string, { stopJobs }: { stopJobs: boolean })
   terminal.print(
     deployment.state === 'running'
       ? `A job is running, and nothing else will start. To stop the job too, run: enxame stack cancel ${stack} --stop-jobs`
-      : cancelResult(deployment),
+      : cancelResult(deployment, stopJobs),
   );
 }
 
 interface UndoOptions {
   to?: number;
   withData: boolean;
+  allowErrors: boolean;
   yes: boolean;
   dryRun: boolean;
   detach: boolean;
   message?: string;
-}
-
-/** The undo would take the deployment back whatever its outcome, so waiting for that only makes the outage longer. */
-async function cancelForUndo(
-  api: ApiClient,
-  { stack, number }: Pick<Deployment, 'stack' | 'number'>,
-  { to, withData, yes }: UndoOptions,
-  terminal: Terminal,
-): Promise<void> {
-  // The undo cannot be planned yet, and one with data has many reasons to be refused.
-  if (withData) return;
-  const { items } = await retryDuringOutage(() => api.call('listDeployments', { params: { stack } }));
-  if (!items.some((each) => each.state === 'succeeded' && each.number === (to ?? each.number))) return;
-  const { restores } = items.find((each) => each.number === number) ?? {};
-  // This command would only begin the running undo again.
-  if (restores !== undefined && restores === (to ?? restores)) return;
-  if (!yes && !(await offer(`A site is down. Cancel deployment ${number}?`))) return;
-  const params = { stack, number: String(number) };
-  try {
-    await retryDuringOutage(() => api.call('cancelDeployment', { params, body: {} }));
-    terminal.print(`Cancelled deployment ${number}, because a site is down.`);
-  } catch (error) {
-    // It may have ended meanwhile.
-    if ((await api.call('getDeployment', { params })).state === 'running') throw error;
-  }
 }
 
 /** Waits again if another deployment has started between the wait and the plan. */
@@ -146,16 +109,15 @@ async function planInTurn(api: ApiClient, stack: string, options: UndoOptions, t
   const query = { to: options.to, withData: options.withData || undefined };
   const plan = () => api.call('planStackUndo', { params: { stack }, query });
   if (options.dryRun) return plan();
-  const onFailing = (number: number) => cancelForUndo(api, { stack, number }, options, terminal);
   for (let tries = 1; ; tries++) {
-    await awaitTurn(api, stack, terminal, { onFailing });
+    await awaitTurn(api, stack, terminal);
     const planned = tries < turnsMax ? await unless(409, plan()) : await plan();
     if (planned !== undefined) return planned;
   }
 }
 
 export async function undo(stack: string, options: UndoOptions): Promise<void> {
-  const api = await connect();
+  const api = apiClient();
   const terminal = new Terminal(process.stdout);
   const params = { stack };
   const withData = options.withData || undefined;
@@ -177,6 +139,7 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
     ...origin(),
     to: plan.target.number,
     withData,
+    allowErrors: options.allowErrors || undefined,
     basedOn: plan.basedOn,
     stateId: options.yes ? undefined : plan.stateId,
     message: options.message,
@@ -184,7 +147,7 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
   const deployment = await retryDuringOutage(() => api.call('undoStack', { params, body })).catch(
     async (error: unknown) => {
       if (!(error instanceof ApiError) || error.status !== 409) throw error;
-      const other = await api.call('getDeployment', { params: { stack, number: 'latest' } });
+      const other = await latestOf(api, stack);
       const hasData = other.steps.some(({ kind }) => kind === 'volume');
       // An automatic undo leaves changes by hand alone, so it is not the same.
       const isSame =
@@ -195,7 +158,7 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
     },
   );
   if (options.detach) return reportDetached(deployment, terminal);
-  await watchToEnd(api, deployment, terminal);
+  await watchToEnd(api, deployment, terminal, { shownNotes: plan.notes });
   const restored = plan.steps.flatMap(({ kind, name }) => (kind === 'volume' ? name : []));
   if (restored.length > 0) await awaitStandbys(api, restored, { print: (line) => terminal.print(line) });
 }

@@ -8,7 +8,7 @@ import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
 import { hasOwnReason, printFailure, printSuccess } from './result.js';
-import { progressText, shortName, undoResult } from './stack-lines.js';
+import { progressText, shortName } from './stack-lines.js';
 
 export interface WatchOptions {
   /** Seconds. */
@@ -16,13 +16,13 @@ export interface WatchOptions {
   /** Where a service is in the Compose file. */
   sourceOf?(name: string): { key: string; at: Position } | undefined;
   shownWarnings?(name: string, warnings: readonly string[]): string[];
+  /** The notes that the plan has shown already. */
+  shownNotes?: readonly string[];
   beforeSuccess?(): Promise<void>;
 }
 
 /** An older proof says nothing about the present. */
 const freshMs = 15_000;
-/** A quiet site's next visitor may take long. A wait of this length is explained. */
-const silenceMs = 12_000;
 
 const howToGoOn = ({ stack }: Deployment): string =>
   `Follow it with "enxame stack status ${stack} --watch", or stop it with "enxame stack cancel ${stack}"`;
@@ -31,7 +31,10 @@ export function reportDetached(deployment: Deployment, terminal: Terminal): void
   terminal.print(`Started deployment ${deployment.number} of ${deployment.stack}. ${howToGoOn(deployment)}.`);
 }
 
-/** Throws unless the deployment succeeds or waits for promotion. An automatic undo is watched too, but does not make it a success. */
+/**
+ * Throws unless the deployment succeeds with all its services up, or waits for promotion. An automatic undo is watched
+ * too, but does not make it a success.
+ */
 export async function watchToEnd(
   api: ApiClient,
   started: Deployment,
@@ -79,7 +82,7 @@ export async function watchToEnd(
       terminal.print(`Deployment ${cause.number}: ${cause.reason}`);
     if (isBack) terminal.print(...ended.notes);
     throw new UserError(
-      `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} ${cause?.state === 'cancelled' ? 'was cancelled' : 'failed'}, and ${isBack ? `the stack ${undoResult(ended)}` : `the return to deployment ${ended.restores} did not succeed`}`,
+      `the ${started.kind === 'undo' && started.causedBy === undefined ? 'undo' : 'deployment'} of ${stack} ${cause?.state === 'cancelled' ? 'was cancelled' : 'failed'}, and ${isBack ? `the stack is back at deployment ${ended.restores}` : `the return to deployment ${ended.restores} did not succeed`}`,
     );
   }
   if (ended.state === 'failed')
@@ -92,13 +95,13 @@ export async function watchToEnd(
     );
   if (ended.state === 'waiting' && ended.reason !== undefined)
     throw new UserError(`${stack} waits for a promotion, but ${ended.reason}`);
-  // A scheduled job's failures may be older than a deployment that has only just ended, which warns of them instead.
-  const isWarned = started.state === 'running' && ended.trouble?.includes('fails its scheduled runs');
-  if (ended.trouble && !isWarned)
+  // A deployment that has ended during the watch has only just been judged.
+  if (ended.trouble && started.state !== 'running' && !ended.notUp)
     throw new UserError(`deployment ${ended.number} of ${stack} succeeded, but now ${ended.trouble}`);
   await options.beforeSuccess?.();
   const isPast = Date.now() - Date.parse(started.endedAt ?? '') > freshMs;
-  await printSuccess(api, ended, nameOf, terminal, isPast);
+  const notes = ended.notes.filter((note) => !options.shownNotes?.includes(note));
+  await printSuccess(api, { ...ended, notes }, nameOf, terminal, isPast);
 }
 
 /** A token may expire meanwhile, which does not stop what it has started. */
@@ -116,7 +119,6 @@ class Progress {
   readonly #nameOf: (name: string) => string;
   readonly #options: WatchOptions;
   readonly #printed = new Map<string, string>();
-  #explanation: NodeJS.Timeout | undefined;
 
   constructor(terminal: Terminal, nameOf: (name: string) => string, options: WatchOptions) {
     this.#terminal = terminal;
@@ -126,12 +128,6 @@ class Progress {
 
   show({ stack, steps }: Deployment, isOver: boolean): void {
     for (const step of steps) this.#warn(step);
-    if (isOver) clearTimeout(this.#explanation);
-    else if (steps.every(({ state }) => state === 'done' || state === 'skipped'))
-      this.#explanation ??= setTimeout(
-        () => this.#terminal.print(`Waiting for requests to show whether ${stack} works.`),
-        silenceMs,
-      ).unref();
     const services = steps.filter(({ action }) => action !== 'remove');
     const titleOf = ({ kind, name }: Step): string =>
       kind === 'volume' ? `volume ${name}` : this.#nameOf(name);
@@ -166,5 +162,5 @@ class Progress {
 /** An unchanged service is mentioned only if it takes a while or fails. */
 function isQuiet({ action, state, text }: Step): boolean {
   if (text === '') return true;
-  return action === 'keep' && (['queued', 'skipped', 'ready', 'done'].includes(state) || text === 'checking');
+  return action === 'keep' && ['queued', 'skipped', 'ready', 'done'].includes(state);
 }

@@ -141,8 +141,7 @@ function isUnplaceable({ health }: ServiceFacts): boolean {
 
 function commandsFor(service: ServiceFacts): string[] {
   const { name, health } = service;
-  const canRollBack =
-    service.updateState === 'paused' && !service.updateMessage?.includes('Cannot roll back');
+  const canRollBack = service.updateState === 'paused';
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
   // Running a paused rollback's tasks again may stop the last one that serves. Only the manager knows if it would.
   const isRollbackPaused = service.updateState === 'rollback_paused';
