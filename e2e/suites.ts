@@ -167,6 +167,7 @@ export const longFiles = [
   'standbys',
   'manager-loss',
   'deploy',
+  'verdicts',
   'rollouts',
   'snapshots',
   'commands',

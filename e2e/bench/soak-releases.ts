@@ -151,9 +151,12 @@ export class Releases {
       this.#fault(`the ${quality} update ${release} exited ${code}, and is ${isLive ? '' : 'not '}live`);
   }
 
-  /** A command that a kill interrupted before the cluster accepted it has no record, and must not exit 0. */
+  /**
+   * A command that a kill interrupted before the cluster accepted it has no record, and must not exit 0. Nor may one
+   * that succeeds beside an unchanged service that is failing.
+   */
   #compare(kind: string, name: string, code: number, record: Deployment | undefined): void {
-    const state = record?.state ?? 'not accepted';
+    const state = record?.notUp ? 'not up' : (record?.state ?? 'not accepted');
     this.#count(`${kind}: ${state}`);
     if ((code === 0) !== (state === 'succeeded')) this.#fault(`${name} exited ${code}, but is ${state}`);
   }

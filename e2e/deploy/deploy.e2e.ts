@@ -167,7 +167,7 @@ services:
     expect([code, stderr]).to.deep.equal([1, 'enxame: the deployment of app failed\n']);
     expect(stdout)
       .to.include('| cannot find the catalogue')
-      .and.match(/(Being r|R)olled back to the previous version: web\n/);
+      .and.include('Rolled back to the previous version: web\n');
     expect(await inside('app_web', 'cat /scripts/start.sh')).to.equal('sleep 1d');
   });
 
@@ -299,9 +299,7 @@ secrets: {key: {file: key.txt}}
     project.write(compose(db, a, service('b', 'ports: ["18442:80"]', `[sh, -c, 'echo no licence; exit 3']`)));
     const { code, stdout } = await project.tryDeploy('--yes');
     expect(code).to.equal(1);
-    expect(stdout, stdout)
-      .to.include('| no licence')
-      .and.match(/(Being r|R)olled back to the previous version: b\n/);
+    expect(stdout, stdout).to.include('| no licence').and.include('Rolled back to the previous version: b\n');
     expect(await inside('pass_b', 'echo up')).to.equal('up');
   });
 
@@ -343,7 +341,7 @@ secrets: {key: {file: key.txt}}
 
   it('swaps host names, goes back to the image that a moved tag meant, and is not up without a gateway or a port', async () => {
     const service = (name: string, host: string): string =>
-      `  ${name}: {image: moving, command: [sh, -c, 'echo ${name}$$V > /tmp/index.html; exec httpd -f -h /tmp'], environment: [HOST=${host}], stop_signal: SIGKILL, deploy: {labels: [enxame.http=${host}.test, enxame.http.port=80], update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`;
+      `  ${name}: {image: moving, command: [sh, -c, 'echo ${name}$$V > /tmp/index.html; httpd -h /tmp -p 127.0.0.1:82; exec httpd -f -h /tmp'], environment: [HOST=${host}], stop_signal: SIGKILL, deploy: {labels: [enxame.http=${host}.test, enxame.http.port=80], update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}}\n`;
     const project = projectOf({});
     const release = async (version: number, [first, second]: string) => {
       const archive = join(project.path, 'image.tar');
@@ -392,7 +390,7 @@ secrets: {key: {file: key.txt}}
     await enxame('gateway', 'enable');
     await project.deploy('--yes', '--resolve-image', 'never');
 
-    // A mistake in a label is taken back before any request meets it.
+    // A mistake in a label is taken back before any request meets it. The last case has a new task, which gets a minute.
     await eventually(
       'the gateway is back',
       60_000,
@@ -400,8 +398,9 @@ secrets: {key: {file: key.txt}}
     );
     for (const [label, reason, code = ''] of [
       ['port=81', 'but not on port 81'],
-      ['protocol=h2c', 'does not speak h2c on port 80'],
-      ['protocol=h2c', 'does not speak h2c on port 80', 'environment: {NEW: code}, '],
+      ['port=82', 'listens on port 82 only on localhost'],
+      ['protocol=h2c', 'GET / got no h2c response'],
+      ['protocol=h2c', 'GET / got no h2c response', 'environment: {NEW: code}, '],
     ]) {
       project.write({
         'compose.override.yaml': `services: {a: {${code}deploy: {labels: [enxame.http.${label}]}}}`,
@@ -409,17 +408,11 @@ secrets: {key: {file: key.txt}}
       const mistake = project.tryDeploy('--yes', '--resolve-image', 'never');
       do expect((await gateway.send('https://y.test')).status).to.equal(200);
       while ((await Promise.race([mistake, sleep(100)])) === undefined);
+      expect((await mistake).code).to.equal(1);
       expect((await mistake).stdout)
         .to.include('rolled back')
         .and.include(reason);
     }
-
-    // Its health check passes, but the gateway could not reach it.
-    const local = `{command: httpd -f -h /tmp -p 127.0.0.1:80, healthcheck: {test: [CMD, 'true'], interval: 200ms}}`;
-    project.write({ 'compose.override.yaml': `services: {a: ${local}}` });
-    const closed = await project.tryDeploy('--yes', '--resolve-image', 'never');
-    expect(closed.code, closed.stdout).to.equal(1);
-    expect(closed.stdout).to.include('listens on port 80 only on localhost');
     expect((await enxame('stack', 'status', 'swap')).stdout).to.match(/State: +failed/);
     expect((await gateway.send('https://y.test')).body).to.equal('a2\n');
     await cluster.docker(['stack', 'rm', 'swap']);
@@ -485,7 +478,7 @@ services:
     expect((await Promise.all(nodes.map(copiesOn))).flat()).to.have.length(4);
 
     await cluster.docker(['rmi', '-f', ...(await copiesOn(1))]);
-    expect(await project.deploy('--yes')).to.match(/^kept: 1 unchanged\nkept is scheduled, .*\n$/);
+    expect(await project.deploy('--yes')).to.equal('kept: 1 unchanged\nkept is up\n');
     await cluster.docker(['image', 'inspect', 'kept_job']);
     // A node may fetch the image again between two removals.
     await eventually('the build', 60_000, async () => {
@@ -562,6 +555,7 @@ volumes: {data: }
     try {
       project.write({ 'compose.yaml': web + service('api', 'split.test/api', 'sleep 3') });
       await project.deploy('--yes');
+      await eventually('the new route', 30_000, () => answers.has('api\n'));
     } finally {
       watch.isOver = true;
       await watching;
@@ -569,7 +563,7 @@ volumes: {data: }
     expect([...answers]).to.deep.equal(['web\n', 'api\n']);
   });
 
-  it('keeps connections from a back end that answers with errors while it warms up', async () => {
+  it('keeps connections from a back end that fails its check while it warms up', async () => {
     const file = (version: number): string => `name: warm
 services:
   caller:
@@ -584,7 +578,8 @@ services:
         mkdir -p /w/cgi-bin; cd /w
         printf '#!/bin/sh\\nprintf "HTTP/1.0 500 Cold\\r\\n\\r\\n"' > cgi-bin/index.cgi; chmod +x cgi-bin/index.cgi
         (sleep ${3 * (version - 1)}; echo ${version} > next; mv next index.html) & exec httpd -f${quickly}
-      replicas: 2`;
+      replicas: 2
+      labels: {enxame.check: ":80/"}`;
     const project = projectOf({ 'compose.yaml': file(1) });
     await project.deploy('--yes');
     await inside('warm_caller', 'until tail -n 1 /answers | grep -q 1; do sleep 0.1; done; : > /answers');

@@ -39,7 +39,7 @@ describe('the example shop', function () {
       60_000,
       async () => ((await page()) as { shipped: number }).shipped === 1,
     );
-    expect(await project.deploy()).to.match(/^shop: 5 unchanged\nshop is up/);
+    expect(await project.deploy()).to.match(/^shop: 5 unchanged\n( {2}check .*\n){2}shop is up/);
   });
 
   it('keeps the old version when a migration fails, and shows its log', async () => {

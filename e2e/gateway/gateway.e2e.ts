@@ -300,11 +300,12 @@ describe('the gateway', function () {
     const [site, guarded] = ['https://slow.localhost/', 'http://allowed.localhost/'];
     await gateway.until(site);
     await gateway.until(guarded);
-    for (const [order, seconds] of [
-      ['start-first', '3'],
+    for (const [order, seconds, ...labels] of [
       ['stop-first', '2'],
+      // A task takes over from a running one only once it listens on the ports of all its routes.
+      ['start-first', '3', '--label-add', 'enxame.http=slow.localhost:80'],
     ] as const) {
-      const change = ['--update-order', order, '--env-add', `SLOW=${seconds}`];
+      const change = ['--update-order', order, '--env-add', `SLOW=${seconds}`, ...labels];
       await cluster.docker(['service', 'update', '-d', '--no-resolve-image', ...change, 'slow']);
       const failures: unknown[] = [];
       const published = async (): Promise<unknown> =>

@@ -192,7 +192,11 @@ class DataChurn {
         this.cluster.docker(['node', 'update', '--availability', 'active', `node-${node}`]),
       );
     this.#inactive.clear();
-    const { code, stdout, stderr } = await this.#deploy();
+    // A deployment does not wait for an unchanged service that was down before it, and exits 1.
+    const { code, stdout, stderr } = await eventually('the unchanged services', recoveryMs, async () => {
+      const result = await this.#deploy();
+      return !(result.stdout + result.stderr).includes('as before this deployment') && result;
+    });
     if (code !== 0) throw new Error(`cannot deploy on a healthy cluster:\n${stdout}${stderr}`);
     const { rows, uploads } = this.project;
     const [rowsBefore, uploadsBefore] = [rows.acknowledged, uploads.size];
