@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- rollout`: updates of ten replicas under load, two at a time, on one node of Enxame with its gateway
- * and on one node of Swarm with Traefik. Then the undo of a stack of five services.
+ * and on one node of Swarm with Traefik. Then the undo of a stack of five services, and releases of the tutorial's shop.
  */
 import { get } from 'node:http';
 import { json } from 'node:stream/consumers';
@@ -10,6 +10,7 @@ import { GatewayLoad } from '../harness/gateway-load.js';
 import { ProjectDirectory } from '../harness/project-directory.js';
 import { machineLoad, printTable, spread, summarize, type Row } from './figures.js';
 import { SwarmWithTraefik, traefikLabels, words, type Engine } from './gateway/swarm-with-traefik.js';
+import { ShopReleases } from './shop-releases.js';
 
 const host = 'web.localhost';
 const replicas = 10;
@@ -27,6 +28,7 @@ export async function benchRollout(isQuick: boolean): Promise<void> {
   const turns = isQuick ? 1 : 5;
   const cluster = new TestCluster('bench-rollout', 0, 1);
   const swarm = new SwarmWithTraefik();
+  const shop = new ShopReleases(cluster, turns);
   try {
     await cluster.up(['--heartbeat-ms', '5000']);
     await cluster.loadDemo();
@@ -35,6 +37,7 @@ export async function benchRollout(isQuick: boolean): Promise<void> {
     const ours = await measureUpdates('Enxame', enxame, ['--label', `enxame.http=${host}`], turns);
     if (ours.some(({ failed }) => failed > 0)) process.exitCode = 1;
     await measureUndos(cluster, turns);
+    const ourShop = await shop.onEnxame(enxame);
     const peer = await swarm.start({
       beside: cluster.addressOf(1),
       network: 'web',
@@ -56,9 +59,11 @@ export async function benchRollout(isQuick: boolean): Promise<void> {
         }),
       );
       printTable(`An update of ${replicas} replicas (median of ${turns})`, rows);
+      await shop.compare(ourShop, name, peer, 'web');
     }
     console.log(`load ${machineLoad()}`);
   } finally {
+    shop.remove();
     await swarm.stop();
     await cluster.end();
   }
