@@ -13,12 +13,13 @@ const promised = {
     'GET /secrets,GET /secrets/:id,GET /configs,GET /configs/:id,GET /swarm,GET /events,GET /info,GET /containers/json,' +
     'GET /containers/:id/json,GET /enxame/v1/changes,GET /enxame/v1/services,GET /enxame/v1/whoami',
   operator:
-    'GET /enxame/v1/logs/:name,GET /services/:id/logs,GET /tasks/:id/logs,GET /containers/:id/logs,POST /services/:id/update',
+    'GET /enxame/v1/logs/:name,GET /services/:id/logs,GET /tasks/:id/logs,GET /containers/:id/logs,POST /services/:id/update,' +
+    'POST /enxame/v1/stacks/:stack/undo',
   deployer:
     'POST /services/create,DELETE /services/:id,POST /networks/create,DELETE /networks/:id,POST /secrets/create,' +
     'POST /secrets/:id/update,DELETE /secrets/:id,POST /configs/create,POST /configs/:id/update,DELETE /configs/:id,' +
     'POST /enxame/v1/services/:id/exec,POST /enxame/v1/services/:id/run,POST /enxame/v1/services/:id/forward,' +
-    'POST /enxame/v1/stacks/:stack/deployments,POST /enxame/v1/stacks/:stack/undo,' +
+    'POST /enxame/v1/stacks/:stack/deployments,' +
     'POST /build,POST /containers/:id/exec,POST /exec/:id/start,POST /containers/:id/attach',
   admin:
     'POST /nodes/:id/update,DELETE /nodes/:id,GET /swarm/unlockkey,POST /swarm/unlock,POST /swarm/update,' +

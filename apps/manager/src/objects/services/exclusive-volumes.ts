@@ -28,6 +28,7 @@ import {
   fixedVolumesOf,
   isHalted,
   isPerNode,
+  latestRollout,
   isScheduled,
   jobsBefore,
   keepsEarlierPins,
@@ -124,9 +125,13 @@ export const secondWriterError = (rival: Rival): EnxameError =>
 /** The specs do not show such a writer, so the usual warning of a second one misses it. */
 export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
   for (const { service, volume, isExclusive: isRefused } of rivalsOf(view, spec)) {
-    // A plan has only just written the giver, and orders the handover itself.
+    // A plan has only just written the giver, and orders the handover itself. If the giver goes back, a task of the
+    // stable version may have stayed through its failed update.
+    const hasStayed = (task: Readonly<Task>): boolean =>
+      task.revisionId === service.stableRevisionId && task.rolloutId !== latestRollout(service).id;
     const hasBegun = view
       .tasksOfService(service.id)
+      .filter((task) => !hasStayed(task))
       .some(
         ({ revisionId, status }) =>
           revisionId === service.revisionId &&

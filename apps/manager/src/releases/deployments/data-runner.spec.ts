@@ -1,3 +1,4 @@
+import { atOnce } from '#libs/concurrency';
 import { eventually } from '#libs/concurrency/testing';
 import {
   EnxameError,
@@ -192,11 +193,13 @@ describe('the data of a deployment', () => {
       Name: 'shop_db',
       TaskTemplate: { ContainerSpec: { Image: `db:${++release}@sha256:${'0'.repeat(64)}`, Mounts } },
     };
-    return store.propose(planSubmission(context(access), 'shop', { services: [{ spec }], snapshot }).changes);
+    return store.propose(
+      atOnce(planSubmission(context(access), 'shop', { services: [{ spec }], snapshot })).changes,
+    );
   }
   const deploy = (snapshot = true) => submit(snapshot).then(finish);
   const startUndo = (access?: Access) =>
-    store.propose(planUndo(context(access), 'shop', { withData: true }).changes);
+    store.propose(atOnce(planUndo(context(access), 'shop', { withData: true })).changes);
   const undo = () => startUndo().then(finish);
   const image = () =>
     store.view().serviceByName('shop_db')!.spec.TaskTemplate.ContainerSpec!.Image.split('@')[0];
@@ -483,11 +486,11 @@ describe('the data of a deployment', () => {
     it("lets a stack's token use only volumes that no other stack mounts", async () => {
       const token = { id: 'ci', name: 'ci', role: 'deployer' as const, stacks: ['shop'] };
       const access = accessOfToken(token as Parameters<typeof accessOfToken>[0]);
-      const plan = () => planUndo(context(access), 'shop', { withData: true });
+      const plan = () => atOnce(planUndo(context(access), 'shop', { withData: true }));
       expect(plan().record.data?.stops).to.deep.equal(['shop_db']);
       const Mounts = [{ Type: 'volume', Source: 'shop_c', Target: '/c' }];
       const spec = { Name: 'blog_web', TaskTemplate: { ContainerSpec: { Image: 'web', Mounts } } };
-      await store.propose(planSubmission(context(), 'blog', { services: [{ spec }] }).changes);
+      await store.propose(atOnce(planSubmission(context(), 'blog', { services: [{ spec }] })).changes);
       await store.propose(planDeployment(context(), historyOf(store.view(), 'blog')[0]!, new Map()).changes);
       expect(plan).to.throw("a service outside the token's stacks uses it");
       const Source = keptSnapshots(store.view())[0]!.copies[2]!.name;
@@ -495,9 +498,9 @@ describe('the data of a deployment', () => {
         Name: 'shop_reader',
         TaskTemplate: { ContainerSpec: { Image: 'web', Mounts: [{ ...Mounts[0], Source }] } },
       };
-      expect(() => planSubmission(context(access), 'shop', { services: [{ spec: reader }] })).to.throw(
-        "a service outside the token's stacks uses it",
-      );
+      expect(() =>
+        atOnce(planSubmission(context(access), 'shop', { services: [{ spec: reader }] })),
+      ).to.throw("a service outside the token's stacks uses it");
     });
   });
 });

@@ -1,3 +1,4 @@
+import { inTimeSlices } from '#libs/concurrency';
 import {
   EnxameError,
   invalidArgument,
@@ -187,11 +188,9 @@ export class DeploymentsController {
     const leaderNowMs = withData ? await this.#leaderNowMs() : undefined;
     const context = this.#context(undoAccess(access, withData));
     const { view } = context;
-    const { record, target, hasChanges } = planUndo(context, stack, {
-      to,
-      withData,
-      leaderNowMs,
-    });
+    const { record, target, hasChanges } = await inTimeSlices(
+      planUndo(context, stack, { to, withData, leaderNowMs }),
+    );
     const consequences = [...consequenceNotes(view, record), ...misfitNotes(context, record)];
     return {
       target: presentSummary(target),
@@ -249,7 +248,7 @@ export class DeploymentsController {
     access: Access,
     stack: string,
     sent: SentRequest,
-    plan: (context: WriteContext) => Submission,
+    plan: (context: WriteContext) => Generator<void, Submission>,
   ): Promise<DeploymentDto> {
     requireStack(access, stack);
     const request: OriginDto & { commit?: string } = sent.request;
@@ -259,8 +258,8 @@ export class DeploymentsController {
     const accepted = (): number | undefined => earlierTry(this.store.view(), stack, sent)?.number;
     let number = accepted();
     if (number === undefined)
-      await proposeInSequence(this.store, () => {
-        const { record, changes } = plan(this.#context(access));
+      await proposeInSequence(this.store, async () => {
+        const { record, changes } = await inTimeSlices(plan(this.#context(access)));
         number = record.number;
         return changes;
       }).catch((error: unknown) => {

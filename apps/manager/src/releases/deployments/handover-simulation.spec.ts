@@ -134,7 +134,7 @@ class Users {
     );
     if (!/make-way|changed its data|has 0 replicas/.test(said))
       expect(this.#holders('port=8080'), 'owners of the port').to.have.lengthOf(1);
-    if (/has made way for|changed its data/.test(said)) return;
+    if (/has made way for|changed its data|before the promotion/.test(said)) return;
     for (const thing of allThings) {
       const serving = this.#holders(thing).filter((each) => runningTags(this.#view, each).length > 0);
       expect(serving.length, `services that run with ${thing}`).to.be.above(0);

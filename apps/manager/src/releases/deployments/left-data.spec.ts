@@ -1,3 +1,4 @@
+import { atOnce } from '#libs/concurrency';
 import type { ServiceSpec } from '#libs/model';
 import { expect } from 'chai';
 import { rootAccess } from '../../api/routing/index.js';
@@ -105,7 +106,7 @@ describe('the plan of an undo of a failed change of mode', () => {
       for (const line of [...lines, ...(isPaused ? ['pause n1'] : [])])
         for (const each of [line, 'run 30']) stage.run(each);
       const { view, nowMs, newId } = stage.world;
-      const { record } = planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', {});
+      const { record } = atOnce(planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', {}));
       expect(consequenceNotes(view, record).join().includes('because n1 takes no tasks')).to.equal(isPaused);
     });
 });

@@ -1,3 +1,4 @@
+import { atOnce } from '#libs/concurrency';
 import { isWanted, type NodeId } from '#libs/model';
 import { hostPaths, replicaNodes } from '#libs/orchestrator';
 import { expect } from 'chai';
@@ -24,7 +25,7 @@ describe('a release that moves a service away from its data', () => {
 
     const notes = (): string => {
       const { view, nowMs, newId } = stage.world;
-      const { record } = planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', { to: 1 });
+      const { record } = atOnce(planUndo({ view, nowMs, newId, access: rootAccess() }, 'shop', { to: 1 }));
       return consequenceNotes(view, record).join();
     };
 

@@ -2,6 +2,7 @@
  * Plans the leader's next action in a deployment. Each write shares a transaction with the record of its step, so a new
  * leader neither repeats nor skips a write. Pure.
  */
+import { atOnce } from '#libs/concurrency';
 import { isEnxameError, type Change, type ClusterView, type IdSource } from '#libs/model';
 import { limits } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
@@ -134,7 +135,12 @@ function advance(pass: Pass, stored: readonly Step[]): Result {
     const more = others.length > 0 ? ` (and ${others.length} more)` : '';
     return { state: 'failed', reason: `${first.name}: ${first.text}${more}`, steps };
   }
-  const closedRoute = deployment.state === 'running' ? routeFailure(transaction.view, steps) : undefined;
+  // A step that is still to come may give up a route, so until then only a missing gateway counts.
+  const areRoutesFinal = !steps.some(({ state, keepsSites }) => state === 'queued' || keepsSites);
+  const closedRoute =
+    deployment.state === 'running'
+      ? routeFailure(transaction.view, steps, ({ noGateway }) => areRoutesFinal || noGateway !== undefined)
+      : undefined;
   return closedRoute ? awaitRoute(pass, steps, closedRoute) : { state: 'waiting', steps };
 }
 
@@ -247,7 +253,9 @@ function withUndo({ deployment, transaction: { context } }: Pass, fields: Fields
   const notes = [...deployment.notes, ...lostNodeNotes(context.view, deployment)];
   transaction.add([deployments.patch(deployment, { ...fields, notes, undoneBy: number + 1 })]);
   try {
-    const { changes } = planUndo(transaction.context, stack, { to: target.number, cause: deployment });
+    const { changes } = atOnce(
+      planUndo(transaction.context, stack, { to: target.number, cause: deployment }),
+    );
     return [...transaction.changes, ...changes];
   } catch (error) {
     if (!isEnxameError(error)) throw error;

@@ -70,32 +70,23 @@ export interface Submission {
   changes: Change[];
 }
 
-export function planSubmission(
+/** Yields between services, so that a large stack does not block the manager. */
+export function* planSubmission(
   context: WriteContext,
   stack: string,
   request: DeploymentRequestDto,
-): Submission {
+): Generator<void, Submission> {
   const { view: before } = context;
   requireTurn(before, stack, request);
   if (request.services.length === 0) throw invalidArgument('a deployment needs at least one service');
   const transaction = new Transaction(context);
   const unrecorded = recordExisting(transaction, stack, request);
-  const each = (noun: string, bodies: readonly object[] = [], take: (body: object) => void): void => {
-    const names = new Set<unknown>();
-    for (const body of bodies) {
-      const { Name: name } = body as Partial<Named>;
-      if (typeof name !== 'string' || name === '') throw invalidArgument(`every ${noun} needs a Name`);
-      if (names.has(name)) throw invalidArgument(`${noun} ${name} is in the deployment twice`);
-      names.add(name);
-      naming(`${noun} ${name}`, () => take(body));
-    }
-  };
-  each('network', request.networks, (body) => addNetwork(transaction, stack, body));
-  each('secret', request.secrets, (body) => putPayload(transaction, stack, 'secret', body));
-  each('config', request.configs, (body) => putPayload(transaction, stack, 'config', body));
+  yield* each('network', request.networks, (body) => addNetwork(transaction, stack, body));
+  yield* each('secret', request.secrets, (body) => putPayload(transaction, stack, 'secret', body));
+  yield* each('config', request.configs, (body) => putPayload(transaction, stack, 'config', body));
   const { view } = transaction;
   const sent: DeployedService[] = [];
-  each(
+  yield* each(
     'service',
     request.services.map(({ spec }) => spec),
     () => sent.push(readService(view, stack, request.services[sent.length]!)),
@@ -115,8 +106,9 @@ export function planSubmission(
     ...removals.filter(({ kind }) => kind !== 'service'),
   ];
   // A token's policy adds labels, so only the admitted spec shows whether a service changes.
-  const services = tryOut(transaction, 'deploy', stepsFor(sent), sent);
+  const services = yield* tryOut(transaction, 'deploy', stepsFor(sent), sent);
   const steps = stepsFor(services);
+  yield;
   requireWritersInTurn(view, steps, services);
   requireNoAddedWriter(view, stack, steps, services);
   requireFreeRoutes(view, steps, services);
@@ -128,6 +120,7 @@ export function planSubmission(
   const specs = [...services, ...others].map(({ spec }) => spec);
   requireWholeData(before, stack, specs);
   for (const spec of specs) requireUsableSecrets(before, view, spec);
+  yield;
   const snapshot = planSnapshot(transaction.context, { stack, snapshot: request.snapshot, specs, steps });
   const record = addRecord(
     transaction,
@@ -262,10 +255,10 @@ function recordExisting(
     view,
     withRunningImages(view, withLateCompletions(view, contentOf(view, stack))),
   );
-  const proven = content.services.map((each) =>
-    tested.some(({ spec }) => spec.Name === each.spec.Name)
-      ? lastProven(view, stack, { spec: each.spec, after: [] })
-      : each,
+  const proven = content.services.map((service) =>
+    tested.some(({ spec }) => spec.Name === service.spec.Name)
+      ? lastProven(view, stack, { spec: service.spec, after: [] })
+      : service,
   );
   addRecord(transaction, view, {
     stack,
@@ -281,11 +274,24 @@ function recordExisting(
   return [];
 }
 
-function naming(subject: string, take: () => void): void {
-  try {
-    take();
-  } catch (error) {
-    throw isEnxameError(error) ? new EnxameError(error.code, `${subject}: ${plainly(error)}`) : error;
+/** Takes the request's objects of one kind. An error names the object. */
+function* each(
+  noun: string,
+  bodies: readonly object[] | undefined,
+  take: (body: object) => void,
+): Generator<void> {
+  const names = new Set<unknown>();
+  for (const body of bodies ?? []) {
+    const { Name: name } = body as Partial<Named>;
+    if (typeof name !== 'string' || name === '') throw invalidArgument(`every ${noun} needs a Name`);
+    if (names.has(name)) throw invalidArgument(`${noun} ${name} is in the deployment twice`);
+    names.add(name);
+    try {
+      take(body);
+    } catch (error) {
+      throw isEnxameError(error) ? new EnxameError(error.code, `${noun} ${name}: ${plainly(error)}`) : error;
+    }
+    yield;
   }
 }
 

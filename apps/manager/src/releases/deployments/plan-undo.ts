@@ -85,7 +85,8 @@ export interface Undo extends Submission {
   hasChanges: boolean;
 }
 
-export function planUndo(context: WriteContext, stack: string, request: UndoRequest): Undo {
+/** Yields between services, so that a large stack does not block the manager. */
+export function* planUndo(context: WriteContext, stack: string, request: UndoRequest): Generator<void, Undo> {
   const { view: before } = context;
   requireTurn(before, stack, request);
   if (request.stateId !== undefined && request.stateId !== stateIdOf(before, stack))
@@ -167,7 +168,7 @@ export function planUndo(context: WriteContext, stack: string, request: UndoRequ
       ],
       services,
     );
-  const services = tryOut(transaction, 'undo', stepsFor(wanted), wanted);
+  const services = yield* tryOut(transaction, 'undo', stepsFor(wanted), wanted);
   const steps = stepsFor(services);
   requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps, services);

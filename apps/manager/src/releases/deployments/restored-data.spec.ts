@@ -1,3 +1,4 @@
+import { atOnce } from '#libs/concurrency';
 import { runLabel, type Change, type TaskId } from '#libs/model';
 import { previewChanges } from '#libs/store';
 import { expect } from 'chai';
@@ -22,7 +23,7 @@ describe('an undo with data', () => {
     const { view, nowMs, newId } = stage.world;
     const { state } = previewChanges(view, changes, { index: view.index + 1, atMs: nowMs });
     const context = { view: state, nowMs, newId, access: rootAccess() };
-    return planUndo(context, 'shop', { to: 1, withData: true }).record.data?.stops;
+    return atOnce(planUndo(context, 'shop', { to: 1, withData: true })).record.data?.stops;
   };
 
   it('stops a cron job, whose run may begin meanwhile, but no service that an undo has brought back', () => {

@@ -166,15 +166,16 @@ export function isDataRestored(view: ClusterView, stack: string): boolean {
  * Runs the steps on a copy of the store, so that any rejection happens before the first change. Returns the services
  * with the specs that the cluster would store.
  */
-export function tryOut(
+export function* tryOut(
   { context }: Transaction,
   kind: Deployment['kind'],
   steps: readonly Step[],
   services: readonly DeployedService[],
-): DeployedService[] {
+): Generator<void, DeployedService[]> {
   const copy = new Transaction(context);
   const admitted = new Map(services.map((service) => [service.spec.Name, service]));
   for (const { name, action } of steps.filter((step) => step.kind === 'service' && step.action !== 'keep')) {
+    yield;
     const [live, service] = [copy.view.serviceByName(name), admitted.get(name)];
     try {
       if (service === undefined) {

@@ -1,5 +1,6 @@
 /** The leader's writes that start a step. Each function returns the updated step. Pure. */
 import { hasRoute, replicasMaxOf } from '#libs/compose/changes';
+import { atOnce } from '#libs/concurrency';
 import {
   isExclusive,
   EnxameError,
@@ -349,12 +350,8 @@ function requireRestAccepted(
     steps.filter(({ hasWritten }) => hasWritten),
   ))
     copy.add([{ op: 'patch', table: 'services', id, fields: { endpoint: undefined } }]);
-  tryOut(
-    copy,
-    kind,
-    steps.filter(({ state }) => state === 'queued'),
-    content.services,
-  );
+  const queued = steps.filter(({ state }) => state === 'queued');
+  atOnce(tryOut(copy, kind, queued, content.services));
 }
 
 /** Cancels a step that is waiting for an earlier run of its job to end, and removes that job. */

@@ -1,3 +1,4 @@
+import { atOnce } from '#libs/concurrency';
 import { isWanted } from '#libs/model';
 import { lostVolumes } from '#libs/orchestrator';
 import { expect } from 'chai';
@@ -123,7 +124,7 @@ describe('a deployment that stops a service before its successor starts', () => 
     const notes = (): string[] => {
       const { view, nowMs, newId } = stage.world;
       const context = { view, nowMs, newId, access: rootAccess() };
-      return misfitNotes(context, planUndo(context, 'shop', {}).record);
+      return misfitNotes(context, atOnce(planUndo(context, 'shop', {})).record);
     };
     expect(notes()).to.deep.equal([]);
     stage.run('drop n2');
@@ -138,7 +139,7 @@ describe('a deployment that stops a service before its successor starts', () => 
       for (const tag of [1, 2]) await stateAfter(20, `deploy web:${tag},start-first,on=n1${limit}`);
       const { view, nowMs, newId } = stage.world;
       const context = { view, nowMs, newId, access: rootAccess() };
-      const notes = misfitNotes(context, planUndo(context, 'shop', {}).record);
+      const notes = misfitNotes(context, atOnce(planUndo(context, 'shop', {})).record);
       expect(notes.join().includes('no node has room')).to.equal(isDown);
     });
 

@@ -2,6 +2,7 @@
  * Runs deployments in virtual time, with the real leader loops. An image's tag determines how it behaves: see
  * `cluster/leader/testing/agents.ts`.
  */
+import { atOnce } from '#libs/concurrency';
 import {
   failedAtStart,
   isEnxameError,
@@ -166,19 +167,21 @@ export class Stage {
           allowErrors: options.has('allow-errors'),
           snapshot: options.get('snapshot')?.map((value) => value === 'yes')[0],
         } as DeploymentRequestDto;
-        return this.#commit(planSubmission(context, stack, request).changes);
+        return this.#commit(atOnce(planSubmission(context, stack, request)).changes);
       }
       case 'undo': {
-        const { changes, record } = planUndo(context, stack, {
-          to: first ? Number(first) : undefined,
-          withData: options.has('data'),
-        });
+        const { changes, record } = atOnce(
+          planUndo(context, stack, {
+            to: first ? Number(first) : undefined,
+            withData: options.has('data'),
+          }),
+        );
         for (const { name, overwrites = [] } of record.changes)
           if (overwrites.length > 0) this.#lines.push(`overwrites ${overwrites.join()} of ${name}`);
         return this.#commit(changes);
       }
       case 'undo-images': {
-        const { record } = planUndo(context, stack, { withData: options.has('data') });
+        const { record } = atOnce(planUndo(context, stack, { withData: options.has('data') }));
         for (const { service: user, image, stopsFirst } of neededImages(view, record))
           this.#lines.push(`${user} needs ${image}${stopsFirst ? ', after something is stopped' : ''}`);
         return;
