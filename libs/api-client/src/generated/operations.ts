@@ -397,6 +397,8 @@ export interface Deployment {
   causedBy?: number;
   /** The automatic undo that followed this failure */
   undoneBy?: number;
+  /** For a success: the unchanged services that were failing before it, and still were at its end */
+  notUp?: Array<string>;
   /** Increases with every change */
   version: number;
   onFailure: 'stop' | 'rollback';
@@ -405,8 +407,6 @@ export interface Deployment {
   notes: Array<string>;
   /** For the latest deployment, if it has ended: how the stack differs now */
   since?: Array<string>;
-  /** For a success: the unchanged services that were failing before it, and still were at its end */
-  notUp?: Array<string>;
   /** The notes that say what was not seen to work, such as a published port that no task had opened */
   unconfirmed?: Array<string>;
   steps: Array<DeploymentStep>;
@@ -489,6 +489,8 @@ export interface DeploymentSummary {
   causedBy?: number;
   /** The automatic undo that followed this failure */
   undoneBy?: number;
+  /** For a success: the unchanged services that were failing before it, and still were at its end */
+  notUp?: Array<string>;
 }
 
 export interface Disk {

@@ -66,7 +66,7 @@ export const rollout = {
     deadlineMs: label({
       name: 'enxame.rollout.deadline',
       summary:
-        'An update fails if no new task starts for this long. The default applies in a deployment, and with the label `enxame.rollout`. Other updates have no deadline unless you set one.',
+        'An update fails if no new task starts for this long. The default applies in a deployment, and with the label `enxame.rollout`. Other updates have no deadline unless you set one. A task that fails its check gets a minute instead.',
       parse: duration({ min: '1s' }),
       default: '10m',
       samples: ['2m', '30s'],

@@ -222,6 +222,12 @@ export class DeploymentSummaryDto {
   causedBy?: number;
   @Field('integer', { optional, description: 'The automatic undo that followed this failure' })
   undoneBy?: number;
+  @Field(['string'], {
+    optional,
+    description:
+      'For a success: the unchanged services that were failing before it, and still were at its end',
+  })
+  notUp?: string[];
 }
 
 export class SnapshotCopyDto {
@@ -258,12 +264,6 @@ export class DeploymentDto extends DeploymentSummaryDto {
     description: 'For the latest deployment, if it has ended: how the stack differs now',
   })
   since?: string[];
-  @Field(['string'], {
-    optional,
-    description:
-      'For a success: the unchanged services that were failing before it, and still were at its end',
-  })
-  notUp?: string[];
   @Field(['string'], {
     optional: true,
     description:

@@ -37,6 +37,7 @@ export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto 
     restores,
     causedBy,
     undoneBy,
+    ...(row.notUp && { notUp: row.notUp }),
     startedAt: new Date(row.createdAtMs).toISOString(),
     endedAt: isOpen(row) ? undefined : new Date(row.updatedAtMs).toISOString(),
   };
@@ -60,7 +61,6 @@ export function presentDeployment(
     .map((doubt) => `Not confirmed: ${doubt}.`);
   const summary = {
     ...presentSummary(row),
-    ...(row.notUp && { notUp: row.notUp }),
     ...(since.length > 0 && { since }),
     ...(unconfirmed.length > 0 && { unconfirmed }),
   };

@@ -4,7 +4,7 @@
  */
 import { atOnce } from '#libs/concurrency';
 import { isEnxameError, type Change, type ClusterView, type IdSource } from '#libs/model';
-import { limits } from '#libs/orchestrator';
+import { isHalted, limits } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { accessOfToken } from '../../access/tokens/policy/token-policy.js';
 import { rootAccess } from '../../api/routing/index.js';
@@ -160,6 +160,8 @@ function finish(pass: Pass, judged: Step[]): Result {
     if (broken === 'pending') return { state: 'running', steps: judged };
     if (broken !== undefined) return failService(pass, judged, broken);
   }
+  if (removesFailed(view, deployment, judged) && !pass.hasWaited('logs', limits.confirmMs))
+    return { state: 'running', steps: judged };
   if (!isLast) return { state: 'running', steps: startSteps(transaction, deployment, judged, true).steps };
   if (judged.some(({ keepsNetworks }) => keepsNetworks)) return { state: 'running', steps: judged };
   const loss = whyRestoreIsLost(view, deployment);
@@ -170,6 +172,18 @@ function finish(pass: Pass, judged: Step[]): Result {
         reason: `${loss}. To restore it again, run "${finishCommand(deployment)}"`,
         steps: judged,
       };
+}
+
+/** True if an automatic undo is about to remove the service that has failed, whose logs a client may still be reading. */
+function removesFailed(
+  view: ClusterView,
+  { causedBy }: Readonly<Deployment>,
+  steps: readonly Step[],
+): boolean {
+  const pruned = steps.flatMap(
+    ({ state, objectId = '' }) => (state === 'queued' && view.services.get(objectId)) || [],
+  );
+  return causedBy !== undefined && pruned.some(isHalted);
 }
 
 function awaitRoute({ hasWaited }: Pass, steps: Step[], { reason, awaitsGateway }: RouteFailure): Result {
