@@ -4,7 +4,7 @@
  * that it has applied.
  */
 import type { GuardedVolume } from './node-volumes.js';
-import type { CheckRequest } from './check.js';
+import type { CheckRequest } from './labels/check.js';
 import type { NetworkSpec, TaskSpec } from './docker-spec.js';
 import type { GenericResources } from './generic-resources.js';
 import type {

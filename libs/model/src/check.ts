@@ -1,22 +1,13 @@
 /** `enxame.check`: the only request that the cluster itself sends to a service's tasks. */
 import { isJob, type ServiceSpec } from './docker-spec.js';
-import { settingsOf, type StatusRange } from './labels/index.js';
+import type { CheckRequest } from './labels/check.js';
+import { settingsOf } from './labels/index.js';
 
 /** The route on which a manager has a node send a task's check once. It takes a `CheckOrder`, and returns a `CheckResult`. */
 export const taskCheckPath = '/_enxame/task-check';
 
 /** How long a task gets to begin its response. */
 export const checkWaitMs = 5_000;
-
-export interface CheckRequest {
-  port: number;
-  path: string;
-  /** `http`, `h2c` or `https`. */
-  protocol: string;
-  /** The host name of the route that leads to the port. Empty if there is none. */
-  host: string;
-  statuses: StatusRange[];
-}
 
 export interface CheckOrder {
   containerId: string;

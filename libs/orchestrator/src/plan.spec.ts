@@ -3,6 +3,7 @@ import type {
   NetworkId,
   NodeId,
   RevisionId,
+  Rollout,
   ServiceId,
   ServiceSpec,
   Task,
@@ -18,6 +19,16 @@ const nowMs = 1_000_000;
 const second = 1_000_000_000;
 const net = 'net' as NetworkId;
 const endpoint = { mode: 'vip' as const, virtualIps: [{ networkId: net, address: '10.0.0.2' }], ports: [] };
+
+const created: Rollout = {
+  id: 's.1',
+  kind: 'create',
+  state: 'succeeded',
+  stage: 'watching',
+  to: { number: 1, revisionId: 'r' as RevisionId },
+  author: 'root',
+  startedAtMs: 0,
+};
 
 interface Given {
   template?: TaskSpec;
@@ -70,6 +81,8 @@ function planOf(given: Given) {
           {
             id: 's' as ServiceId,
             revisionId: 'r' as RevisionId,
+            stableRevisionId: 'r' as RevisionId,
+            rollouts: [created],
             spec: { Name: 's', TaskTemplate: template, Mode: { Replicated: { Replicas: 1 } }, ...given.spec },
             ...(given.hasVirtualIp ? { endpoint } : {}),
           },

@@ -4,7 +4,6 @@ import type { Image } from '#libs/images';
 import {
   EnxameError,
   type EndpointItem,
-  type ListeningPort,
   type NodeId,
   type RevisionId,
   type RevisionItem,
@@ -21,6 +20,7 @@ import { join } from 'node:path';
 import type { ContainerCreateDto } from '../engine/containers/request/create-body.dto.js';
 import { image, revision, taskOf } from './testing/example-task.js';
 import { memoryPlugins } from './testing/memory-plugins.js';
+import { portsOf, type Program } from './testing/memory-program.js';
 import { MemoryRuntime } from './testing/memory-runtime.js';
 import { containerIdOf } from './task-controller.js';
 import { TaskRecords } from './task-records.js';
@@ -47,8 +47,7 @@ describe('tasks of a node', () => {
   let pull: (reference: string, signal?: AbortSignal) => Promise<Image>;
   let pulled: object[];
   let worker: TaskWorker;
-  /** With a `status`, the service has a check. */
-  let program: { listeners: ListeningPort[]; looks: number; status?: number };
+  let program: Program;
   /** The service's tasks that already serve. */
   let others: EndpointItem[];
   let draining: EndpointItem[];
@@ -112,16 +111,7 @@ describe('tasks of a node', () => {
       },
       serverSockets: async () => [],
       hasOpenPort: async () => false,
-      listenersOf: async () => (++program.looks > 0 ? program.listeners : []),
-      check: async () => ({ passes: program.status === 200, text: `GET / got status ${program.status}` }),
-      awaitedPorts: async () => ({
-        entryPorts: [80],
-        otherPorts: [],
-        requiredPorts: [80],
-        failsAfterMs: 0,
-        check: program.status ? { port: 80, path: '/', protocol: 'http', host: '', statuses: [] } : undefined,
-        mustPass: true,
-      }),
+      ...portsOf(() => program),
       cluster: { locateImage: async () => undefined },
       networkSettled: () => settled,
       balanceOf: (id) => ({

@@ -15,6 +15,16 @@ export interface StatusRange {
   max: number;
 }
 
+export interface CheckRequest {
+  port: number;
+  path: string;
+  /** `http`, `h2c` or `https`. */
+  protocol: string;
+  /** The host name of the route that leads to the port. Empty if there is none. */
+  host: string;
+  statuses: StatusRange[];
+}
+
 const statusRangesMax = 20;
 
 export const check = {

@@ -1,5 +1,5 @@
 /** Every `enxame.*` service label, declared once. Other code reads `settingsOf(spec)` and takes names from `serviceLabels`. */
-export type { StatusRange } from './check.js';
+export type { CheckRequest, StatusRange } from './check.js';
 export { overlapPolicies } from './cron.js';
 export * from './exclusive.js';
 export type { HttpSite } from './http.js';
