@@ -9,7 +9,7 @@ const db = 'db:1,volume,exclusive';
 
 function staged(...lines: string[]): Stage {
   const stage = new Stage();
-  for (const line of lines) for (const each of [line, 'quietly 30']) stage.run(each);
+  for (const line of lines) for (const each of [line, 'quietly 70']) stage.run(each);
   return stage;
 }
 
