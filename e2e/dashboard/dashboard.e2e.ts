@@ -49,7 +49,14 @@ describe('the dashboard', function () {
     );
     opened.on('websocket', () => sockets++);
     // Chromium cancels a request when another test's cluster changes the machine's addresses.
-    await eventually('the page', () => opened.goto(url));
+    let isCut = false;
+    opened.on('requestfailed', (request) => (isCut ||= request.resourceType() === 'script'));
+    await eventually('the page', async () => {
+      const wasCut = isCut;
+      isCut = false;
+      await (wasCut ? opened.reload() : opened.goto(url));
+      return !isCut;
+    });
     return opened;
   }
 

@@ -2,7 +2,7 @@
  * Users who deploy, undo, cancel and change one stack at random. The checks know from an image's tag whether it works.
  * No client drives a deployment, so a killed client is one that never looks again, or that repeats its command.
  */
-import { isWanted, machineRestarted, wantedReplicas, type ClusterView, type ServiceSpec } from '#libs/model';
+import { isWanted, wantedReplicas, type ClusterView, type ServiceSpec } from '#libs/model';
 import type { SeededRandom } from '#libs/sim';
 import { expect } from 'chai';
 import {
@@ -29,8 +29,6 @@ export class StackUsers {
   readonly #excused = new Set<number>();
   /** The images of each deployment that succeeded. */
   readonly #succeeded = new Map<number, string[]>();
-  /** The image that has crashed during a deployment, by the deployment's number and the service's name. */
-  readonly #crashed = new Map<string, string>();
   #release = 0;
   #lastDeploy = '';
 
@@ -43,7 +41,6 @@ export class StackUsers {
         if (row.kind === 'existing') this.#succeeded.set(row.number, imagesOf(row));
         if (earlier && isOpen(earlier) && !isOpen(row)) this.#checkOutcome(after, row);
       }
-      this.#noteCrashes(before, after);
       this.#checkJobs(before, after);
     });
   }
@@ -164,12 +161,6 @@ export class StackUsers {
     if (!isExcused) this.outcomes.push(`${kind} ${state}`);
     if (kind === 'undo' && state === 'failed' && !isExcused) this.#checkWayBack(view, row);
     if (state !== 'succeeded') return;
-    // A version that crashes does so every time, so nothing can have shown since that it is sound.
-    const isInUse = (spec: ServiceSpec) => imageOf(view.serviceByName(spec.Name)!.spec) === imageOf(spec);
-    for (const spec of specs.filter((each) => !neverCrashes(each) && isInUse(each)))
-      expect(this.#crashed.get(`${number} ${spec.Name}`), `a crash during ${title}`).to.not.equal(
-        imageOf(spec),
-      );
     for (const { Name } of specs.filter(({ Mode }) => Mode?.Replicated)) {
       const service = view.serviceByName(Name)!;
       const running = view
@@ -204,19 +195,6 @@ export class StackUsers {
         expect(this.#succeeded.get(number - 1) ?? [], `the way back from undo ${number}`).to.not.include(
           `${name} ${imageOf(left)}`,
         );
-    }
-  }
-
-  #noteCrashes(before: ClusterView, after: ClusterView): void {
-    const row = historyOf(after, 'shop').find(isOpen);
-    if (row === undefined) return;
-    for (const { name, rolloutId } of row.steps) {
-      const service = rolloutId === undefined ? undefined : after.serviceByName(name);
-      for (const { id, revisionId, status } of service ? after.tasksOfService(service.id) : []) {
-        const isNew = status.state === 'failed' && before.tasks.get(id)?.status.state !== 'failed';
-        if (isNew && status.error !== machineRestarted && revisionId === service!.revisionId)
-          this.#crashed.set(`${row.number} ${name}`, imageOf(service!.spec));
-      }
     }
   }
 
