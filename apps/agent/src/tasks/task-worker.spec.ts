@@ -41,8 +41,7 @@ describe('tasks of a node', () => {
   let settled: Promise<void>;
   let steps: string[];
   let local: boolean;
-  /** Containers have a writable mount. */
-  let writes: boolean;
+  let hasData: boolean;
   let networkMode: 'routed' | 'host';
   let pull: (reference: string, signal?: AbortSignal) => Promise<Image>;
   let pulled: object[];
@@ -63,7 +62,7 @@ describe('tasks of a node', () => {
         check: async () => undefined,
         create: async (body, { id = container, name = '' } = {}) => {
           const { Labels: labels, Healthcheck: health } = body as ContainerCreateDto;
-          const mounts = [{ type: 'bind', source: '/srv/data', target: '/data', readOnly: !writes }];
+          const mounts = [{ type: 'bind', source: '/srv/data', target: '/data', readOnly: !hasData }];
           const made = {
             id,
             name,
@@ -170,7 +169,7 @@ describe('tasks of a node', () => {
     settled = Promise.resolve();
     steps = [];
     local = true;
-    writes = false;
+    hasData = false;
     networkMode = 'routed';
     pulled = [];
     program = { listeners: [], looks: 0 };
@@ -186,7 +185,7 @@ describe('tasks of a node', () => {
   });
 
   it('starts a writer only after an unassigned task on the same data has exited', async () => {
-    writes = true;
+    hasData = true;
     assign(taskOf('running'));
     await running();
     let letStop = (): void => undefined;
@@ -259,7 +258,7 @@ describe('tasks of a node', () => {
   });
 
   it('stops its writers before the node leaves, and starts no other task', async () => {
-    writes = true;
+    hasData = true;
     assign(taskOf('running'));
     await running();
     await worker.stopWriters();

@@ -28,8 +28,7 @@ export type PortFinding =
 
 export type PortFault = {
   port: number;
-} & /** `servesFormer`: a change that keeps the tasks has moved the port, and the task listens on the earlier one. */
-(
+} /** `servesFormer`: a change that keeps the tasks has moved the port, and the task listens on the earlier one. */ & (
   | { is: 'closed'; others: readonly number[]; servesFormer?: boolean }
   /** `address` is where the task listens, if that is not localhost. */
   | { is: 'loopback'; address?: string | undefined }

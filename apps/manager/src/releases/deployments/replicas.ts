@@ -8,7 +8,20 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { mayExit, endedByItself, hasLostLease, isDisplaced, isScheduled, isUnplaceable, latestRollout, mayRunUnseen, nodesMeantFor, stableVersion, TemplateComparison, updateRules } from '#libs/orchestrator';
+import {
+  mayExit,
+  endedByItself,
+  hasLostLease,
+  isDisplaced,
+  isScheduled,
+  isUnplaceable,
+  latestRollout,
+  mayRunUnseen,
+  nodesMeantFor,
+  stableVersion,
+  TemplateComparison,
+  updateRules,
+} from '#libs/orchestrator';
 import type { Deployment, Step } from './deployment-table.js';
 
 const crashLoopMsMax = 600_000;
@@ -139,7 +152,12 @@ export const crashesSince = (view: ClusterView, { id }: Readonly<Service>, index
     .filter((task) => task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task))
     .filter(({ version }) => version > index);
 
-export function keepsCrashing(view: ClusterView, service: Readonly<Service>, index: number, nowMs: number): boolean {
+export function keepsCrashing(
+  view: ClusterView,
+  service: Readonly<Service>,
+  index: number,
+  nowMs: number,
+): boolean {
   const crashes = crashesSince(view, service, index);
   return crashes.length > 1 && crashes.some((task) => mayRecur(task, nowMs));
 }
