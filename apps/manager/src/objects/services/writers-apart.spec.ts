@@ -40,7 +40,7 @@ describe('replicas with an exclusive host path', () => {
 
   it('return to the node that they shared, if their move fails', () => {
     play(web(1, 'replicas=2,on=n1'), `${web(2, 'replicas=2,on=n2,singly')} on-failure=rollback`);
-    expect(stage.run('show')).to.include('web: demo:1 running, demo:1 running\n');
+    expect(stage.run('show')).to.equal('web: demo:1 running, demo:1 running');
   });
 
   for (const replicas of [1, 2, 4])
