@@ -42,6 +42,7 @@ import {
 } from '../membership/node-claims.js';
 import { roleOf } from '../membership/role.js';
 import { AttachmentWriter } from './attachment-writer.js';
+import { AwakeClock } from './awake-clock.js';
 import { Dispatcher, type Feed } from './dispatcher.js';
 import { builtImageItems } from './built-images.js';
 import { ImageDirectory } from './image-directory.js';
@@ -104,12 +105,12 @@ export class SessionServer {
   readonly #attachments: AttachmentWriter;
   readonly #images: ImageDirectory;
   readonly #sessions = new Map<NodeId, LiveSession>();
+  readonly #awake: AwakeClock;
   readonly #nodes: NodeObserver;
   readonly #directiveSender: DirectiveSender;
   #leading = false;
   #timer: NodeJS.Timeout | undefined;
   #unsubscribe: (() => void)[] = [];
-  #lastCheckMs = 0;
   #startedAtMs = 0;
   /** It outlasts a node's session, until the next term. */
   readonly #heardAtMs = new Map<NodeId, number>();
@@ -119,7 +120,8 @@ export class SessionServer {
     this.#options = options;
     const { store, clock, log } = options;
     const heartbeatPeriodMs = (): number => this.heartbeatPeriodMs();
-    this.#nodes = new NodeObserver({ store, clock, log, heartbeatPeriodMs });
+    this.#awake = new AwakeClock(clock, () => 2 * this.#checkIntervalMs());
+    this.#nodes = new NodeObserver({ store, clock: this.#awake, log, heartbeatPeriodMs });
     this.#directiveSender = new DirectiveSender({ store, clock, sessions: this.#sessions });
     this.#images = new ImageDirectory({ store, engineOf: (nodeId) => this.#sessions.get(nodeId)?.engine });
     this.#dispatcher = new Dispatcher({
@@ -127,7 +129,7 @@ export class SessionServer {
       clock,
       log,
       gateWaitMsMax: () => missedPeriodsMax * heartbeatPeriodMs(),
-      isAgentAway: (nodeId) => isAgentAway(this.#nodes.of(nodeId), clock.nowMs()),
+      isAgentAway: (nodeId) => isAgentAway(this.#nodes.of(nodeId), this.#awake.nowMs()),
       isUnheard: (nodeId) => this.#nodes.isUnheard(nodeId),
       featureKinds: [...(options.featureKinds ?? []), builtImageItems()],
     });
@@ -141,7 +143,7 @@ export class SessionServer {
   }
 
   hearing(): Hearing {
-    const nowMs = this.#options.clock.nowMs();
+    const nowMs = this.#awake.nowMs();
     return {
       periodMs: this.heartbeatPeriodMs(),
       ledMs: nowMs - this.#startedAtMs,
@@ -186,10 +188,11 @@ export class SessionServer {
    * reconnect starts, only when the dispatcher is ready.
    */
   async start(term: number, lost: AbortSignal): Promise<void> {
-    const { clock, store } = this.#options;
+    const { store } = this.#options;
     await this.#dispatcher.start(term, lost);
     if (lost.aborted) return;
-    this.#lastCheckMs = this.#startedAtMs = clock.nowMs();
+    this.#awake.start();
+    this.#startedAtMs = this.#awake.nowMs();
     this.#heardAtMs.clear();
     this.#nodes.start();
     this.#statuses.start();
@@ -298,7 +301,7 @@ export class SessionServer {
   }
 
   #register(nodeId: NodeId, stream: SessionStream, register: session.Register, remote: string): LiveSession {
-    const { clock, log } = this.#options;
+    const { log } = this.#options;
     const site = siteOf(register.address, remote);
     const registration = { ...decodeRegistration(register), ...(site === undefined ? {} : { site }) };
     requireOwnAddresses(this.#options.store.view(), { nodeId, remote }, registration);
@@ -334,7 +337,7 @@ export class SessionServer {
       relayId: register.relayId,
       directives: '',
       engine: { host: register.address, port: register.enginePort },
-      lastHeardMs: clock.nowMs(),
+      lastHeardMs: this.#awake.nowMs(),
       periodMs,
     };
     this.#sessions.set(nodeId, live);
@@ -353,8 +356,8 @@ export class SessionServer {
   }
 
   #receive(live: LiveSession, body: AgentBody): void {
-    const { clock, telemetry } = this.#options;
-    live.lastHeardMs = clock.nowMs();
+    const { telemetry } = this.#options;
+    live.lastHeardMs = this.#awake.nowMs();
     const observation = this.#nodes.of(live.nodeId);
     if (observation) observation.lastHeardMs = live.lastHeardMs;
     switch (body.$case) {
@@ -494,20 +497,19 @@ export class SessionServer {
     void this.#options.accepts?.(engine).then((isUp) => (silence.isMachineUp = isUp));
   }
 
-  #scheduleCheck(): void {
-    const intervalMs = Math.min(this.heartbeatPeriodMs() / 4, checkIntervalMsMax);
-    this.#timer = setTimeout(() => {
-      this.#check(intervalMs);
-      this.#scheduleCheck();
-    }, intervalMs);
+  #checkIntervalMs(): number {
+    return Math.min(this.heartbeatPeriodMs() / 4, checkIntervalMsMax);
   }
 
-  #check(intervalMs: number): void {
-    const nowMs = this.#options.clock.nowMs();
-    const lateMs = nowMs - this.#lastCheckMs - intervalMs;
-    this.#lastCheckMs = nowMs;
-    // If this process itself was stalled, heartbeats may be waiting unread, so do not time out any node yet.
-    if (lateMs > this.heartbeatPeriodMs()) return;
+  #scheduleCheck(): void {
+    this.#timer = setTimeout(() => {
+      this.#check();
+      this.#scheduleCheck();
+    }, this.#checkIntervalMs());
+  }
+
+  #check(): void {
+    const nowMs = this.#awake.nowMs();
     for (const [id, live] of this.#sessions) {
       this.#heardAtMs.set(id, live.lastHeardMs);
       if (nowMs - live.lastHeardMs > 1.5 * live.periodMs) this.#testMachine(live);
