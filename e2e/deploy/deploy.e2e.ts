@@ -280,7 +280,7 @@ secrets: {key: {file: key.txt}}
     );
     expect(await project.deploy('--yes'))
       .to.include('Not confirmed: a published port was closed: task pass_a.1 did not listen on port 80')
-      .and.include('pass is running, but not all its ports are confirmed');
+      .and.include('pass is deployed, but not all of it was seen to work');
     const db = service('db', 'volumes: [/data], ports: ["18440:80"]');
     project.write(compose(db, a, b));
     await project.deploy('--yes');

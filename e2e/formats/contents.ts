@@ -224,7 +224,7 @@ export async function untilAutomatic(cluster: TestCluster): Promise<void> {
   await cluster.allRunning('ledger', 1, 60_000);
 }
 
-/** Two deployments of one stack, so that a later version has one to undo. */
+/** Two deployments of one stack, so that a later version has one to undo, and one whose progress is stored by step. */
 async function fillDeployments(cluster: TestCluster): Promise<void> {
   const project = new ProjectDirectory(cluster.dockerEnvironment());
   try {
@@ -232,6 +232,10 @@ async function fillDeployments(cluster: TestCluster): Promise<void> {
       project.write({ 'compose.yaml': `name: blog\nservices:\n  app:\n    image: enxame/demo:${version}\n` });
       await project.deploy('--yes', '--resolve-image', 'never', '--message', `version ${version}`);
     }
+    const stopped = { image: 'enxame/demo:1', deploy: { replicas: 0 } };
+    const services = Object.fromEntries(Array.from({ length: 21 }, (_, at) => [`s${at}`, stopped]));
+    project.write({ 'compose.yaml': JSON.stringify({ name: 'wide', services }) });
+    await project.deploy('--yes', '--resolve-image', 'never');
   } finally {
     project.remove();
   }
@@ -279,6 +283,7 @@ export async function look(cluster: TestCluster): Promise<Record<string, unknown
     ),
     tokens: await items('tokens'),
     deployments: await ask<Thing>('/enxame/v1/stacks/blog/deployments'),
+    longDeployments: await ask<Thing>('/enxame/v1/stacks/wide/deployments'),
     history: await items('services/web/history'),
     routes: (await items('routes')).map((each) => pick(each, 'name', 'rule', 'service')),
     gatewayCa: await ask<Thing>('/enxame/v1/gateway/ca'),

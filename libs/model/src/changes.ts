@@ -27,7 +27,8 @@ export type Draft<T extends ObjectMeta> = Omit<T, keyof ObjectMeta>;
  * One change of one object. `ifVersion` fails the whole transaction with `version-mismatch` if the object has changed
  * since it was read. A `put` creates an object and fails if the ID exists. A `patch` replaces the named top-level
  * fields of an existing object (an `undefined` field is removed, and written as null on the wire). If a patch would
- * move a task's status or desired state backwards, those fields are silently dropped.
+ * move a task's status or desired state backwards, those fields are silently dropped. `items` replaces single items of
+ * top-level lists, by their position.
  */
 export type Change = {
   [T in TableName]:
@@ -37,6 +38,7 @@ export type Change = {
         table: T;
         id: Stored<T>['id'];
         fields: Partial<Omit<Draft<Stored<T>>, 'id'>>;
+        items?: Record<string, Record<number, object>>;
         ifVersion?: number;
       }
     | { op: 'delete'; table: T; id: Stored<T>['id']; ifVersion?: number };

@@ -57,6 +57,8 @@ export const features = {
   ...commonFeatures,
   // The stored counts of requests. On a node it also means that it runs `enxame.check`.
   'rollout-checks': '0.10.0',
+  // Patches with `items`, which an older manager would apply without them.
+  'item-patches': '0.10.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

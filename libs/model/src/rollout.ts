@@ -59,9 +59,9 @@ export interface Rollout {
   reason?: string;
   /**
    * Set for a reason that code must recognise. `no-node`: no node meets a global service's constraints. `requests`: the
-   * tasks run, but fail more requests than before.
+   * tasks run, but fail more requests than before. `check`: they listen, but fail their `enxame.check`.
    */
-  code?: 'no-node' | 'requests';
+  code?: 'no-node' | 'requests' | 'check';
   /** A deployment ordered it, which gives it time limits. */
   isDeployed?: true;
   /** Its deployment accepts failed requests and checks, as for a maintenance page. */

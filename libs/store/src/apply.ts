@@ -114,6 +114,13 @@ function patch(
   const refusal = guard(table, id, before, change.ifVersion);
   if (refusal !== undefined || before === undefined) return refusal;
   const fields = effectiveFields(table, before, change.fields);
+  for (const [name, items] of Object.entries(change.items ?? {})) {
+    const list = (before as unknown as Record<string, object[] | undefined>)[name];
+    fields.set(
+      name,
+      list?.map((item, position) => items[position] ?? item),
+    );
+  }
   if (fields.size === 0) return undefined;
 
   const draft: Record<string, unknown> = extended(before, {});

@@ -8,6 +8,7 @@ interface Pet extends ObjectMeta {
   id: string;
   name: string;
   owner?: string;
+  toys?: { name: string }[];
 }
 
 const pets = new FeatureTable<Pet, 'name', 'owner'>({
@@ -38,6 +39,15 @@ describe("store: a feature's table", () => {
       expect(pets.find(state, 'name', 'rex')?.id).to.equal('b');
       expect(ids(pets.where(state, 'owner', 'ana'))).to.deep.equal(['a', 'b']);
     }
+  });
+
+  it('replaces single items of a list, and keeps the others', () => {
+    const toys = [{ name: 'ball' }, { name: 'bone' }, { name: 'rope' }];
+    const before = apply(viewOf({}), pets.put({ id: 'a', name: 'rex', toys }));
+    const patch = pets.patch(pets.rows(before).get('a')!, { name: 'max' });
+    const after = apply(before, Object.assign(patch, { items: { toys: { 1: { name: 'stick' } } } }));
+    expect(pets.find(after, 'name', 'max')!.toys).to.deep.equal(toys.with(1, { name: 'stick' }));
+    expect(pets.rows(before).get('a')!.toys).to.deep.equal(toys);
   });
 
   it('keeps its indexes current, and earlier views as they were', () => {

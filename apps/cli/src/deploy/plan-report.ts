@@ -119,10 +119,8 @@ function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service
   const all = [...changes, ...(prunes ? plan.departed.map((before) => ({ before })) : [])];
   return new Map(
     plan.services.map((each, index) => {
-      const own = consequencesOf(each, plan.data);
       const stopsFirst = fit?.services.find(({ name }) => name === each.spec.Name)?.stopsFirst;
-      if (stopsFirst && !own.some((text) => text.startsWith('is down')))
-        own.push('is down while its only task is replaced, because no node has room for a second one');
+      const own = consequencesOf(each, plan.data, stopsFirst);
       if (each.action !== 'unchanged' || each.needsBuild)
         own.push(...jobWriterLines(each.spec, all, dependentsOf(each, plan.services)));
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];

@@ -30,19 +30,16 @@ export async function printSuccess(
       [`deployment ${number} of ${name} succeeded, but not all its services were up`, ...notUp].join('\n'),
     );
   const waiting = steps.filter((step) => step.state === 'waiting').map((step) => nameOf(step.name));
-  const wasUp = `was up when deployment ${number} ended`;
   const result =
     state === 'waiting'
       ? `waits for the promotion of ${waiting.join(', ')}`
-      : since.length > 0
-        ? wasUp
-        : restores === undefined
-          ? unconfirmed.length > 0
-            ? 'is running, but not all its ports are confirmed'
-            : isPast
-              ? wasUp
-              : 'is up'
-          : `is back at deployment ${restores}`;
+      : restores !== undefined && since.length === 0
+        ? `is back at deployment ${restores}`
+        : unconfirmed.length > 0
+          ? 'is deployed, but not all of it was seen to work'
+          : isPast || since.length > 0
+            ? `was up when deployment ${number} ended`
+            : 'is up';
   const held = steps.filter(
     ({ action, state }) => state === 'queued' && action !== 'remove' && action !== 'keep',
   );

@@ -141,9 +141,9 @@ class Progress {
       if (isLive ? isOver : this.#printed.get(titleOf(step)) !== line) this.#terminal.print(line);
       this.#printed.set(titleOf(step), line);
     }
-    for (const { kind, name, text } of steps) {
+    for (const { kind, name, isRemoved } of steps) {
       const line = `Removed ${kind} ${name}`;
-      if (text !== 'removed' || this.#printed.has(line)) continue;
+      if (!isRemoved || this.#printed.has(line)) continue;
       this.#printed.set(line, line);
       this.#terminal.print(line);
     }

@@ -3,10 +3,15 @@
  * returns no changes once they are converted. The previous release reads the results too.
  */
 import { errorCodeOf, type Change, type ClusterStore, type ClusterView } from '#libs/model';
+import { addDeploymentFacts } from './deployment-facts.js';
 import { addRolloutRecords } from './rollout-records.js';
 import { addServiceOwners } from './service-owners.js';
 
-const migrations: readonly ((view: ClusterView) => Change[])[] = [addRolloutRecords, addServiceOwners];
+const migrations: readonly ((view: ClusterView) => Change[])[] = [
+  addRolloutRecords,
+  addServiceOwners,
+  addDeploymentFacts,
+];
 
 /** A service's row can be large, and a transaction has a size limit. */
 const changesPerTransactionMax = 16;

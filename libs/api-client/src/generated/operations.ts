@@ -458,6 +458,8 @@ export interface DeploymentStep {
   isJob: boolean;
   /** The progress or the result, in words */
   text: string;
+  /** The step has removed its object, and not only stopped it */
+  isRemoved?: boolean;
   /** The ID of the service's rollout */
   rollout?: string;
   /** For a service that was changed: its tasks passed a check, answered visitors, or only ran */
@@ -2727,7 +2729,7 @@ export interface Operations {
         wait?: number;
         /** With `wait`: wait until the deployment has a later version than this one instead */
         version?: number;
-        /** Ignored */
+        /** Ignored. The CLI of 0.9.0 sends it */
         probe?: boolean;
       };
     };

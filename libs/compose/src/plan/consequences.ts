@@ -28,11 +28,14 @@ export interface ServiceChange {
   goesBack?: boolean;
   /** Also for an image's `VOLUME`, which no spec shows. */
   hasAnonymousVolumes?: boolean;
+  /** Its only task is to start first, but no node has room for a second one. */
+  lacksRoom?: boolean;
 }
 
 export function consequencesOf(
   { live, spec, action, differences }: ServicePlan,
   data: readonly DataPlan[] = [],
+  lacksRoom = false,
 ): string[] {
   if (live === undefined) return [];
   const tasks = live.ServiceStatus?.DesiredTasks ?? live.Spec.Mode?.Replicated?.Replicas ?? 0;
@@ -45,6 +48,7 @@ export function consequencesOf(
     ),
     tasks: live.isScheduled ? 0 : tasks,
     isRecreated: action === 'recreate',
+    lacksRoom,
     hasAnonymousVolumes: data.some(
       ({ kind, name, state, services }) =>
         kind === 'anonymous' && services.includes(spec.Name) && (state !== 'new' || name.endsWith(':VOLUME')),
@@ -175,6 +179,8 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const { before, after, differences, tasks, isRecreated } = change;
   if (tasks === 0 || isJob(before)) return undefined;
   if (isRecreated) return 'is down until its new tasks have started';
+  if (change.lacksRoom)
+    return 'is down while its only task is replaced, because no node has room for a second one';
   const replacesTasks = differences.some(replacesAllTasks);
   const { Order: order, Parallelism: atOnce = 0 } = after.UpdateConfig ?? { Parallelism: 1 };
   const hasSteps = !change.goesBack && serviceLabels.rollout.strategy.isSetOn(after);

@@ -202,7 +202,13 @@ function judgeEntrance(
     const fail = (reason: string, action = actionFor(board, entrance, task)): TaskVerdict[] =>
       action === 'record' && moment === 'during' && !isWaiting(task)
         ? []
-        : [{ is: 'failed', action, failure: { reason } }];
+        : [
+            {
+              is: 'failed',
+              action,
+              failure: { reason, ...(finding?.is === 'failing' && { code: 'check' }) },
+            },
+          ];
     if (finding === undefined) return [{ is: 'waiting', blocks }];
     if (finding.is === 'open' || finding.is === 'assumed')
       return task === doubted ? [{ is: 'open', unconfirmed: doubtOf(board, task, finding) }] : [];

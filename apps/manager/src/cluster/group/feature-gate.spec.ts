@@ -59,6 +59,12 @@ describe('the feature gate', () => {
     expect(gate.view().cluster?.features).to.deep.equal({ cron: '0.4.0' });
   });
 
+  it('keeps a patch of single items from a manager that would ignore them', async () => {
+    const patch: Change = { op: 'patch', table: 'cron/run', id: 'a', fields: {}, items: { list: { 0: {} } } };
+    const gate = new FeatureGate((await clusterOf([node(1, 'old')])).store);
+    expect(await outcome(gate.propose([patch]))).to.include('item-patches needs Enxame 0.10.0');
+  });
+
   it('names the manager that lacks the feature, and writes nothing to the log', async () => {
     const { gate, hasRow } = await clusterOf([
       node(1, 'new', ['zoo']),

@@ -41,6 +41,7 @@ export class FeatureGate implements ReplicatedStore {
     for (const change of changes) {
       const feature = featureOfTable(change.table);
       if (feature !== undefined) (used ??= new Set()).add(feature);
+      if (change.op === 'patch' && change.items !== undefined) (used ??= new Set()).add('item-patches');
     }
     return used === undefined ? this.#store.propose(changes, options) : this.#gated(used, changes, options);
   }

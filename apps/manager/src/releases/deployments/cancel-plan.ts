@@ -1,4 +1,5 @@
 /** Describes what cancelling a deployment would do, by running the leader's planner on a copy of the store. Pure. */
+import { atOnce } from '#libs/concurrency';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { downtimeOf } from '../../objects/services/admission/update-plan.js';
 import type { WriteContext } from '../../objects/services/service-changes.js';
@@ -15,7 +16,7 @@ export function describeCancel(context: WriteContext, before: Readonly<Deploymen
   copy.add([deployments.patch(before, { state: 'running', cancel })]);
   const current = (): Readonly<Deployment> => deployments.rows(copy.view).get(before.id)!;
   for (let round = 0; round < roundsMax && isOpen(current()); round++) {
-    const { changes } = planDeployment(copy.context, current(), new Map());
+    const { changes } = atOnce(planDeployment(copy.context, current(), new Map()));
     if (changes.length === 0) break;
     copy.add(changes);
   }

@@ -1,19 +1,36 @@
 /** What the result of a deployment adds to its steps. Pure. */
 import { isWanted, type ClusterView } from '#libs/model';
+import { findRollout, isScheduled, latestRollout } from '#libs/orchestrator';
 import type { Deployment, Step } from './deployment-table.js';
-import { isUp } from './judge-service.js';
+import { isUp, nodesLeftBehind } from './judge-service.js';
+import { servicesOf } from './route-outcome.js';
 import { runsOnce } from './stack-content.js';
 
-/** For a success. A service that the deployment does not include cannot fail it. */
-export function leftOutNotes(view: ClusterView, { kind, content, steps }: Readonly<Deployment>): string[] {
+/** What a success has not shown to work. None of it fails the deployment, but its result does not say "is up". */
+export function unconfirmedParts(
+  view: ClusterView,
+  { kind, content }: Readonly<Deployment>,
+  steps: readonly Step[],
+): string[] {
   const included = new Set(steps.map(({ name }) => name));
-  const names = (kind === 'deploy' ? content.services : []).flatMap(({ spec: { Name } }) => {
+  const leftOut = (kind === 'deploy' ? content.services : []).flatMap(({ spec: { Name } }) => {
     const service = included.has(Name) ? undefined : view.serviceByName(Name);
     return service && !runsOnce(view, service.spec) && !isUp(view, service) ? Name : [];
   });
-  return names.length === 0
-    ? []
-    : [`Not in this deployment, and not known to work: ${names.join(', ')}. See "enxame status".`];
+  const own = steps.filter(({ stage }) => stage === 'services');
+  const services = servicesOf(view, own);
+  const hasNotRun =
+    own.some(({ hasWritten }) => hasWritten) &&
+    services.every((service) => isScheduled(view, service) || latestRollout(service).state === 'untried');
+  return [
+    ...(hasNotRun ? ['no service has a task to run yet'] : []),
+    ...services.flatMap((service) =>
+      nodesLeftBehind(view, service).map(
+        ({ description }) => `${service.spec.Name} keeps its old version on ${description.hostname}`,
+      ),
+    ),
+    ...leftOut.map((name) => `${name} is not in this deployment, and is not up. See "enxame why ${name}"`),
+  ];
 }
 
 /** For a deployment that has failed or was cancelled, and is not undone. */
@@ -48,8 +65,21 @@ function leftBehindNotes({ kind }: Readonly<Deployment>, steps: readonly Step[])
       ];
 }
 
+/** For a failure: what its steps do not say about the cause. */
+export function causeNotes(view: ClusterView, deployment: Readonly<Deployment>): string[] {
+  const codes = deployment.steps.map(
+    ({ rolloutId = '', hasWritten }) => hasWritten && findRollout(view, rolloutId)?.code,
+  );
+  return [
+    ...lostNodeNotes(view, deployment),
+    ...(codes.includes('requests') || codes.includes('check')
+      ? ['If the errors are intended, as for a maintenance page, add --allow-errors.']
+      : []),
+  ];
+}
+
 /** A service often fails because another one is down, whose own step may be done by then. */
-export function lostNodeNotes(view: ClusterView, { content }: Readonly<Deployment>): string[] {
+function lostNodeNotes(view: ClusterView, { content }: Readonly<Deployment>): string[] {
   return content.services.flatMap(({ spec: { Name: name } }) => {
     const live = view.serviceByName(name);
     const tasks = live && !runsOnce(view, live.spec) ? view.tasksOfService(live.id) : [];

@@ -169,7 +169,9 @@ describe('the data of a deployment', () => {
   async function finish(): Promise<Readonly<Deployment>> {
     await eventually('the data step ends', 5_000, async () => latest().data?.state !== 'running');
     for (;;) {
-      const { changes } = isOpen(latest()) ? planDeployment(context(), latest(), new Map()) : { changes: [] };
+      const { changes } = isOpen(latest())
+        ? atOnce(planDeployment(context(), latest(), new Map()))
+        : { changes: [] };
       if (changes.length === 0) break;
       await store.propose(changes);
     }
@@ -491,7 +493,9 @@ describe('the data of a deployment', () => {
       const Mounts = [{ Type: 'volume', Source: 'shop_c', Target: '/c' }];
       const spec = { Name: 'blog_web', TaskTemplate: { ContainerSpec: { Image: 'web', Mounts } } };
       await store.propose(atOnce(planSubmission(context(), 'blog', { services: [{ spec }] })).changes);
-      await store.propose(planDeployment(context(), historyOf(store.view(), 'blog')[0]!, new Map()).changes);
+      await store.propose(
+        atOnce(planDeployment(context(), historyOf(store.view(), 'blog')[0]!, new Map())).changes,
+      );
       expect(plan).to.throw("a service outside the token's stacks uses it");
       const Source = keptSnapshots(store.view())[0]!.copies[2]!.name;
       const reader = {

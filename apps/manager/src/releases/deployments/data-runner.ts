@@ -25,7 +25,7 @@ import { withRetries } from './data-retries.js';
 import type { DataRun, DataWrite } from './data-run.js';
 import { finishCommand, planHalfRestored } from './data-undo.js';
 import { deployments, historyOf, type DataStep, type Deployment } from './deployment-table.js';
-import { changedSnapshot, restoreSnapshot } from './restore-snapshot.js';
+import { ChangedSnapshotError, restoreSnapshot } from './restore-snapshot.js';
 import { takeSnapshot } from './take-snapshot.js';
 
 const retryMs = 200;
@@ -143,7 +143,7 @@ export class DataRunner extends LeaderLoop {
         notes: [
           result,
           ...(isFull ? roomNotes(view, row) : []),
-          ...(verb === 'restore' && marks.length === 0 && !text.includes(changedSnapshot)
+          ...(verb === 'restore' && marks.length === 0 && !(error instanceof ChangedSnapshotError)
             ? [`${isFull ? 'Free that space, and then' : 'To try again,'} run: ${finishCommand(row)}`]
             : []),
         ],

@@ -1,4 +1,5 @@
 /** Advances the open deployments, and deletes the history of removed stacks. */
+import { inTimeSlices } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import { errorCodeOf, type ClusterStore, type IdSource } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
@@ -99,7 +100,9 @@ export class DeploymentLoop extends LeaderLoop {
       checks: this.#checks,
       images: this.#images,
     };
-    const { changes, watches } = planDeployment(input, deployment, this.#watches.get(id) ?? new Map());
+    const { changes, watches } = await inTimeSlices(
+      planDeployment(input, deployment, this.#watches.get(id) ?? new Map()),
+    );
     try {
       if (changes.length > 0) await this.store.propose(changes);
       this.#watches.set(id, watches);

@@ -131,6 +131,10 @@ export interface Step {
   runningProgram?: string;
   /** The targets of the published ports that it takes from a service which served them. */
   inheritedPorts?: number[];
+  /** Who had paused the schedule that this step has ended. */
+  pausedBy?: string;
+  /** The deployment's notes that announce this step. They are not shown if it did not happen. */
+  announcements?: string[];
   warnings?: string[];
 }
 
@@ -221,6 +225,8 @@ export interface Deployment extends ObjectMeta {
   state: DeploymentState;
   /** By the leader's clock, unlike `createdAtMs`, which is by that of the manager that took the request. */
   begunAtMs?: number;
+  /** Set only if a migration has written the row since it ended. Otherwise `updatedAtMs` is its end. */
+  endedAtMs?: number;
   /** Why the deployment did not succeed. */
   reason?: string;
   author: string;
@@ -237,6 +243,10 @@ export interface Deployment extends ObjectMeta {
   allowsErrors?: true;
   /** For a success: the unchanged services that were failing before it, and still are. */
   notUp?: string[];
+  /** For a success: what it has not shown to work, beside the doubts of its rollouts. */
+  unconfirmed?: string[];
+  /** The services that were changed by other means before it, in a stack that was not up. No record has that state. */
+  unrecorded?: string[];
   /** The undo that this deployment's failure started. */
   undoneBy?: number;
   cancel?: { by: string; stopsJobs: boolean };

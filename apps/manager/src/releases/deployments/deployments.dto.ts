@@ -149,7 +149,7 @@ export class DeploymentQueryDto {
     description: 'With `wait`: wait until the deployment has a later version than this one instead',
   })
   version?: number;
-  @Field('boolean', { optional, description: 'Ignored' }) probe?: boolean;
+  @Field('boolean', { optional, description: 'Ignored. The CLI of 0.9.0 sends it' }) probe?: boolean;
 }
 
 export class StepChangeDto {
@@ -177,6 +177,8 @@ export class DeploymentStepDto {
   @Field('boolean', { description: 'Whether the service runs once to completion, as a migration does' })
   isJob!: boolean;
   @Field('string', { description: 'The progress or the result, in words' }) text!: string;
+  @Field('boolean', { optional, description: 'The step has removed its object, and not only stopped it' })
+  isRemoved?: boolean;
   @Field('string', { optional, description: "The ID of the service's rollout" }) rollout?: string;
   @Field('string', {
     optional,

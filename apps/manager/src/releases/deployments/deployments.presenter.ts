@@ -19,7 +19,6 @@ import type {
   StackDto,
   StackSnapshotDto,
 } from './deployments.dto.js';
-import { isUnapplied } from './mount-notes.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { withoutSharingWarnings } from './shared-volumes.js';
 
@@ -39,7 +38,7 @@ export function presentSummary(row: Readonly<Deployment>): DeploymentSummaryDto 
     undoneBy,
     ...(row.notUp && { notUp: row.notUp }),
     startedAt: new Date(row.createdAtMs).toISOString(),
-    endedAt: isOpen(row) ? undefined : new Date(row.updatedAtMs).toISOString(),
+    endedAt: isOpen(row) ? undefined : new Date(row.endedAtMs ?? row.updatedAtMs).toISOString(),
   };
 }
 
@@ -55,10 +54,13 @@ export function presentDeployment(
     keptSnapshots(view, row.stack).find(({ takenBy }) => takenBy === row.number),
   );
   const since = changesSince(view, row);
-  const unconfirmed = row.steps
+  const doubts = row.steps
     .filter(({ action, hasWritten }) => action !== 'keep' || hasWritten)
-    .flatMap(({ rolloutId = '' }) => findRollout(view, rolloutId)?.unconfirmed ?? [])
-    .map((doubt) => `Not confirmed: ${doubt}.`);
+    .flatMap(({ rolloutId = '' }) => findRollout(view, rolloutId)?.unconfirmed ?? []);
+  const unconfirmed = [...doubts, ...(row.unconfirmed ?? [])].map((doubt) => `Not confirmed: ${doubt}.`);
+  const withdrawn = row.steps.flatMap(({ state, announcements = [] }) =>
+    ['rolled-back', 'skipped', 'cancelled', 'refused'].includes(state) ? announcements : [],
+  );
   const summary = {
     ...presentSummary(row),
     ...(since.length > 0 && { since }),
@@ -70,7 +72,7 @@ export function presentDeployment(
     onFailure,
     cancelledBy: cancel?.by,
     notes: [
-      ...notes.filter((note) => !isUnapplied(note, row.steps)),
+      ...notes.filter((note) => !withdrawn.includes(note)),
       ...unconfirmed,
       ...restoredDataAdvice(view, row),
     ],
@@ -116,7 +118,8 @@ export function presentSteps(
   { steps, changes, data, content }: Pick<NewDeployment, 'steps' | 'changes' | 'data' | 'content'>,
 ): DeploymentStepDto[] {
   const changesOf = new Map(changes.map((each) => [each.name, each]));
-  const shown = steps.map(({ kind, name, action, state, text, isJob = false, rolloutId, warnings = [] }) => {
+  const shown = steps.map((step) => {
+    const { kind, name, action, state, text, isJob = false, rolloutId, warnings = [] } = step;
     const { differences = [], overwrites = [] } = (kind === 'service' && changesOf.get(name)) || {};
     return {
       kind,
@@ -125,6 +128,9 @@ export function presentSteps(
       state,
       text,
       isJob,
+      ...(action === 'remove' &&
+        step.hasWritten &&
+        !view.services.get(step.objectId!) && { isRemoved: true }),
       rollout: rolloutId,
       evidence:
         state === 'done' && action !== 'keep' ? findRollout(view, rolloutId ?? '')?.evidence : undefined,

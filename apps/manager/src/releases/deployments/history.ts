@@ -26,10 +26,6 @@ const emptiedMsMax = 7 * 24 * 3_600_000;
 
 type History = readonly Readonly<Deployment>[];
 
-/** Starts a deployment's note, which an undo's plan looks for. The names of the services follow. */
-export const unrecordedNote =
-  'The stack was not up before this deployment, so no undo returns to what was changed by other means in';
-
 export interface Origin {
   /** The client's self-reported identity, such as `anna@laptop`. */
   client?: string;

@@ -71,11 +71,3 @@ function onlyIn(
   const [own = [], others = []] = [spec, other].map((each) => each && mountedDataOf(each));
   return own.filter(({ name, isWritable }) => isWritable && !others.some((data) => data.name === name));
 }
-
-/** True for a note on the mounts of a service that has not gone back. */
-export const isUnapplied = (note: string, steps: readonly Step[]): boolean =>
-  steps.some(
-    ({ name, state }) =>
-      ['rolled-back', 'skipped', 'cancelled', 'refused'].includes(state) &&
-      ['no longer mounts', 'mounts'].some((verb) => note.startsWith(`Service ${name} ${verb} `)),
-  );

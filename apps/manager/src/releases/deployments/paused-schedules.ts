@@ -1,14 +1,11 @@
 /**
  * A cron job's pause is deleted with the service or its schedule, but the job must not start running because an undo
- * brings it back. The step that ends the schedule therefore records the pause, as a warning. Pure.
+ * brings it back. The step that ends the schedule therefore records the pause. Pure.
  */
 import type { ClusterView } from '#libs/model';
 import { cronPauses, isScheduled, pauseSchedule } from '#libs/orchestrator';
 import { historyOf, type Deployment, type Step } from './deployment-table.js';
 import type { Transaction } from './transaction.js';
-
-/** Stored records are recognized by these words, so they must not change. The pause's author follows. */
-const marker = 'an undo brings its schedule back paused. It was paused by ';
 
 interface EndedPause {
   author: string;
@@ -24,8 +21,7 @@ export function endedPause(
   for (const row of history.toReversed()) {
     const step = row.steps.find((each) => each.kind === 'service' && each.name === name && each.hasWritten);
     if (step === undefined) continue;
-    const author = step.warnings?.find((each) => each.startsWith(marker))?.slice(marker.length);
-    if (author !== undefined) return { author, row };
+    if (step.pausedBy !== undefined) return { author: step.pausedBy, row };
     if (row.content.services.some(({ spec }) => spec.Name === name && isScheduled(view, { spec })))
       return undefined;
   }
@@ -55,8 +51,9 @@ export function keepPause(
   if (!author) return step;
   const { view } = transaction;
   const service = view.serviceByName(step.name);
+  const warning = `an undo brings its schedule back paused. It was paused by ${author}`;
   if (service === undefined || !isScheduled(view, service))
-    return { ...step, warnings: [...(step.warnings ?? []), marker + author] };
+    return { ...step, pausedBy: author, warnings: [...(step.warnings ?? []), warning] };
   transaction.add(pauseSchedule(view, service, author));
   return step;
 }

@@ -2,7 +2,6 @@
  * Plans the leader's next action in a deployment. Each write shares a transaction with the record of its step, so a new
  * leader neither repeats nor skips a write. Pure.
  */
-import { atOnce } from '#libs/concurrency';
 import { isEnxameError, type Change, type ClusterView, type IdSource } from '#libs/model';
 import { isHalted, limits } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
@@ -18,10 +17,16 @@ import {
   startSteps,
 } from './advance-steps.js';
 import { whyNotUndone } from './automatic-undo.js';
-import { leftOutNotes, leftoverNotes, lostNodeNotes } from './closing-notes.js';
+import { causeNotes, leftoverNotes, unconfirmedParts } from './closing-notes.js';
 import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand } from './data-undo.js';
-import { deployments, historyOf, type Deployment, type Step } from './deployment-table.js';
+import {
+  deployments,
+  historyOf,
+  type Deployment,
+  type NewDeployment,
+  type Step,
+} from './deployment-table.js';
 import { brokenService, notUp, withStartingState, type FinishInput } from './finish.js';
 import { goBack } from './go-back.js';
 import { planHolds } from './holds.js';
@@ -29,6 +34,7 @@ import { withDataNodes, withLeftDataWarning } from './left-data.js';
 import { withCompletions } from './one-off-services.js';
 import { removeParked } from './parked-services.js';
 import { planUndo } from './plan-undo.js';
+import { progressPatch } from './progress-patch.js';
 import { withDisplacedWarning } from './replicas.js';
 import { failureBeforePruning, routeFailure, type RouteFailure } from './route-outcome.js';
 import { plainly } from './service-steps.js';
@@ -48,12 +54,7 @@ export interface DeploymentInput extends FinishInput {
 /** Writes that change only the progress text are this far apart, for every 20 steps. */
 const progressMs = 200;
 
-type Fields = Partial<
-  Pick<
-    Deployment,
-    'steps' | 'state' | 'reason' | 'notes' | 'undoneBy' | 'data' | 'content' | 'begunAtMs' | 'notUp'
-  >
->;
+type Fields = Partial<Omit<NewDeployment, 'id'>>;
 
 /** The steps after a pass, and the deployment's state. */
 type Result = Required<Pick<Fields, 'steps' | 'state'>> & Pick<Fields, 'reason'>;
@@ -66,11 +67,12 @@ interface Pass {
   hasWaited(key: string, ms: number): boolean;
 }
 
-export function planDeployment(
+/** Yields while it plans an automatic undo, so that a large stack does not block the leader. */
+export function* planDeployment(
   input: DeploymentInput,
   deployment: Readonly<Deployment>,
   earlier: Watches,
-): { changes: Change[]; watches: Watches } {
+): Generator<void, { changes: Change[]; watches: Watches }> {
   const { token, role, stacks } = deployment.caller;
   const access = token ? accessOfToken({ ...token, role, stacks: stacks?.slice() }) : rootAccess();
   const transaction = new Transaction({ ...input, access, author: deployment.author });
@@ -79,10 +81,10 @@ export function planDeployment(
     watches.set(key, earlier.get(key) ?? input.nowMs);
     return input.nowMs - watches.get(key)! >= ms;
   };
-  return { changes: planPass({ input, deployment, transaction, hasWaited }), watches };
+  return { changes: yield* planPass({ input, deployment, transaction, hasWaited }), watches };
 }
 
-function planPass(pass: Pass): Change[] {
+function* planPass(pass: Pass): Generator<void, Change[]> {
   const { input, deployment, transaction } = pass;
   const { data, steps, begunAtMs } = deployment;
   if (data !== undefined && data.state !== 'done') return awaitData(input.view, deployment);
@@ -97,9 +99,9 @@ function planPass(pass: Pass): Change[] {
   const holds = planHolds(transaction.view, { ...deployment, ...fields });
   const changes = [...transaction.changes, ...holds];
   if (result.state === 'failed' && deployment.onFailure === 'rollback')
-    return [...changes, ...withUndo(pass, fields)];
+    return [...changes, ...(yield* withUndo(pass, fields))];
   const isNews = changes.length > 0 || begunAtMs === undefined || differs(pass, result);
-  return isNews ? [...changes, deployments.patch(deployment, fields)] : [];
+  return isNews ? [...changes, progressPatch(input.view, deployment, fields)] : [];
 }
 
 function differs({ input, deployment }: Pass, { state, steps }: Result): boolean {
@@ -208,16 +210,17 @@ function closingFields({ input, deployment, transaction }: Pass, { state, steps 
   const { notes, kind } = deployment;
   if (state === 'running' || state === 'waiting') return {};
   if (state !== 'succeeded') {
-    const causes = state === 'failed' ? lostNodeNotes(view, deployment) : [];
+    const causes = state === 'failed' ? causeNotes(view, deployment) : [];
     return { steps: steps.map(closed), notes: [...notes, ...causes, ...leftoverNotes(deployment, steps)] };
   }
   const warned = steps.map((step) =>
     withFailedRuns(view, withLeftDataWarning(view, deployment, withDisplacedWarning(view, step, nowMs))),
   );
   const down = notUp(input, deployment, steps);
+  const unconfirmed = unconfirmedParts(view, deployment, steps);
   return {
     steps: kind === 'deploy' ? removeParked(transaction, warned) : warned,
-    notes: [...notes, ...leftOutNotes(view, deployment)],
+    ...(unconfirmed.length > 0 && { unconfirmed }),
     content: withDataNodes(view, withRunningImages(view, withCompletions(view, deployment))),
     ...(down.length > 0 && { notUp: down }),
   };
@@ -253,7 +256,10 @@ function awaitSuccessor({ deployment, hasWaited }: Pass, { name, text, reason, w
 }
 
 /** The failure and its undo are one transaction, so no other deployment can come between them. */
-function withUndo({ deployment, transaction: { context } }: Pass, fields: Fields): Change[] {
+function* withUndo(
+  { deployment, transaction: { context } }: Pass,
+  fields: Fields,
+): Generator<void, Change[]> {
   const { stack, number } = deployment;
   const without = (note: string): Change[] => [
     deployments.patch(deployment, { ...fields, notes: [...fields.notes!, note] }),
@@ -264,12 +270,10 @@ function withUndo({ deployment, transaction: { context } }: Pass, fields: Fields
   const objection = whyNotUndone(context.view, { ...deployment, ...fields }, target);
   if (objection !== undefined) return without(`Nothing was undone, because ${objection}.`);
   const transaction = new Transaction(context);
-  const notes = [...deployment.notes, ...lostNodeNotes(context.view, deployment)];
+  const notes = [...deployment.notes, ...causeNotes(context.view, deployment)];
   transaction.add([deployments.patch(deployment, { ...fields, notes, undoneBy: number + 1 })]);
   try {
-    const { changes } = atOnce(
-      planUndo(transaction.context, stack, { to: target.number, cause: deployment }),
-    );
+    const { changes } = yield* planUndo(transaction.context, stack, { to: target.number, cause: deployment });
     return [...transaction.changes, ...changes];
   } catch (error) {
     if (!isEnxameError(error)) throw error;

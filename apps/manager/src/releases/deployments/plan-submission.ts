@@ -40,7 +40,7 @@ import {
 import type { DeploymentRequestDto, RemovalDto, ServiceRequestDto } from './deployments.dto.js';
 import { isHalfReleased, isUnreleased } from './unreleased.js';
 import { requireWritersInTurn, withHandoverOrder, withLateStops } from './handover-order.js';
-import { addRecord, requireTurn, unrecordedNote } from './history.js';
+import { addRecord, requireTurn } from './history.js';
 import { isUp } from './judge-service.js';
 import { newVolumeNotes, rerunNotes } from './lost-jobs.js';
 import { changedByOthers, plainLabelsOf } from './manual-changes.js';
@@ -134,8 +134,9 @@ export function* planSubmission(
       onFailure: request.onFailure ?? 'stop',
       ...(request.allowErrors && { allowsErrors: true }),
       ...snapshot,
+      ...(unrecorded.length > 0 && { unrecorded }),
       notes: [
-        ...unrecorded,
+        ...unrecordedNotes(unrecorded),
         ...snapshot.notes,
         ...rerunNotes(view, steps),
         ...newVolumeNotes(view, steps, services),
@@ -213,8 +214,8 @@ function lastProven(view: ClusterView, stack: string, present: DeployedService):
 }
 
 /**
- * Gives an undo a version to return to, if the stack that runs did not come from a deployment. Returns a note
- * if it cannot.
+ * Gives an undo a version to return to, if the stack that runs did not come from a deployment. If it cannot,
+ * returns the services that were changed.
  */
 function recordExisting(
   transaction: Transaction,
@@ -250,7 +251,7 @@ function recordExisting(
     restored.some((service) => changed.includes(service.spec.Name) && failsRequests(view, service)) ||
     !restored.every((service) => tested.includes(service) || isUp(view, service))
   )
-    return isFirst ? [] : [`${unrecordedNote} ${changed.join(', ')}.`];
+    return isFirst ? [] : changed;
   const content = withDataNodes(
     view,
     withRunningImages(view, withLateCompletions(view, contentOf(view, stack))),
@@ -273,6 +274,13 @@ function recordExisting(
   });
   return [];
 }
+
+const unrecordedNotes = (changed: readonly string[]): string[] =>
+  changed.length === 0
+    ? []
+    : [
+        `The stack was not up before this deployment, so no undo returns to what was changed by other means in ${changed.join(', ')}.`,
+      ];
 
 /** Takes the request's objects of one kind. An error names the object. */
 function* each(

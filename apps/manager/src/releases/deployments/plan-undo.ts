@@ -44,7 +44,7 @@ import {
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
 import { requireWritersInTurn, withLateStops } from './handover-order.js';
-import { addRecord, requireTurn, undoTarget, unrecordedNote, type Origin } from './history.js';
+import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { withManualChanges } from './manual-changes.js';
 import { mountNotes } from './mount-notes.js';
@@ -169,11 +169,14 @@ export function* planUndo(context: WriteContext, stack: string, request: UndoReq
       services,
     );
   const services = yield* tryOut(transaction, 'undo', stepsFor(wanted), wanted);
-  const steps = stepsFor(services);
+  const steps = stepsFor(services).map((step): Step => {
+    const announcements = mountNotes(view, [step], services, restoredVolumes);
+    return announcements.length > 0 ? { ...step, announcements } : step;
+  });
   requireWritersInTurn(view, steps, services);
   requireKeptVolumes(view, steps, services);
   if (request.cause === undefined) requireFreeRoutes(view, steps, services);
-  const ofMounts = mountNotes(view, steps, services, restoredVolumes);
+  const ofMounts = steps.flatMap(({ announcements = [] }) => announcements);
   notes.push(
     ...ofMounts,
     ...pauseNotes(view, target, services),
@@ -270,13 +273,12 @@ function skippedReleaseNotes(view: ClusterView, latest: Readonly<Deployment> | u
       ];
 }
 
-function unrecordedStateNotes({ number, notes }: Readonly<Deployment>): string[] {
-  return notes
-    .filter((note) => note.startsWith(unrecordedNote))
-    .map(
-      (note) =>
-        `This skips what ran before deployment ${number}, which was not up and has no record. It had changes by other means in${note.slice(unrecordedNote.length)}`,
-    );
+function unrecordedStateNotes({ number, unrecorded }: Readonly<Deployment>): string[] {
+  return unrecorded === undefined
+    ? []
+    : [
+        `This skips what ran before deployment ${number}, which was not up and has no record. It had changes by other means in ${unrecorded.join(', ')}.`,
+      ];
 }
 
 /** A port that the cluster chose may have been released, and no record has its number. */

@@ -26,7 +26,7 @@ import type { DataVolume, Deployment } from './deployment-table.js';
 import { refusal } from './snapshot-rules.js';
 
 /** Another try cannot cure this failure. */
-export const changedSnapshot = 'have changed since it was taken';
+export class ChangedSnapshotError extends EnxameError {}
 
 const swapLabel = 'com.enxame.swap';
 const pollMs = 100;
@@ -99,8 +99,9 @@ async function stage({ nodes }: DataRun, { copy, from, to }: Part, signal: Abort
   const { volume: source } = await nodes.facts(from, name, signal);
   if (source === undefined) throw refusal(`node ${from.hostname} no longer has its volume ${name}`);
   const changed = (): Error =>
-    refusal(
-      `the files of volume ${name} on ${from.hostname} ${changedSnapshot}. To use it anyway, export it and import it as ${volume}`,
+    new ChangedSnapshotError(
+      'failed-precondition',
+      `the files of volume ${name} on ${from.hostname} have changed since it was taken. To use it anyway, export it and import it as ${volume}`,
     );
   if (source.isEmpty && copy.content?.files) throw changed();
   if (from.id === to.id) {

@@ -33,6 +33,5 @@ export function withInterruptionWarning(view: ClusterView, step: Step): Step {
   const warning = mayRunUnseen(view, cut)
     ? `it may still be running on ${place}, which is down. It is stopped when that node returns, and no deployment runs it again until then`
     : `it was stopped in the middle of its run on ${place}. What it had changed by then stays`;
-  const isKnown = step.warnings?.some((each) => each.slice(0, 20) === warning.slice(0, 20));
-  return isKnown ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
+  return step.warnings?.includes(warning) ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
 }

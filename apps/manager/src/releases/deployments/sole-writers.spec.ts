@@ -2,8 +2,9 @@ import { consequencesOfChange } from '#libs/compose/changes';
 import { volumeRule } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
+import { rootAccess } from '../../api/routing/index.js';
 import { historyOf } from './deployment-table.js';
-import { isUnapplied } from './mount-notes.js';
+import { presentDeployment } from './deployments.presenter.js';
 import { Stage } from './testing/stage.js';
 
 function deployed(...releases: string[]): Stage {
@@ -104,8 +105,9 @@ describe('making a shared volume exclusive', () => {
     const stage = deployed('db:2,volume,exclusive worker:3,start-first', 'db:1,volume worker:1,volume');
     stage.run('spoil 3 crash');
     expect(run(stage, 'undo')).to.include('db: demo:1 running');
-    const { notes, steps } = historyOf(stage.world.view, 'shop').at(-1)!;
-    expect(notes.filter((note) => isUnapplied(note, steps)).join()).to.include('worker no longer mounts');
+    const row = historyOf(stage.world.view, 'shop').at(-1)!;
+    expect(row.notes.join()).to.include('worker no longer mounts');
+    expect(presentDeployment(rootAccess(), stage.world.view, row).notes.join()).not.to.include('mounts');
   });
 
   it('is refused if that writer waits for the other', () => {

@@ -84,6 +84,8 @@ function routesOf(view: ClusterView): string[] {
 export class Stage {
   /** How far the clock of the manager that takes the commands is ahead. */
   skewMs = 0;
+  /** The most transactions that may follow each other at one instant. */
+  roundsMax = 50;
   readonly #startMs: number;
   readonly #lines: string[] = [];
   #watches: Watches = new Map();
@@ -443,7 +445,7 @@ export class Stage {
   #commit(changes: Change[]): void {
     const world = this.world;
     for (let next = changes, round = 0; round === 0 || next.length > 0; round++) {
-      expect(round, 'the planner comes to rest').to.be.below(50);
+      expect(round, 'the planner comes to rest').to.be.below(this.roundsMax);
       world.commit(next);
       this.#checkBeforeLoops();
       world.settle();
@@ -451,17 +453,8 @@ export class Stage {
       if (open === undefined) return;
       if (next.length > 0) this.afterWrite?.();
       const { view, leaderMs: nowMs, newId } = world;
-      ({ changes: next, watches: this.#watches } = planDeployment(
-        {
-          view,
-          nowMs,
-          newId,
-          checks: this.checks,
-          images: this.images,
-        },
-        open,
-        this.#watches,
-      ));
+      const input = { view, nowMs, newId, checks: this.checks, images: this.images };
+      ({ changes: next, watches: this.#watches } = atOnce(planDeployment(input, open, this.#watches)));
     }
   }
 
@@ -474,7 +467,9 @@ export class Stage {
     const open = historyOf(view, stack).find(isOpen);
     if (open === undefined) return;
     if (open.content.services.some(({ spec }) => spec.EndpointSpec?.Ports?.length)) {
-      const { changes } = planDeployment({ view, nowMs, newId: this.world.newId }, open, this.#watches);
+      const { changes } = atOnce(
+        planDeployment({ view, nowMs, newId: this.world.newId }, open, this.#watches),
+      );
       const holder = /cannot \w+ service [^"]*already in use by service '(\w+)'/.exec(
         JSON.stringify(changes),
       );
@@ -534,5 +529,6 @@ export class Stage {
       if (after.steps.some((step) => step.name === name && step.action === 'keep'))
         say(`takes over the changes of ${name}`);
     for (const note of after.notes.slice(before?.notes.length)) say(note);
+    for (const doubt of after.unconfirmed ?? []) say(`Not confirmed: ${doubt}.`);
   }
 }
