@@ -25,7 +25,7 @@ interface Updates {
 }
 
 export async function benchRollout(isQuick: boolean): Promise<void> {
-  const turns = isQuick ? 1 : 5;
+  const turns = isQuick ? 1 : 3;
   const cluster = new TestCluster('bench-rollout', 0, 1);
   const swarm = new SwarmWithTraefik();
   const shop = new ShopReleases(cluster, turns);

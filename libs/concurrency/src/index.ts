@@ -6,4 +6,4 @@ export { byTime, mergeByTime } from './merge-by-time.js';
 export { Reconciler, type ReconcilerReport } from './reconciler.js';
 export { Turns } from './turns.js';
 export { Users } from './users.js';
-export { atOnce, inTimeSlices } from './time-slices.js';
+export { atOnce, inTimeSlices, mapInSteps } from './time-slices.js';

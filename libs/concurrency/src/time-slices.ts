@@ -23,3 +23,16 @@ export function atOnce<Result>(steps: Iterator<unknown, Result>): Result {
     if (done) return value as Result;
   }
 }
+
+/** Like `map`, with a step for each item. */
+export function* mapInSteps<Item, Result>(
+  items: readonly Item[],
+  convert: (item: Item) => Result,
+): Generator<void, Result[]> {
+  const results: Result[] = [];
+  for (const item of items) {
+    results.push(convert(item));
+    yield;
+  }
+  return results;
+}

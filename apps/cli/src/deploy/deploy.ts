@@ -146,9 +146,10 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   await copyFirstData(api, { stack, data, chosen }, terminal);
   const deployment = await submit(attempt, final, commit);
   if (options.detach) return reportDetached(deployment, terminal);
+  const sourcesByName = new Map(stack.services.map((each) => [each.spec.Name, each]));
   await watchToEnd(api, deployment, terminal, {
     timeout: options.timeout,
-    sourceOf: (name) => stack.services.find(({ spec }) => spec.Name === name),
+    sourceOf: (name) => sourcesByName.get(name),
     shownWarnings: (name, all) => unexpectedWarnings(final, name, all),
     beforeSuccess: () => awaitCopies(api, final, terminal),
   });

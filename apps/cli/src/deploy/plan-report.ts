@@ -121,7 +121,7 @@ function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service
     plan.services.map((each, index) => {
       const stopsFirst = fit?.services.find(({ name }) => name === each.spec.Name)?.stopsFirst;
       const own = consequencesOf(each, plan.data, stopsFirst);
-      if (each.action !== 'unchanged' || each.needsBuild)
+      if (isJob(each.spec) && (each.action !== 'unchanged' || each.needsBuild))
         own.push(...jobWriterLines(each.spec, all, dependentsOf(each, plan.services)));
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
     }),

@@ -2,11 +2,18 @@
  * The parts of this library that the manager needs to compare specs. The manager imports only this file, so it does not
  * load the YAML parser.
  */
-import { isJob, serviceLabels, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
+import { isJob, memoized, serviceLabels, settingsOf, stackLabel, type ServiceSpec } from '#libs/model';
 import { mountedDataOf, replicasMaxOf, sharableDataOf } from '../convert/service-data.js';
 import { claimsVolume, writes } from './data.js';
 import { lostGuards, lostPortGuards } from './label-consequences.js';
-import { gainsRequests, sitesOf, takesRequestsFrom, takesSite, type SpecChange } from './sites.js';
+import {
+  gainsRequests,
+  hasSiteThatLacks,
+  sitesOf,
+  takesRequestsFrom,
+  takesSite,
+  type SpecChange,
+} from './sites.js';
 
 export { mountedDataOf, replicasMaxOf, sharableDataOf, writes };
 export { hasRoute } from '../convert/update-order.js';
@@ -42,6 +49,25 @@ export function takesOver(taker: SpecChange, giver: SpecChange): boolean {
     publishedPortsOf(giver.before).some((port) => passes((spec) => publishedPortsOf(spec).includes(port))) ||
     (giver.before ? mountedDataOf(giver.before) : []).some(({ name }) => passes((spec) => writes(spec, name)))
   );
+}
+
+/** True if the change gives up a published port, a site or the writing of some data. */
+export const givesUp = ({ before, after }: SpecChange): boolean =>
+  before !== undefined &&
+  (publishedPortsOf(before).some((port) => !publishedPortsOf(after).includes(port)) ||
+    hasSiteThatLacks(before, after) ||
+    mountedDataOf(before).some(({ name }) => writes(before, name) && !writes(after, name)));
+
+const giversIn = memoized((all: readonly SpecChange[]) => all.filter(givesUp));
+
+/**
+ * The changes from which `taker` may take anything, so that a large stack is not compared pair by pair. Only a new site
+ * takes requests from a service that gives nothing up.
+ */
+export function possibleGivers<T extends SpecChange>(taker: SpecChange, all: readonly T[]): readonly T[] {
+  return hasSiteThatLacks(taker.after, taker.before) || taker.unserved?.length
+    ? all.filter((each) => sitesOf(each.before).length > 0 || givesUp(each))
+    : (giversIn(all) as T[]);
 }
 
 function takesPort(taker: SpecChange, giver: SpecChange): boolean {
@@ -113,7 +139,7 @@ function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange
 
 /** What it means for a service's visitors that it takes routes or published ports from other services. */
 export function takeoverConsequences(change: SpecChange, all: readonly SpecChange[]): string[] {
-  return all.flatMap((giver) => {
+  return possibleGivers(change, all).flatMap((giver) => {
     const lines = (what: string, guards: typeof lostGuards): string[] =>
       guards(giver.before!, change.after!).map(
         (text) => `takes ${what} from ${giver.before!.Name}, and ${text}`,
@@ -165,7 +191,8 @@ export function giversFirst<T>(
     const takes = (taker: SpecChange): boolean =>
       publishedPortsOf(taker.after).some((port) => given.includes(port)) ||
       claimsVolume(taker, { before, after });
-    const dropsData = before && mountedDataOf(before).some(({ name }) => !writes(after, name));
+    const dropsData =
+      before && mountedDataOf(before).some(({ name }) => writes(before, name) && !writes(after, name));
     if (given.length === 0 && !dropsData) continue;
     const ahead = new Set([giver]);
     for (const item of ahead) for (const next of earlier.get(item)!) ahead.add(next);

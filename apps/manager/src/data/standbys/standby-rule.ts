@@ -113,6 +113,7 @@ function groupWith({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): ServiceSpe
 
 /** Services that share volumes have one standby, so this warns if one of them asks for none, or may hold up the others. */
 export function* sharedStandbyRule({ view, spec }: RuleInput): Objections {
+  if (fixedVolumesOf(spec.TaskTemplate).size === 0) return;
   if (!label.isSetOn(spec) && labelledServices(view.services).length === 0) return;
   if (isPerNode(spec)) return;
   const group = groupWith({ view, spec });
@@ -141,8 +142,9 @@ export function* addedVolumeRule({ view, spec, before }: RuleInput): Objections 
 /** Services that share volumes fail over together, so this warns if they ask for different things. */
 export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
   const isAuto = (each: ServiceSpec): boolean => settingsOf(each).standby.failover === 'auto';
-  if (!isAuto(spec) && !labelledServices(view.services).some((each) => isAuto(each.spec))) return;
   const own = [...fixedVolumesOf(spec.TaskTemplate).keys()];
+  if (own.length === 0) return;
+  if (!isAuto(spec) && !labelledServices(view.services).some((each) => isAuto(each.spec))) return;
   const group = groupWith({ view, spec });
   const auto = group.find(isAuto);
   if (auto === undefined) return;

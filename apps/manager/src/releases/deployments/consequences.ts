@@ -1,6 +1,7 @@
 /** The consequences that the plan of an undo shows, in the words of the plan of `enxame deploy`. Pure. */
 import {
   consequencesOfChange,
+  possibleGivers,
   removalConsequences,
   takeoverConsequences,
   takesOver,
@@ -16,7 +17,7 @@ import {
 } from '#libs/orchestrator';
 import { lastReplicaRule } from '../../objects/services/admission/last-replica-rule.js';
 import { absentNodeRule } from '../../objects/services/admission/absent-node-rule.js';
-import type { NewDeployment } from './deployment-table.js';
+import { changeOf, servicesIn, specIn, type NewDeployment } from './deployment-table.js';
 import type { NeededImageDto } from './deployments.dto.js';
 import { isUp } from './judge-service.js';
 import { withOldNetworks } from './kept-networks.js';
@@ -38,15 +39,12 @@ export const consequenceNotes = (view: ClusterView, undo: NewDeployment): string
 ];
 
 function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeployment): string[] {
-  const all = steps
-    .filter(({ kind }) => kind === 'service')
-    .map(({ name }) => ({
-      before: view.serviceByName(name)?.spec,
-      after: content.services.find(({ spec }) => spec.Name === name)?.spec,
-    }));
+  const all = steps.flatMap(({ kind, name }) =>
+    kind === 'service' ? changeOf(view, { content }, name) : [],
+  );
   return steps.flatMap(({ kind, name, action, after: awaited = [] }) => {
     const live = view.serviceByName(name);
-    const after = content.services.find(({ spec }) => spec.Name === name)?.spec;
+    const after = specIn({ content }, name);
     if (kind !== 'service' || action === 'keep') return [];
     const sentence = (text: string): string =>
       `Service ${name}${text.startsWith('its ') ? ':' : ''} ${text}.`;
@@ -67,8 +65,8 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
       isRecreated: action === 'recreate',
     });
     // A dependency that goes back to another network is out of reach until this service has followed it.
-    const cuts = all
-      .filter(({ after: next }) => next && awaited.some((other) => other.name === next.Name))
+    const cuts = awaited
+      .map((other) => changeOf(view, { content }, other.name))
       .filter(
         ({ before, after: next }) =>
           before && sharesNetwork(live.spec, before) && !sharesNetwork(live.spec, next!),
@@ -90,12 +88,9 @@ function serviceNotes(view: ClusterView, { steps, content, changes }: NewDeploym
  */
 export function neededImages(view: ClusterView, { steps, content, data }: NewDeployment): NeededImageDto[] {
   const services = steps.filter(({ kind }) => kind === 'service');
-  const changeOf = (name: string) => ({
-    before: view.serviceByName(name)?.spec,
-    after: content.services.find(({ spec }) => spec.Name === name)?.spec,
-  });
-  return services.flatMap(({ name, action }) => {
-    const { spec, auth } = content.services.find((each) => each.spec.Name === name) ?? {};
+  const all = services.map(({ name }) => changeOf(view, { content }, name));
+  return services.flatMap(({ name, action }, at) => {
+    const { spec, auth } = servicesIn(content).get(name) ?? {};
     const image = spec?.TaskTemplate.ContainerSpec?.Image;
     const isStopped = data?.stops.includes(name) ?? false;
     if (image === undefined || auth !== undefined || action === 'remove') return [];
@@ -103,7 +98,7 @@ export function neededImages(view: ClusterView, { steps, content, data }: NewDep
     const stopsFirst =
       data !== undefined ||
       action === 'recreate' ||
-      services.some((other) => takesOver(changeOf(name), changeOf(other.name)));
+      possibleGivers(all[at]!, all).some((giver) => takesOver(all[at]!, giver));
     return { service: name, image, stopsFirst };
   });
 }

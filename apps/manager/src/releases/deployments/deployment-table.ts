@@ -361,11 +361,16 @@ export function awaitsVerdict(
   );
 }
 
+const rolloutSteps = memoized(
+  (steps: readonly Step[]) =>
+    new Map(steps.flatMap((step) => (step.rolloutId === undefined ? [] : [[step.objectId, step]]))),
+);
+
 /** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
 export function withheldSitesOf(view: ClusterView, service: Readonly<Service>): string[] {
   const { id, spec, rollouts, stableRevisionId } = service;
   for (const row of historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse()) {
-    const step = row.steps.find(({ objectId, rolloutId }) => objectId === id && rolloutId !== undefined);
+    const step = rolloutSteps(row.steps).get(id);
     if (step === undefined) continue;
     if (step.withheldSites?.length === 0 && isHalted(service)) return takenSites(view, spec);
     const since = rollouts?.slice(rollouts.findLastIndex(({ state }) => state === 'succeeded') + 1);

@@ -1,6 +1,13 @@
 /** Orders the steps in which a route, a port or a volume passes from one service to another. Pure. */
-import { hasRoute, mountedDataOf, replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
-import { becomesExclusive, EnxameError, isExclusive, type ClusterView, type ServiceSpec } from '#libs/model';
+import { possibleGivers, replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
+import {
+  becomesExclusive,
+  endsExclusive,
+  EnxameError,
+  isExclusive,
+  type ClusterView,
+  type ServiceSpec,
+} from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import {
   earlierWritersOf,
@@ -14,10 +21,16 @@ import type { DeployedService, Dependency, Deployment, Step } from './deployment
 import { handsOverSite, specChangeOf } from './site-handover.js';
 import { changeOf, specIn } from './deployment-table.js';
 
-/** False for a service that has no route, port or data now, so that it need not be compared with every other. */
-export const mayGive = ({ before }: { before?: ServiceSpec | undefined }): boolean =>
-  before !== undefined &&
-  (hasRoute(before) || Boolean(before.EndpointSpec?.Ports?.length) || mountedDataOf(before).length > 0);
+/** The pairs in which `second` may write to a volume only once `first` has been updated. */
+function turnsAmong(changes: readonly ReturnType<typeof specChangeOf>[]) {
+  const claimants = changes.filter(({ before, after }) => becomesExclusive(before, after));
+  return changes.flatMap((first) =>
+    (first.before && endsExclusive(first.before, first.after) ? changes : claimants).flatMap((second) => {
+      const volume = sharedInTurn(first, second);
+      return volume === undefined ? [] : { first: first.name, second: second.name, volume };
+    }),
+  );
+}
 
 /** Adds only waits that form no cycle, so an earlier rule wins over a later one. */
 export function withHandoverOrder(
@@ -32,28 +45,31 @@ export function withHandoverOrder(
     if (!isKnown && !reachedFrom(dependency.name, after).has(name)) own.push(dependency);
   };
   const changes = wanted.map(({ spec }) => specChangeOf(view, spec));
-  const givers = changes.filter(mayGive);
   // A volume's new writer follows the old one, even if only an old task of that one still writes.
   for (const taker of changes)
     for (const { service, volume } of earlierWritersOf(view, taker.after)) {
       const giver = changes.find(({ name }) => name === service.spec.Name);
       if (giver && !writes(giver.after, volume)) wait(taker.name, { name: giver.name, isRequired: true });
     }
-  for (const first of givers)
-    for (const second of changes)
-      if (sharedInTurn(first, second)) wait(second.name, { name: first.name, isRequired: true });
+  for (const { first, second } of turnsAmong(changes)) wait(second, { name: first, isRequired: true });
   // A route is given up only after its new owner is up.
-  for (const giver of givers)
-    for (const taker of changes)
-      if (takesRequestsFrom(taker, giver) && !takesOver(taker, giver))
-        wait(giver.name, { name: taker.name, isRequired: true });
+  const moves = changes.flatMap((taker) =>
+    possibleGivers(taker, changes)
+      .filter((giver) => takesRequestsFrom(taker, giver) && !takesOver(taker, giver))
+      .map((giver) => ({ taker, giver })),
+  );
+  for (const { taker, giver } of moves.sort((a, b) => changes.indexOf(a.giver) - changes.indexOf(b.giver)))
+    wait(giver.name, { name: taker.name, isRequired: true });
   // A port or a volume is given up only once its new owner has nothing else to wait for.
-  const takers = changes.filter((taker) => givers.some((giver) => takesOver(taker, giver)));
+  const takers = changes.filter((taker) =>
+    possibleGivers(taker, changes).some((giver) => takesOver(taker, giver)),
+  );
   for (const taker of takers) {
     const needs = after
       .get(taker.name)!
       .filter(({ name }) => !takers.some((other) => reachedFrom(name, after).has(other.name)));
-    for (const giver of givers) if (takesOver(taker, giver)) for (const need of needs) wait(giver.name, need);
+    for (const giver of possibleGivers(taker, changes))
+      if (takesOver(taker, giver)) for (const need of needs) wait(giver.name, need);
   }
   // A service is stopped only after those that no longer depend on it, unless another waits for its port or data.
   for (const stopped of changes) {
@@ -147,10 +163,12 @@ export function independentAmong(
       name,
       waits,
       before: view.serviceByName(name)?.spec,
-      after: content.services.find(({ spec }) => spec.Name === name)?.spec,
+      after: specIn({ content }, name),
     }));
   const giversOf = (taker: (typeof changes)[number]): Dependency[] =>
-    changes.filter((giver) => takesOver(taker, giver)).map(({ name }) => ({ name, isRequired: true }));
+    possibleGivers(taker, changes)
+      .filter((giver) => takesOver(taker, giver))
+      .map(({ name }) => ({ name, isRequired: true }));
   const edges = new Map(changes.map((each) => [each.name, [...each.waits, ...giversOf(each)]]));
   const takers = changes.filter((each) => giversOf(each).length > 0);
   return successors.filter(
@@ -232,12 +250,8 @@ export function requireWritersInTurn(
           !steps.some((step) => step.kind === 'service' && step.name === service.spec.Name)
         )
           throw outOfTurn(service.spec.Name, name, volume);
-  for (const first of changes.filter(mayGive))
-    for (const second of changes) {
-      const volume = sharedInTurn(first, second);
-      if (volume !== undefined && !reachedFrom(second.name, after).has(first.name))
-        throw outOfTurn(first.name, second.name, volume);
-    }
+  for (const { first, second, volume } of turnsAmong(changes))
+    if (!reachedFrom(second, after).has(first)) throw outOfTurn(first, second, volume);
 }
 
 const outOfTurn = (first: string, second: string, volume: string): EnxameError =>

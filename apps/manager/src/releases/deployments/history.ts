@@ -7,6 +7,7 @@ import {
   deployments,
   historyOf,
   isOpen,
+  specIn,
   withheldSitesOf,
   type Deployment,
   type NewDeployment,
@@ -150,9 +151,12 @@ function worthKeeping(view: ClusterView, history: History, next: NewDeployment):
       history.filter(({ number }) => number === dataOf || number === takenBy),
     ),
   ];
-  const pauses = needed.flatMap((row) =>
-    (row?.content.services ?? []).map(({ spec }) => endedPause(view, history, spec.Name)?.row),
+  const paused = history.flatMap(({ steps }) =>
+    steps.flatMap(({ name, pausedBy }) => (pausedBy ? name : [])),
   );
+  const pauses = paused
+    .filter((name) => needed.some((row) => row && specIn(row, name)))
+    .map((name) => endedPause(view, history, name)?.row);
   needed.push(...pauses);
   const real = history.filter(
     ({ kind, steps }) => kind === 'existing' || steps.some(({ hasWritten }) => hasWritten),

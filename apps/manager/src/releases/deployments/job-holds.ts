@@ -2,7 +2,7 @@
 import { contestedVolumeOf, exclusiveVolumeIn } from '#libs/compose/changes';
 import { isTerminal, type ClusterView, type Service } from '#libs/model';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
-import type { Deployment, Step } from './deployment-table.js';
+import { specIn, type Deployment, type Step } from './deployment-table.js';
 import { reachedFrom, successorsOf } from './handover-order.js';
 import { needsAnotherTry } from './judge-service.js';
 
@@ -11,7 +11,7 @@ type Plan = Pick<Deployment, 'kind' | 'content'>;
 /** A service that does not wait for the job is left alone, because the job may need it. */
 export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: readonly Step[]) {
   if (kind !== 'deploy' || !job.isJob || job.stage !== 'services') return [];
-  const spec = content.services.find((each) => each.spec.Name === job.name)?.spec;
+  const spec = specIn({ content }, job.name);
   const live = view.serviceByName(job.name);
   const runs = job.hasWritten || job.action !== 'keep' || (live && needsAnotherTry(view, live));
   if (spec === undefined || !runs) return [];
@@ -21,7 +21,7 @@ export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, 
       // Once a service has become this job, only the return of its old version can have that name.
       if (step.name === job.name && job.hasWritten) return [];
       const service = view.serviceByName(step.name);
-      const next = content.services.find((each) => each.spec.Name === step.name)?.spec;
+      const next = specIn({ content }, step.name);
       if (service === undefined || !contestedVolumeOf({ before: service.spec, after: next }, spec)) return [];
       const after = new Map(own.map(({ name, after: names = [] }) => [name, names]));
       // A service that is renamed waits for the job through its successor.
@@ -51,7 +51,7 @@ export function rivalJobOf(
       stage === 'services' && isJob && ['running', 'ready', 'failing'].includes(state),
   );
   if (running.length === 0) return undefined;
-  const specOf = ({ name }: Step) => content.services.find(({ spec }) => spec.Name === name)!.spec;
+  const specOf = ({ name }: Step) => specIn({ content }, name)!;
   const specs = [...content.services, ...view.services.all()].map(({ spec }) => spec);
   return running.find(
     (other) => other.name !== job.name && exclusiveVolumeIn(specs, specOf(job), specOf(other)),

@@ -3,7 +3,7 @@ import { replicasMaxOf } from '#libs/compose/changes';
 import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { withImage, withNewFields, withNewGuards } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
-import { historyOf, pinnedSpecOf, type Deployment } from './deployment-table.js';
+import { historyOf, pinnedSpecOf, servicesIn, type Deployment } from './deployment-table.js';
 import { differencesOf, fingerprintOf } from './stack-content.js';
 
 /** The service's labels that mean nothing to the cluster. */
@@ -35,9 +35,7 @@ export function withManualChanges(
 ): ServiceSpec {
   const live = view.serviceByName(restored.Name)?.spec;
   if (live === undefined || replicasMaxOf(live) === 0 || replicasMaxOf(restored) === 0) return restored;
-  const deployed = history.flatMap(({ content }) =>
-    content.services.filter(({ spec }) => spec.Name === live.Name),
-  );
+  const deployed = history.flatMap(({ content }) => servicesIn(content).get(live.Name) ?? []);
   const keepers =
     serviceLabels.scale.range.isSetOn(live) || !restored.Mode?.Replicated
       ? [withNewGuards]
@@ -56,7 +54,7 @@ export function withManualChanges(
 
 /** The service's spec in a deployment, with each way to name its image. */
 function specsIn({ content }: Readonly<Deployment>, name: string): ServiceSpec[] {
-  const service = content.services.find(({ spec }) => spec.Name === name);
+  const service = servicesIn(content).get(name);
   if (service === undefined) return [];
   return [
     service.spec,

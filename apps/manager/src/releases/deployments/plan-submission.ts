@@ -3,6 +3,7 @@
  * transaction, because they affect no running task. Pure.
  */
 import { giversFirst } from '#libs/compose/changes';
+import { mapInSteps } from '#libs/concurrency';
 import { parseRegistryAuth } from '#libs/docker-api';
 import {
   EnxameError,
@@ -80,7 +81,7 @@ export function* planSubmission(
   requireTurn(before, stack, request);
   if (request.services.length === 0) throw invalidArgument('a deployment needs at least one service');
   const transaction = new Transaction(context);
-  const unrecorded = recordExisting(transaction, stack, request);
+  const unrecorded = yield* recordExisting(transaction, stack, request);
   yield* each('network', request.networks, (body) => addNetwork(transaction, stack, body));
   yield* each('secret', request.secrets, (body) => putPayload(transaction, stack, 'secret', body));
   yield* each('config', request.configs, (body) => putPayload(transaction, stack, 'config', body));
@@ -93,21 +94,18 @@ export function* planSubmission(
   );
 
   const removals = (request.remove ?? []).flatMap((removal) => stepToRemove(view, stack, removal, sent));
-  const stepsFor = (services: readonly DeployedService[]): Step[] => [
-    ...removals.filter(({ stage }) => stage === 'make-way'),
-    ...withLateStops(
-      view,
-      [
-        ...orderedSteps(view, stack, services),
-        ...removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service'),
-      ],
-      services,
-    ),
-    ...removals.filter(({ kind }) => kind !== 'service'),
-  ];
+  const stepsFor = function* (services: readonly DeployedService[]): Generator<void, Step[]> {
+    const ordered = yield* orderedSteps(view, stack, services);
+    const pruned = removals.filter(({ stage, kind }) => stage === 'prune' && kind === 'service');
+    return [
+      ...removals.filter(({ stage }) => stage === 'make-way'),
+      ...withLateStops(view, [...ordered, ...pruned], services),
+      ...removals.filter(({ kind }) => kind !== 'service'),
+    ];
+  };
   // A token's policy adds labels, so only the admitted spec shows whether a service changes.
-  const services = yield* tryOut(transaction, 'deploy', stepsFor(sent), sent);
-  const steps = stepsFor(services);
+  const services = yield* tryOut(transaction, 'deploy', yield* stepsFor(sent), sent);
+  const steps = yield* stepsFor(services);
   yield;
   requireWritersInTurn(view, steps, services);
   requireNoAddedWriter(view, stack, steps, services);
@@ -120,7 +118,13 @@ export function* planSubmission(
   const specs = [...services, ...others].map(({ spec }) => spec);
   requireWholeData(before, stack, specs);
   for (const spec of specs) requireUsableSecrets(before, view, spec);
-  yield;
+  const changes = yield* mapInSteps(services, ({ spec }): ServiceChanges[] => {
+    const live = view.serviceByName(spec.Name);
+    const differences = live ? differencesOf(view, live.spec, spec) : [];
+    return differences.length === 0
+      ? inheritedChanges(before, stack, spec.Name)
+      : [{ name: spec.Name, differences }];
+  });
   const snapshot = planSnapshot(transaction.context, { stack, snapshot: request.snapshot, specs, steps });
   const record = addRecord(
     transaction,
@@ -148,13 +152,7 @@ export function* planSubmission(
         networks: present.networks.filter(({ spec }) => stays('network', spec.Name)),
         payloads: present.payloads.filter(({ kind, name }) => stays(kind, name)),
       },
-      changes: services.flatMap(({ spec }) => {
-        const live = view.serviceByName(spec.Name);
-        const differences = live ? differencesOf(view, live.spec, spec) : [];
-        return differences.length === 0
-          ? inheritedChanges(before, stack, spec.Name)
-          : { name: spec.Name, differences };
-      }),
+      changes: changes.flat(),
     },
     request,
   );
@@ -165,8 +163,12 @@ export function* planSubmission(
  * Orders the steps by dependency. A service that gives up a port comes before the one that takes it, because a step
  * waits for a port only if an earlier step releases it.
  */
-export function orderedSteps(view: ClusterView, stack: string, services: readonly DeployedService[]): Step[] {
-  const unordered = services.map((service) =>
+export function* orderedSteps(
+  view: ClusterView,
+  stack: string,
+  services: readonly DeployedService[],
+): Generator<void, Step[]> {
+  const unordered = yield* mapInSteps(services, (service) =>
     withInheritedPorts(view, serviceStep(view, stack, service), service.spec),
   );
   const steps = new Map(
@@ -217,11 +219,11 @@ function lastProven(view: ClusterView, stack: string, present: DeployedService):
  * Gives an undo a version to return to, if the stack that runs did not come from a deployment. If it cannot,
  * returns the services that were changed.
  */
-function recordExisting(
+function* recordExisting(
   transaction: Transaction,
   stack: string,
   { onFailure }: DeploymentRequestDto,
-): string[] {
+): Generator<void, string[]> {
   const { view } = transaction;
   const services = servicesOf(view, stack);
   const history = historyOf(view, stack);
@@ -236,12 +238,10 @@ function recordExisting(
     ignored.push(...restored.flatMap(({ spec }) => plainLabelsOf(spec)).map(([name]) => `label ${name}`));
     if (restored.some((service) => isUnreleased(view, stack, service))) ignored.push('replicas');
   }
-  const changed = changedByOthers(
-    view,
-    history,
-    restored.filter((service) => !isHalted(service)),
-    ignored,
-  );
+  const running = restored.filter((service) => !isHalted(service));
+  const changed = (yield* mapInSteps(running, (each) =>
+    changedByOthers(view, history, [each], ignored),
+  )).flat();
   if (!isFirst && changed.length === 0) return [];
   // Beside a canary, the proven version still serves.
   const isSettled = isFirst || history.at(-1)!.state === 'succeeded';

@@ -1,5 +1,6 @@
 /** Plans a deployment that returns a stack to an earlier one. Pure. */
 import { replicasMaxOf, takesOver } from '#libs/compose/changes';
+import { mapInSteps } from '#libs/concurrency';
 import {
   EnxameError,
   serviceLabels,
@@ -158,18 +159,16 @@ export function* planUndo(context: WriteContext, stack: string, request: UndoReq
           dataUndo?.volumes.length && step.kind === 'service' ? { ...step, stage: 'make-way' } : step,
       ),
   ];
-  const stepsFor = (services: readonly DeployedService[]): Step[] =>
-    withLateStops(
-      view,
-      [
-        ...removals.filter(({ stage }) => stage === 'make-way'),
-        ...orderedSteps(view, stack, withOwnOrder(services, content)),
-        ...removals.filter(({ stage }) => stage === 'prune'),
-      ],
-      services,
-    );
-  const services = yield* tryOut(transaction, 'undo', stepsFor(wanted), wanted);
-  const steps = stepsFor(services).map((step): Step => {
+  const stepsFor = function* (services: readonly DeployedService[]): Generator<void, Step[]> {
+    const steps = [
+      ...removals.filter(({ stage }) => stage === 'make-way'),
+      ...(yield* orderedSteps(view, stack, withOwnOrder(services, content))),
+      ...removals.filter(({ stage }) => stage === 'prune'),
+    ];
+    return withLateStops(view, steps, services);
+  };
+  const services = yield* tryOut(transaction, 'undo', yield* stepsFor(wanted), wanted);
+  const steps = yield* mapInSteps(yield* stepsFor(services), (step): Step => {
     const announcements = mountNotes(view, [step], services, restoredVolumes);
     return announcements.length > 0 ? { ...step, announcements } : step;
   });
@@ -188,6 +187,7 @@ export function* planUndo(context: WriteContext, stack: string, request: UndoReq
   );
   const data = dataUndo && restoreStep(view, { ...dataUndo, notes: [...dataUndo.notes, ...ofMounts] }, steps);
   notes.push(...digestNotes(view, target, steps, data?.stops ?? []));
+  const changes = yield* mapInSteps(services, ({ spec }) => changesOf(view, spec, [target, ...since]));
   const record = addRecord(
     transaction,
     before,
@@ -216,7 +216,7 @@ export function* planUndo(context: WriteContext, stack: string, request: UndoReq
             },
         ),
       },
-      changes: services.flatMap(({ spec }) => changesOf(view, spec, [target, ...since])),
+      changes: changes.flat(),
     },
     request,
   );
@@ -500,7 +500,7 @@ function surplus(
   const present = contentOf(view, stack);
   // A job that has become a service is removed too, because turning it back would run it.
   const isAdded = (spec: ServiceSpec): boolean => {
-    const old = content.services.find((each) => each.spec.Name === spec.Name);
+    const old = servicesIn(content).get(spec.Name);
     if (old === undefined) return true;
     if (runsOnce(view, spec)) return false;
     return old.hasCompleted ? !exitsOnPurpose(spec.TaskTemplate) : runsOnce(view, old.spec);
@@ -537,7 +537,7 @@ function changesOf(
   if (live === undefined || differences.length === 0) return [];
   if (isParked(view.serviceByName(spec.Name)!)) return [{ name: spec.Name, differences }];
   const unlike = history
-    .flatMap(({ content }) => content.services.filter((each) => each.spec.Name === spec.Name))
+    .flatMap(({ content }) => servicesIn(content).get(spec.Name) ?? [])
     .map((each) => differencesOf(view, live, each.spec).map(({ field }) => field));
   const overwrites = differences
     .map(({ field }) => field)

@@ -22,7 +22,7 @@ import {
   TemplateComparison,
   updateRules,
 } from '#libs/orchestrator';
-import type { Deployment, Step } from './deployment-table.js';
+import { specIn, type Deployment, type Step } from './deployment-table.js';
 
 const crashLoopMsMax = 600_000;
 const earlyCrashMs = 60_000;
@@ -63,8 +63,7 @@ export function failedIfStopped(view: ClusterView, { content }: Readonly<Deploym
   if (step.stage !== 'services' || step.state !== 'done' || step.isJob || service === undefined) return step;
   if (replicasMaxOf(service.spec) > 0 || stableVersion(service)?.revisionId === service.revisionId)
     return step;
-  const { spec } = content.services.find((each) => each.spec.Name === step.name)!;
-  return replicasMaxOf(spec) === 0
+  return replicasMaxOf(specIn({ content }, step.name)!) === 0
     ? step
     : { ...step, state: 'failed', text: 'scaled to 0 before it was proven', isOverridden: true };
 }

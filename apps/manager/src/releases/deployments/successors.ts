@@ -2,7 +2,7 @@
  * An ordinary update keeps an old task until the new one has a node and an image. A handover, a change of mode and a job on
  * an exclusive volume stop a service first, so a deployment makes sure of both before it changes any service.
  */
-import { mountedDataOf, publishedPortsOf, takesOver } from '#libs/compose/changes';
+import { givesUp, mountedDataOf, publishedPortsOf, takesOver } from '#libs/compose/changes';
 import {
   describeError,
   EnxameError,
@@ -18,7 +18,7 @@ import { fitOf } from '../../objects/services/admission/dry-run.js';
 import type { FitInput } from '../../scheduling/placement/check-fit.js';
 import { rollbackConfigOf } from './consequences.js';
 import { changeOf, type Step, type DeployedService, type Deployment } from './deployment-table.js';
-import { mayGive, successorsOf } from './handover-order.js';
+import { successorsOf } from './handover-order.js';
 import { ownersOf } from './job-holds.js';
 import { runs } from './replicas.js';
 
@@ -164,7 +164,9 @@ function fitsOf(input: FitInput, plan: Plan) {
   const changed = changedServices(plan.steps);
   const givers = plan.steps.filter(
     (step) =>
-      step.kind === 'service' && step.action !== 'keep' && mayGive(changeOf(input.view, plan, step.name)),
+      step.kind === 'service' &&
+      step.action !== 'keep' &&
+      (step.stage === 'make-way' || givesUp(changeOf(input.view, plan, step.name))),
   );
   return plan.content.services.flatMap((service) => {
     const stopped = stoppedFor(input.view, plan, service.spec, givers);
@@ -196,7 +198,7 @@ function stoppedFor(
   const stopsItself = (): boolean =>
     step.action === 'recreate' ||
     losesPort(change) ||
-    (mayGive(change) &&
+    (mountedDataOf(change.before ?? spec).length > 0 &&
       steps.some((job) => ownersOf(view, deployment, job, steps).some((owner) => owner.step === step)));
   const givesWay = (other: Step): boolean =>
     other !== step &&

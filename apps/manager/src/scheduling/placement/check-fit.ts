@@ -38,7 +38,13 @@ export interface FitInput {
 
 type Seat = Pick<Task, 'slot' | 'nodeId'>;
 
-export function checkFit(input: FitInput, specs: readonly ServiceSpec[], remove: readonly string[]): FitDto {
+/** `areAdmitted`: the specs have passed admission, so their labels need no check. */
+export function checkFit(
+  input: FitInput,
+  specs: readonly ServiceSpec[],
+  remove: readonly string[],
+  { areAdmitted = false } = {},
+): FitDto {
   const { nowMs, newId } = input;
   let { view } = input;
   const apply = (changes: Change[]): void => {
@@ -73,7 +79,9 @@ export function checkFit(input: FitInput, specs: readonly ServiceSpec[], remove:
   const results = services.map((service) => {
     const refused = unplaced.find(({ task }) => task.serviceId === service.id);
     const before = input.view.services.get(service.id);
-    const labelError = applyRules({ view, spec: service.spec, before }).refusals[0]?.message;
+    const labelError = areAdmitted
+      ? undefined
+      : applyRules({ view, spec: service.spec, before }).refusals[0]?.message;
     return {
       ...presentFit(view, service, refused),
       ...(!refused && crowded.includes(service.id) && { stopsFirst: true }),

@@ -1,3 +1,4 @@
+import { inTimeSlices } from '#libs/concurrency';
 import { invalidArgument, type ClusterStore, type IdSource, type ServiceSpec } from '#libs/model';
 import { Body, Controller, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { documentOf } from '../../../api/edge/body.js';
@@ -30,13 +31,14 @@ export class DryRunController {
     summary: 'Check whether the cluster would accept a set of services from the caller. Changes nothing',
     response: ServicePlanDto,
   })
-  planServices(@Caller() access: Access, @Body() request: ServicePlanRequestDto): ServicePlanDto {
+  planServices(@Caller() access: Access, @Body() request: ServicePlanRequestDto): Promise<ServicePlanDto> {
     for (const [name, list] of Object.entries(request)) {
       const max = name === 'configs' ? configsMax : listLengthMax;
       if (Array.isArray(list) && list.length > max)
         throw invalidArgument(`"${name}" can have at most ${max} entries`);
     }
-    return dryRun({ view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId }, request);
+    const context = { view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId };
+    return inTimeSlices(dryRun(context, request));
   }
 
   @Post(':service/plan')

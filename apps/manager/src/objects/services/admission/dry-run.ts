@@ -1,4 +1,5 @@
 /** Runs a deployment's steps on a copy of the store, with the same functions that plan the real writes. Pure. */
+import { mapInSteps } from '#libs/concurrency';
 import {
   isEnxameError,
   settingsOf,
@@ -30,7 +31,11 @@ import type {
 } from './dry-run.dto.js';
 import { whyRouteIsTaken } from './held-claims.js';
 
-export function dryRun(context: WriteContext, request: ServicePlanRequestDto): ServicePlanDto {
+/** Yields between services, so that a large stack does not block the manager. */
+export function* dryRun(
+  context: WriteContext,
+  request: ServicePlanRequestDto,
+): Generator<void, ServicePlanDto> {
   const { services, remove = [], removeAfter = [], networks = [], secrets = [], configs = [] } = request;
   const copy = new ClusterCopy(context);
   const removal = (Name: string) => step('service', { Name }, () => copy.removeService(Name));
@@ -40,13 +45,14 @@ export function dryRun(context: WriteContext, request: ServicePlanRequestDto): S
     ...configs.map((spec) => step('config', spec, () => copy.putPayload('config', spec))),
   ];
   const prepared = copy.context;
-  objects.push(...remove.map(removal));
-  const writes = services.map((body) => step('service', body, () => copy.putService(body)));
-  objects.push(...writes, ...removeAfter.map(removal));
+  objects.push(...(yield* mapInSteps(remove, removal)));
+  const writes = yield* mapInSteps(services, (body) => step('service', body, () => copy.putService(body)));
+  objects.push(...writes, ...(yield* mapInSteps(removeAfter, removal)));
 
   const { view } = copy.context;
   const specs = new Set<ServiceSpec>();
   for (const write of writes) {
+    yield;
     const { name, refusals, warnings } = write;
     const spec = view.serviceByName(name)?.spec;
     if (spec === undefined || refusals.length > 0) continue;
@@ -85,8 +91,7 @@ function step(
 
 export function fitOf(context: FitInput, specs: ServiceSpec[], remove: string[]): FitDto | undefined {
   try {
-    const { fits, services } = checkFit(context, specs, remove);
-    return { fits, services: services.map(({ labelError: _admitted, ...fit }) => fit) };
+    return checkFit(context, specs, remove, { areAdmitted: true });
   } catch (error) {
     // Skip the fit check if there are too many tasks for it. The real write has no such limit, so this is no error.
     if (isEnxameError(error) && error.code === 'invalid-argument') return undefined;
