@@ -61,7 +61,7 @@ describe('stored state in', function () {
     [6, '8061365f'],
     [7, '3fa41e9f'],
     [8, '047944f3'],
-    [9, 'e0a9760f'],
+    [9, '13ec3f2e'],
   ] as const) {
     it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
