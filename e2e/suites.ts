@@ -34,9 +34,9 @@ const quick = [
 export const suites: Readonly<Record<string, Suite>> = {
   verify: { stages: [[['unit-others'], ['unit-manager'], [...checks, 'unit-sessions']]] },
   quick: { stages: [quick] },
-  slow: { stages: [[['stock-server'], ['e2e-rest']]] },
+  slow: { stages: [[['e2e-rest']]] },
   release: {
-    stages: [quick, [['stock-server'], ['e2e-rest']], [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']]],
+    stages: [quick, [['e2e-rest']], [['v2', 'v2-network', 'v2-cluster'], ['e2e-release']]],
     environment: { ENXAME_TEST_ARM64: '1', ENXAME_TEST_RELEASE: '1' },
   },
 };
@@ -45,8 +45,8 @@ export const suites: Readonly<Record<string, Suite>> = {
 export const mainFiles = ['first-use', 'managers'];
 
 /**
- * Only `npm run test:release` runs these files, because few changes affect them or a quicker file tests the same
- * behaviour.
+ * Only `npm run test:release` runs these files, unless their `coveredPaths` have changed. Few changes affect them, or a
+ * quicker file tests the same behaviour.
  */
 export const releaseFiles = [
   'api-versions',
@@ -58,6 +58,7 @@ export const releaseFiles = [
   'ci-pipeline',
   'clients',
   'container-options',
+  'dashboard',
   'example-shop',
   'generic-resources',
   'host-settings',
@@ -84,15 +85,18 @@ export const releaseFiles = [
   'server-traits',
   'standby-full-disk',
   'stock-failover',
+  'stock-server',
   'take-over',
   'telemetry',
+  'total-loss',
   'ubuntu-like',
+  'up',
   'user-namespaces',
 ];
 
 /**
  * The paths that a release-only file covers, as prefixes. `npm run test:slow` adds the files whose paths have changed
- * most. A file is missing here if it needs the release's set-up, or takes more than a few minutes.
+ * most. A file is missing here if it needs the release's set-up.
  */
 export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   'api-versions': ['libs/docker-api/', 'apps/agent/src/engine/front-door/'],
@@ -105,6 +109,7 @@ export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   buildkit: ['apps/agent/src/engine/buildkit/'],
   certificates: ['libs/pki/', 'apps/manager/src/cluster/rotation/'],
   'container-options': ['apps/agent/src/engine/containers/request/', 'libs/runtime/src/plan/'],
+  dashboard: ['apps/dashboard/', 'apps/manager/src/access/dashboard/'],
   'example-shop': ['apps/cli/src/deploy/', 'apps/manager/src/releases/deployments/', 'deploy/examples/'],
   'generic-resources': ['libs/scheduler/'],
   'host-settings': ['libs/network/src/kernel/firewall', 'libs/network/src/kernel/sysctls'],
@@ -118,17 +123,19 @@ export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   plugins: ['apps/agent/src/engine/plugins/'],
   'quorum-alerts': ['apps/manager/src/problems/alerts/'],
   'self-test': ['apps/agent/src/self-test/'],
+  'stock-server': ['deploy/package/', 'libs/runtime/src/sandbox/'],
   'take-over': ['apps/cli/src/cluster/'],
   telemetry: ['libs/telemetry/'],
+  'total-loss': ['apps/manager/src/data/backup/', 'apps/manager/src/data/volume-backups/'],
+  up: ['apps/cli/src/machines/'],
   'user-namespaces': ['libs/runtime/src/sandbox/'],
 };
 
 /** More would not fit the time that CI has. */
-export const changedFilesMax = 3;
+export const changedFilesMax = 2;
 
 /** Each of these files boots an emulated machine, and runs as a separate part. */
 export const separateFiles = {
-  'stock-server': 'stock-server',
   v2: 'cgroup-v2',
   'v2-network': 'network-kernel',
   'v2-cluster': 'cluster-v2',
@@ -145,43 +152,36 @@ export const ipv6Files = ['fuzz', 'local-networks', 'network-drivers', 'overlay-
 
 /** These files take more than a minute. They start first, so that none of them is the last one running. */
 export const longFiles = [
+  'stock-server',
   'readme',
   'up',
-  'machines',
   'formats',
-  'on-call',
-  'data-churn',
+  'volume-backups',
   'dashboard',
-  'upgrade',
+  'total-loss',
+  'deploy',
+  'backup-restores',
+  'machines',
+  'on-call',
   'migrate',
   'clients',
   'buildkit',
-  'engine',
   'package',
-  'example-shop',
-  'total-loss',
-  'backup-restores',
-  'volume-backups',
   'backup-faults',
-  'volumes',
   'standbys',
-  'manager-loss',
-  'deploy',
-  'verdicts',
-  'rollouts',
+  'automatic-failover',
+  'example-shop',
+  'data-churn',
   'snapshots',
-  'commands',
+  'manager-loss',
+  'rollouts',
   'backup-targets',
+  'commands',
   'https',
-  'placement',
-  'alerts',
-  'quorum-alerts',
+  'upgrade',
+  'volumes',
   'gateway',
-  'autoscaling',
-  'volume-transfers',
-  'tokens',
-  'keys',
-  'logs',
+  'quorum-alerts',
 ];
 
 /**

@@ -17,7 +17,9 @@ function runFile(name: string, output: Output): Promise<Results> {
   const environment: Record<string, string> = {};
   if (name === 'readme' && extraCertificates !== undefined)
     environment['NODE_EXTRA_CA_CERTS'] = extraCertificates;
-  const run = () => mocha({ files: [pathOf(name)], timeoutMs: 120_000, output, environment });
+  // A file's steps build on each other, so after a failure each further one would only wait for its time limit.
+  const options = ['--bail'];
+  const run = () => mocha({ files: [pathOf(name)], options, timeoutMs: 120_000, output, environment });
   return ipv6Files.includes(name) ? ipv6Turns.take(run) : run();
 }
 
