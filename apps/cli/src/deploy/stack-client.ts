@@ -1,9 +1,11 @@
 /** Reads one stack through the Docker API, for its plan. */
-import type { ApiClient } from '#libs/api-client';
+import type { ApiClient, Operations } from '#libs/api-client';
 import { stackLabel, type PayloadKind, type Stack } from '#libs/compose';
 import type { ClusterState, LiveNetwork, LivePayload, LiveService, LiveTask } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
-import { isCommandRun, serviceLabels } from '#libs/model';
+import { isCommandRun } from '#libs/model';
+
+type Summary = Operations['listServices']['response']['items'][number];
 
 /** Over ssh, each request is a session on one shared connection, and sshd allows ten sessions by default. */
 export const requestsAtOnce = 4;
@@ -30,14 +32,17 @@ export class StackClient {
   async #readServices(): Promise<Pick<ClusterState, 'services' | 'tasks'>> {
     const listed = await this.#list<LiveService>('services', this.#ownFilter());
     const services = listed.filter(({ Spec }) => !isCommandRun(Spec));
-    for (const service of services) service.isScheduled = await this.#isScheduled(service);
-    const tasks = services.length === 0 ? [] : await this.#list<LiveTask>('tasks', this.#ownFilter());
+    if (services.length === 0) return { services, tasks: [] };
+    const summaries = await this.#readSummaries();
+    const tasks = await this.#list<LiveTask>('tasks', this.#ownFilter());
     const serving = new Set(
       tasks.filter((task) => task.DesiredState === 'running').map((task) => task.ServiceID),
     );
-    for (const service of services)
-      if (!serving.has(service.ID) && !service.isScheduled)
-        service.isStopped = (await this.#summaryOf(service))?.isStopped;
+    for (const service of services) {
+      const summary = summaries.get(service.ID);
+      service.isScheduled = summary?.isScheduled;
+      if (!serving.has(service.ID) && !service.isScheduled) service.isStopped = summary?.isStopped;
+    }
     return { services, tasks };
   }
 
@@ -68,19 +73,16 @@ export class StackClient {
     return payloads;
   }
 
-  /**
-   * Whether the service runs on a schedule. If it has swarm-cronjob's labels, asks the cluster, which may be set to
-   * ignore those labels.
-   */
-  async #isScheduled(service: LiveService): Promise<boolean> {
-    const { Spec } = service;
-    if (Spec.Labels?.['swarm.cronjob.enable'] !== 'true') return serviceLabels.cron.schedule.isSetOn(Spec);
-    return (await this.#summaryOf(service))?.isScheduled ?? true;
-  }
-
-  async #summaryOf({ ID, Spec }: LiveService) {
-    const { items } = await this.api.call('listServices', { query: { name: Spec.Name } });
-    return items.find(({ id }) => id === ID);
+  /** Only the cluster knows which services it has stopped, and whether it reads swarm-cronjob's labels. */
+  async #readSummaries(): Promise<Map<string, Summary>> {
+    const summaries = new Map<string, Summary>();
+    let after: string | undefined;
+    do {
+      const page = await this.api.call('listServices', { query: { stack: this.#stack.name, after } });
+      for (const summary of page.items) summaries.set(summary.id, summary);
+      after = page.next;
+    } while (after !== undefined);
+    return summaries;
   }
 
   #ownFilter(): Record<string, string[]> {
