@@ -69,6 +69,7 @@ describe('the verdict of a deployment', function () {
     const { code, stdout, stderr } = await deployWithVisitors(composeFile(200, 500));
     expect(code, stdout + stderr).to.equal(1);
     expect(stdout).to.match(/rolled back: failed requests: .* got a 5xx status or no answer/);
+    expect(stdout).to.include('add --allow-errors');
     await gateway.until(cart);
   });
 
@@ -102,5 +103,25 @@ describe('the verdict of a deployment', function () {
     expect([code, await latestState()], stdout + stderr).to.deep.equal([1, 'succeeded']);
     expect(stdout + stderr).to.include('site_worker has 0/1 tasks running, as before this deployment');
     await gateway.until(cart, 404);
+  });
+
+  it('waits until a dependency that has stopped first listens where its predecessor did', async () => {
+    const common = {
+      image: busyboxImage,
+      stop_signal: 'SIGKILL',
+      deploy: { update_config: { monitor: '1s' } },
+    };
+    const ports = async (): Promise<string> =>
+      cluster.docker(['exec', await cluster.docker(['ps', '-q', '-f', 'name=data_db']), 'netstat', '-ltn']);
+    const deploy = (startSeconds: number): Promise<string> => {
+      const db = { ...common, command: ['sh', '-c', `sleep ${startSeconds}; exec httpd -f -p 5432`] };
+      const app = { ...common, command: 'sleep 1d', depends_on: ['db'] };
+      project.write({ 'compose.yaml': JSON.stringify({ name: 'data', services: { db, app } }) });
+      return project.deploy('--yes');
+    };
+    await deploy(0);
+    await eventually('the first version', 60_000, async () => (await ports()).includes(':5432'));
+    expect(await deploy(6)).to.include('is down while its only task is replaced');
+    expect(await ports()).to.include(':5432');
   });
 });

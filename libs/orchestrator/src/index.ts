@@ -7,7 +7,7 @@ export type { Plan, PlanningInput, Term } from './planning.js';
 export { exitsOnPurpose, updateRules } from './policy.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
-export { isWorker, mayExit, takesRequests } from './takes-requests.js';
+export { hasDependents, isWorker, mayExit, takesRequests } from './takes-requests.js';
 export { fixedVolumesOf, hasWritableData, isWriter } from './task-data.js';
 export { canonical, TemplateComparison, withDigest } from './template.js';
 export { beginTerm } from './term.js';

@@ -34,9 +34,12 @@ export function isWorker(view: ClusterView, service: Readonly<Service>): boolean
     test === 'NONE' &&
     !hasCheck(service.spec) &&
     !takesRequests(view, service) &&
-    !dependencyIdsIn(view).has(service.id)
+    !hasDependents(view, service)
   );
 }
+
+export const hasDependents = (view: ClusterView, { id }: Readonly<Service>): boolean =>
+  dependencyIdsIn(view).has(id);
 
 /** True if exit code 0 is no outage: the service is a worker, or takes no requests and is not restarted then. */
 export const mayExit = (view: ClusterView, service: Readonly<Service>): boolean =>

@@ -14,7 +14,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
-import { isRescue, latestRollout, portSpecOf } from '#libs/orchestrator';
+import { isRescue, latestRollout, portSpecOf, takesRequests } from '#libs/orchestrator';
 import { checkRequestOf, skipsCheck } from './check-request.js';
 import { keyOf, portsLike, routedTargets, type Model } from './entry-ports.js';
 
@@ -80,7 +80,11 @@ function portsOf(
   task: Readonly<Task>,
   { model, isEarlier, exposedPort }: { model: Model | undefined; isEarlier: boolean; exposedPort: number },
 ): Ports {
-  // A sole task runs at once, because the gateways hold its requests until it listens.
+  const { id, stage, servedPorts = {} } = latestRollout(service);
+  // Nothing holds the requests to a back end, so it waits for the ports that its predecessors had when they stopped.
+  if (model === undefined && task.rolloutId === id && stage === 'replacing' && !takesRequests(view, service))
+    return { ...none, otherPorts: Object.keys(servedPorts).map(Number).filter(Boolean) };
+  // Any other sole task runs at once, because the gateways hold its requests until it listens.
   const isSole = !view.tasksOfService(service.id).some((other) => other.id !== task.id && isWanted(other));
   if (task.cause === 'create' || (isSole && model === undefined)) return none;
   const like =
@@ -90,7 +94,6 @@ function portsOf(
   // A back end has no entry port, and would take connections at once while its peer's agent restarts.
   const isUnknown = task.cause === 'update' && model && model.open === undefined && task.networks.length > 0;
   const otherPorts = isUnknown && entries.length === 0 ? [anyPort] : others;
-  const { id, stage, servedPorts = {} } = latestRollout(service);
   // A rollback adopts a starting task that differs only in its constraints.
   const isOfRollout = task.revisionId === service.revisionId || task.rolloutId === id;
   if (!isOfRollout || (stage !== 'replacing' && stage !== 'paused'))

@@ -21,6 +21,7 @@ import {
   type Task,
 } from '#libs/model';
 import {
+  hasDependents,
   keepsTasks,
   latestRollout,
   limits,
@@ -88,11 +89,13 @@ export class PortWatch {
 
   /** As `PlanningInput.entrancesOf`. Asks whatever it does not know, and has the service planned again with the answers. */
   entrancesOf(view: ClusterView, service: Readonly<Service>): Entrance[] | undefined {
-    if (!takesRequests(view, service) && !hasCheck(service.spec)) return [];
+    const isBackEnd = !takesRequests(view, service) && !hasCheck(service.spec);
+    if (isBackEnd && (keepsTasks(service) || !hasDependents(view, service))) return [];
     // The routes of a spec that this pass has only planned are not known yet.
     if (view.services.get(service.id)?.revisionId !== service.revisionId) return undefined;
     const watch = this.#watchOf(view, service);
     if (watch.old === undefined) return undefined;
+    if (isBackEnd) return innerEntrances(view, service, watch.old);
     const servedBy = servedByOld(view, service, watch.old);
     const targets = [...routedTargets(view, service), ...publishedTargetsOf(service.spec)];
     const entrances = targets.map((target): Entrance => {
@@ -240,6 +243,20 @@ export class PortWatch {
       kinds.set(subject, { is: finding.is, sinceMs: this.#options.nowMs() });
     return { ...finding, sinceMs: kinds.get(subject)!.sinceMs };
   }
+}
+
+/** The ports on which all old tasks listen. A stop-first update leaves no task that its successor could be compared with. */
+function innerEntrances(view: ClusterView, service: Readonly<Service>, old: readonly Model[]): Entrance[] {
+  const [first = [], ...others] = old.map((model) => portsLike(view, service, model).others);
+  return first
+    .filter((port) => others.every((ports) => ports.includes(port)))
+    .map((port) => ({
+      kind: 'inner',
+      key: keyOf(port),
+      isAdded: false,
+      servedBy: 'every',
+      findingOf: () => undefined,
+    }));
 }
 
 /** Returns which tasks of the earlier version listened at a target, by the records or else by the answers of `old`. */

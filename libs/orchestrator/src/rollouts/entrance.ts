@@ -1,9 +1,12 @@
 /** What the leader knows about the ports of a rollout's tasks. `ports.ts` judges it. */
 import type { ServedBy, Task } from '#libs/model';
 
-/** A route, a published TCP port, or the service's `enxame.check`. */
+/**
+ * A route, a published TCP port, or the service's `enxame.check`. A dependency with none of these has an `inner` one for
+ * each port of its old tasks. New tasks wait for those for a while, but are not judged by them.
+ */
 export interface Entrance {
-  kind: 'route' | 'published' | 'check';
+  kind: 'route' | 'published' | 'check' | 'inner';
   /** Its key in `Rollout.servedPorts`. */
   key: string;
   /** A change that keeps the tasks has added it. */

@@ -64,7 +64,7 @@ export {
   releaseRequests,
   requestFailure,
   sumOf,
-  wasVisited,
+  requestsDuring,
   withRequests,
   type Release,
   type ReleaseCounts,

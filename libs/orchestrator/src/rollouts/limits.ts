@@ -12,6 +12,16 @@ export const limits = {
   baselineMs: 300_000,
   /** An update by hand tries its first tasks for at most this long. Swarm does not wait, so monitor times may be long. */
   firstTrialMs: 10_000,
+  /** For the old version of a sleeping service to wake before its update. It may no longer start. */
+  wakingMs: 30_000,
+  /** Requests are not counted while there is no leader, so a new one collects reports this long before it ends a step. */
+  newLeaderMs: 10_000,
+  /** For the last requests to a lost task to time out and be reported. A step does not count them. */
+  lostTaskMs: 8_000,
+  /** An older crash no longer shows that a service keeps crashing. */
+  crashLoopMs: 600_000,
+  /** For a node that stops answering while a snapshot is taken or restored. */
+  dataNodeMs: 120_000,
 };
 
 export function shortWaitMsOf({ TaskTemplate }: Readonly<ServiceSpec>): number {

@@ -4,9 +4,7 @@
  */
 import { isWanted, type ClusterView, type NodeId, type Service, type Task } from '#libs/model';
 import { hasEnded, isLost, wasInterrupted } from '../task-predicates.js';
-
-/** Time for the last requests to a lost task to time out and be reported. */
-const aftermathMs = 8_000;
+import { limits } from './limits.js';
 
 /** The nodes that get the new version's requests. */
 export function nodesOnTrial(view: ClusterView, service: Readonly<Service>): NodeId[] {
@@ -17,7 +15,7 @@ export function nodesOnTrial(view: ClusterView, service: Readonly<Service>): Nod
 export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, nowMs: number): boolean {
   // `atMs` may be in the future if an earlier leader's clock was ahead. `Math.abs` keeps such a time from hiding the
   // new version's errors for long.
-  const isRecent = (atMs: number): boolean => Math.abs(nowMs - atMs) < aftermathMs;
+  const isRecent = (atMs: number): boolean => Math.abs(nowMs - atMs) < limits.lostTaskMs;
   return newTasks(view, service).some((task) => {
     // A node that reconnects at once stops its task cleanly, so only the successor still shows the loss.
     if (task.cause === 'drain' && isRecent(task.createdAtMs)) return true;

@@ -104,9 +104,9 @@ export function judgePorts(board: ServiceBoard, moment: Moment): PortVerdict {
   // A rescue must not wait, or the restart planner would bring the failed version back.
   const mayWait = moment === 'end' || !isRescue(board.service);
   if (entrances === undefined) return { is: mayWait ? 'waiting' : 'open' };
-  if (entrances.length === 0) return { is: 'open' };
-  const tasks = judgedTasks(board);
   recordServedPorts(board, entrances);
+  if (entrances.every(({ kind }) => kind === 'inner')) return { is: 'open' };
+  const tasks = judgedTasks(board);
   noteMovedPorts(board, entrances, tasks);
   const verdicts = entrances.flatMap((entrance) =>
     isOptional(entrance)

@@ -81,9 +81,13 @@ export function requestFailure(
   return `failed requests: ${countOf(during)} got a 5xx status or no answer, and ${earlier} in the five minutes before`;
 }
 
-/** True if the current version has answered a request during its release. */
+/** The requests that have counted for the current version during its release. */
+export const requestsDuring = (view: ClusterView, service: Readonly<Service>, releaseId?: string): Sample =>
+  watchOf(view, service, releaseId)?.during ?? none;
+
+/** True if the current version has answered one of them. */
 export function wasVisited(view: ClusterView, service: Readonly<Service>): boolean {
-  const { total, bad } = watchOf(view, service)?.during ?? none;
+  const { total, bad } = requestsDuring(view, service);
   return total > bad;
 }
 

@@ -17,6 +17,7 @@ import { TemplateComparison } from '../template.js';
 import { hasWaited, ownTime } from '../term.js';
 import { missedDeadline } from './deadline.js';
 import { endSplit, failUpdate, failureOf } from './failure.js';
+import { limits } from './limits.js';
 import { awaitsOldPorts, judgePorts } from './ports.js';
 import { progressMessage } from './progress-message.js';
 import { amended, latestRollout, type Failure } from './record.js';
@@ -27,14 +28,6 @@ import { isAsleepWithUpdate } from './sleeping.js';
 import { isOnTrial } from './status.js';
 import { startedAtMsOf } from './uptime.js';
 import { hasOpenErrors, judge, onlyOldFails, seemsToHang } from './verdict.js';
-
-/**
- * Requests are not counted while there is no leader, so a new leader collects the gateways' reports for this long
- * before it ends a step.
- */
-const listeningMs = 10_000;
-/** A long step time is meant to keep the old tasks, and must not hold up a deployment that only needs a promotion. */
-const previewMsMax = 60_000;
 
 /** Returns true if it has planned the service's tasks, so that the usual planners must not run in this pass. */
 export function planTrial(board: ServiceBoard): boolean {
@@ -161,7 +154,8 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
   const isPreview =
     rollout.phase === 'testing' && strategy === 'blue-green' && needsPromotion(board, rollout);
   const isOver = hasWaited(board, board.service, {
-    ms: isPreview ? Math.min(stepTimeMs, previewMsMax) : stepTimeMs,
+    // A long step time is meant to keep the old tasks, and must not hold up a deployment that only needs a promotion.
+    ms: isPreview ? Math.min(stepTimeMs, limits.shortWaitMs) : stepTimeMs,
     sinceMs: Math.max(
       ...[rollout.sinceMs, rollout.windowMs].map((ms) => ownTime(board.input, board.service, ms)),
     ),
@@ -169,7 +163,7 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
     save: (waited) => board.patchService({ rollout: { ...rollout, waited } }),
   });
   if (!isOver) return;
-  const listenedAtMs = (term?.sinceMs ?? 0) + Math.min(stepTimeMs, listeningMs);
+  const listenedAtMs = (term?.sinceMs ?? 0) + Math.min(stepTimeMs, limits.newLeaderMs);
   if (listenedAtMs > nowMs) board.wakeAt(listenedAtMs);
   else if (rollout.phase === 'testing') finishStep(board, rollout);
   // Start a new window, so that hours of good requests do not hide a failure that starts later.

@@ -8,13 +8,11 @@ import type { ServiceBoard, Slot } from '../service-board.js';
 import { hasWritableData } from '../task-data.js';
 import { isLive, isUnplaceable } from '../task-predicates.js';
 import { ownTime } from '../term.js';
+import { limits } from './limits.js';
 import { hasPortsToTry } from './ports.js';
 import { holdsEarlierPorts, latestRollout, retriesFailure, rolloutRules } from './record.js';
 import { rolloutSettings } from './settings.js';
 import { isAsleepWithUpdate, mayHaveSlept } from './sleeping.js';
-
-/** The old version may no longer start, so the new one waits for it only this long. */
-const wakingMsMax = 30_000;
 
 /** The autoscaler keeps the service awake until the rollout has ended. */
 export function wakeForUpdate(board: ServiceBoard): void {
@@ -59,7 +57,7 @@ export function isWakingStableVersion(board: ServiceBoard, { order, tasks }: Slo
   if (order !== 1 || !mayHaveSlept(service) || rolloutRules(service).order !== 'start-first') return false;
   const task = tasks.findLast(isWanted);
   if (task?.cause !== 'scale' || task.revisionId !== service.stableRevisionId) return false;
-  const endMs = ownTime(input, task, task.createdAtMs) + wakingMsMax;
+  const endMs = ownTime(input, task, task.createdAtMs) + limits.wakingMs;
   if (!isLive(task) || board.isRunning(task) || isUnplaceable(task) || input.nowMs >= endMs) return false;
   board.wakeAt(endMs);
   return true;

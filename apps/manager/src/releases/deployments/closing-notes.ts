@@ -51,10 +51,11 @@ export const leftoverNotes = (deployment: Readonly<Deployment>, steps: readonly 
 function leftBehindNotes({ kind }: Readonly<Deployment>, steps: readonly Step[]): string[] {
   const hasRun = (name: string): boolean =>
     steps.some((step) => step.name === name && step.isJob && step.hasWritten && step.state === 'done');
-  const isLeftBehind = ({ action, state, isJob, isOverridden, after = [] }: Step): boolean =>
+  const isLeftBehind = ({ action, state, isJob, isOverridden, outcome, after = [] }: Step): boolean =>
     action === 'update' &&
     !isJob &&
     !isOverridden &&
+    !outcome?.isWarning &&
     ['rolled-back', 'cancelled', 'queued'].includes(state) &&
     after.some(({ name }) => hasRun(name));
   const names = kind === 'deploy' ? steps.filter(isLeftBehind).map(({ name }) => name) : [];

@@ -4,12 +4,12 @@
  */
 import { describeError, errorCodeOf } from '#libs/model';
 import { dataNodesOf, resolveNode, stackSnapshots, type NodeReference } from '#libs/orchestrator';
+import { limits } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DataRun } from './data-run.js';
 
 /** Each attempt may pause a database or copy a volume, so there are few. Only the check of the nodes repeats often. */
 const attemptsMax = 4;
-const absenceMsMax = 120_000;
 const pollMs = 250;
 
 export async function withRetries(
@@ -37,7 +37,7 @@ function mayBeRestart(run: DataRun, error: unknown): boolean {
 
 /** Throws the reason if a node stays away for too long. */
 async function awaitNodes(run: DataRun, signal: AbortSignal): Promise<void> {
-  const endMs = run.clock.nowMs() + absenceMsMax;
+  const endMs = run.clock.nowMs() + limits.dataNodeMs;
   for (const { node, volume } of placesLeft(run))
     for (;;)
       try {

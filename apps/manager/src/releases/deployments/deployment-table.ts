@@ -100,10 +100,10 @@ export interface Step {
   doneAtIndex?: number;
   /** It has been checked again after a crash, so the next one fails it. */
   hasCrashed?: true;
-  /** The service is unchanged, and was failing when the deployment began. */
+  /** The service is unchanged, and its tasks were failing when the deployment began. */
   wasFailing?: true;
-  /** The service is unchanged, and passed its `enxame.check` when the deployment began. */
-  passedCheck?: true;
+  /** For an unchanged service: whether it passed its `enxame.check` when the deployment began. */
+  passedCheck?: boolean;
   /** The service is down for a moment, and others may need it. */
   hasGap?: true;
   /** Why the step has failed, while its service goes back or its job's last try ends. */

@@ -27,7 +27,7 @@ import {
   type NewDeployment,
   type Step,
 } from './deployment-table.js';
-import { brokenService, notUp, withStartingState, type FinishInput } from './finish.js';
+import { brokenService, notUp, unvisitedSince, withStartingState, type FinishInput } from './finish.js';
 import { goBack } from './go-back.js';
 import { planHolds } from './holds.js';
 import { withDataNodes, withLeftDataWarning } from './left-data.js';
@@ -217,7 +217,10 @@ function closingFields({ input, deployment, transaction }: Pass, { state, steps 
     withFailedRuns(view, withLeftDataWarning(view, deployment, withDisplacedWarning(view, step, nowMs))),
   );
   const down = notUp(input, deployment, steps);
-  const unconfirmed = unconfirmedParts(view, deployment, steps);
+  const unconfirmed = [
+    ...unconfirmedParts(view, deployment, steps),
+    ...unvisitedSince(view, deployment, steps),
+  ];
   return {
     steps: kind === 'deploy' ? removeParked(transaction, warned) : warned,
     ...(unconfirmed.length > 0 && { unconfirmed }),

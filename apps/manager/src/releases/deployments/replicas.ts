@@ -16,6 +16,7 @@ import {
   isScheduled,
   isUnplaceable,
   latestRollout,
+  limits,
   mayRunUnseen,
   nodesMeantFor,
   stableVersion,
@@ -23,9 +24,6 @@ import {
   updateRules,
 } from '#libs/orchestrator';
 import { specIn, type Deployment, type Step } from './deployment-table.js';
-
-const crashLoopMsMax = 600_000;
-const earlyCrashMs = 60_000;
 
 export interface Replicas {
   wanted: number;
@@ -144,12 +142,17 @@ export function hasCrashedSince(view: ClusterView, service: Readonly<Service>, i
   );
 }
 
-/** The tasks that have crashed since the store had the given index. */
-export const crashesSince = (view: ClusterView, { id }: Readonly<Service>, index: number): Readonly<Task>[] =>
+/** The tasks of the service's version that have crashed since the store had the given index. */
+export const crashesSince = (
+  view: ClusterView,
+  service: Readonly<Service>,
+  index: number,
+): Readonly<Task>[] =>
   view
-    .tasksOfService(id)
+    .tasksOfService(service.id)
     .filter((task) => task.status.state === 'failed' && endedByItself(task) && !hasLostLease(task))
-    .filter(({ version }) => version > index);
+    .filter(({ version }) => version > index)
+    .filter(currentIn(view, service));
 
 export function keepsCrashing(
   view: ClusterView,
@@ -167,8 +170,8 @@ export function keepsCrashing(
 function mayRecur({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: number): boolean {
   const lifeMs = updatedAtMs - createdAtMs;
   return (
-    (cause === 'restart' || lifeMs <= earlyCrashMs) &&
-    nowMs - updatedAtMs < Math.min(2 * lifeMs, crashLoopMsMax)
+    (cause === 'restart' || lifeMs <= limits.shortWaitMs) &&
+    nowMs - updatedAtMs < Math.min(2 * lifeMs, limits.crashLoopMs)
   );
 }
 

@@ -19,6 +19,10 @@ interface Release {
   breaksCheck?: string;
   /** What runs afterwards. */
   leaves?: string;
+  /** The starts of the sentences about unchanged services that are failing. */
+  notUp?: string[];
+  /** The release is repeated once it has ended. */
+  isRetried?: true;
 }
 
 const site = 'site,checked,start-first';
@@ -165,6 +169,31 @@ const good: Release[] = [
     what: 'an unchanged worker is down',
     before: `${web1} worker:w; spoil w crash; crash worker`,
     release: `${web2} worker:w on-failure=rollback`,
+    notUp: ['worker '],
+  },
+  {
+    rule: 8,
+    what: 'two earlier versions have crashed, and the good file is deployed again',
+    before: `${web1}; deploy web:flaky,${site}; run 5; deploy web:flaky,${site}`,
+    release: web1,
+    leaves: 'web:1',
+    notUp: [],
+  },
+  {
+    rule: 8,
+    what: "an unchanged site's check fails, and nothing changes",
+    before: `${web1},check`,
+    release: `${web1},check`,
+    breaksCheck: 'web:1',
+    notUp: ['web fails its check'],
+  },
+  {
+    rule: 8,
+    what: 'a back end repairs an unchanged site',
+    before: `deploy api:1,volume web:1,${site},after=api`,
+    release: `deploy api:2,volume web:1,${site},after=api`,
+    visitors: (_web, api) => (api === '2' ? 'ok' : 'error'),
+    notUp: [],
   },
   { ...update(6, 'a canary', always('ok')), before: `${web1},canary`, release: `${web2},canary` },
 ];
@@ -217,8 +246,32 @@ const bad: Release[] = [
     breaksCheck: 'api:2',
   },
   {
+    rule: 8,
+    what: "it is repeated after a back end has broken an unchanged site's check",
+    before: `deploy api:1 web:1,${site},check`,
+    release: `deploy api:2 web:1,${site},check`,
+    breaksCheck: 'api:2',
+    isRetried: true,
+  },
+  {
+    rule: 8,
+    what: 'it is repeated after a back end has broken an unchanged site',
+    before: `deploy api:1 web:1,${site}`,
+    release: `deploy api:2 web:1,${site}`,
+    visitors: (_web, api) => (api === '2' ? 'error' : 'ok'),
+    isRetried: true,
+  },
+  {
+    rule: 7,
+    what: "a back end breaks an unchanged site's check soon after an outage",
+    before: `deploy api:1 web:1,${site},check`,
+    release: `deploy api:2 web:1,${site},check`,
+    visitors: always('error'),
+    breaksCheck: 'api:2',
+  },
+  {
     rule: 9,
-    what: 'the same, and the stack is undone',
+    what: 'a back end breaks a check, and the stack is undone',
     before: `deploy api:1 web:1,${site},check`,
     release: `deploy api:2 web:1,${site},check on-failure=rollback`,
     breaksCheck: 'api:2',
@@ -279,7 +332,7 @@ const bad: Release[] = [
 /** A crash loop causes transactions for ever, and each election starts its minute again. */
 const electionsMax = 30;
 
-function play({ before, release, visitors, breaksCheck }: Release, hasElections: boolean) {
+function play({ before, release, visitors, breaksCheck, isRetried }: Release, hasElections: boolean) {
   const stage = new Stage();
   const wanted = (): string[] =>
     [...stage.world.view.tasks.all()]
@@ -312,16 +365,18 @@ function play({ before, release, visitors, breaksCheck }: Release, hasElections:
   stage.run('run 10');
   let elections = 0;
   if (hasElections) stage.afterWrite = () => elections++ < electionsMax && stage.elect(0);
-  expect(stage.run(release)).to.not.include('refused');
   const history = () => historyOf(stage.world.view, 'shop');
-  for (let rounds = 0; history().some(isOpen); rounds++) {
-    expect(rounds, 'the deployment ends').to.be.below(300);
+  for (const line of isRetried ? [release, release] : [release]) {
+    expect(stage.run(line)).to.not.include('refused');
+    for (let rounds = 0; history().some(isOpen); rounds++) {
+      expect(rounds, 'the deployment ends').to.be.below(300);
+      stage.run('run 5');
+    }
     stage.run('run 5');
   }
-  stage.run('run 5');
   expect(jobRuns.size, 'runs of the job').to.be.below(2);
-  const { state, reason } = history().findLast(({ kind }) => kind === 'deploy')!;
-  return { state, reason, leaves: wanted().join(' ') };
+  const { state, reason, notUp = [] } = history().findLast(({ kind }) => kind === 'deploy')!;
+  return { state, reason, notUp, leaves: wanted().join(' ') };
 }
 
 for (const [kind, releases, expected] of [
@@ -332,9 +387,12 @@ for (const [kind, releases, expected] of [
     for (const release of releases)
       it(`has ${expected} by rule ${release.rule} if ${release.what}`, () => {
         for (const hasElections of [false, true]) {
-          const { state, reason, leaves } = play(release, hasElections);
+          const { state, reason, notUp, leaves } = play(release, hasElections);
           expect(state, `elections: ${hasElections}, ${reason}`).to.equal(expected);
           expect(leaves, `elections: ${hasElections}`).to.equal(release.leaves ?? leaves);
+          if (release.notUp === undefined) continue;
+          expect(notUp).to.have.length(release.notUp.length);
+          for (const start of release.notUp) expect(notUp.join()).to.include(`Service shop_${start}`);
         }
       });
   });
