@@ -213,6 +213,8 @@ describe('the dashboard', function () {
     await answer('Roll back');
     await shows('restores revision 1', page.locator('.history > li').first());
     await runsOnly('shop_web', 'enxame/demo:1');
+    await follow('Services');
+    await shows('Running', row('shop_web'));
   });
 
   it("lists a stack's deployments with their changes, and undoes one", async () => {

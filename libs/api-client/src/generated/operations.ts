@@ -1426,6 +1426,8 @@ export interface ServiceSummary {
   desiredTasks: number;
   /** The state of the latest update, as in Docker's UpdateStatus.State */
   rollout?: string;
+  /** True if the latest update is a rollback that somebody asked for */
+  isUndone?: boolean;
   /** When the service was last updated, in RFC 3339 format */
   updatedAt: string;
 }

@@ -29,7 +29,7 @@ export function serviceState(
     return { tone: 'idle', text: service.isAutoscaled ? 'Asleep' : 'Stopped' };
   if (runningTasks === 0) return { tone: 'bad', text: 'Down' };
   if (runningTasks < desiredTasks || hasProblem) return { tone: 'warn', text: 'Degraded' };
-  return rollout === 'rollback_completed'
+  return rollout === 'rollback_completed' && !service.isUndone
     ? { tone: 'warn', text: 'Rolled back' }
     : { tone: 'good', text: 'Running' };
 }

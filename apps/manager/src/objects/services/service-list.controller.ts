@@ -1,5 +1,5 @@
 import { scaleRangeOf, type ClusterStore, type ClusterView, type Service } from '#libs/model';
-import { isHalted, isScheduled } from '#libs/orchestrator';
+import { isHalted, isScheduled, latestRollout } from '#libs/orchestrator';
 import { Controller, Get, Inject, Query } from '@nestjs/common';
 import { storeToken } from '../../api/edge/providers.js';
 import { Caller, inScope, Operation, Permission, stackLabel, type Access } from '../../api/routing/index.js';
@@ -33,6 +33,7 @@ export class ServiceListController {
 function summarize(view: ClusterView, service: Readonly<Service>): ServiceSummaryDto {
   const { id, spec, updateStatus, updatedAtMs } = service;
   const { RunningTasks, DesiredTasks } = serviceStatus(view, service);
+  const { kind, author } = latestRollout(service);
   return {
     id,
     name: spec.Name,
@@ -46,6 +47,7 @@ function summarize(view: ClusterView, service: Readonly<Service>): ServiceSummar
     runningTasks: RunningTasks,
     desiredTasks: DesiredTasks,
     rollout: updateStatus?.state,
+    ...(kind === 'rollback' && author !== 'enxame' && { isUndone: true }),
     updatedAt: new Date(updatedAtMs).toISOString(),
   };
 }

@@ -31,6 +31,11 @@ export class ServiceSummaryDto {
     description: "The state of the latest update, as in Docker's UpdateStatus.State",
   })
   rollout?: string;
+  @Field('boolean', {
+    optional: true,
+    description: 'True if the latest update is a rollback that somebody asked for',
+  })
+  isUndone?: boolean;
   @Field('string', { description: 'When the service was last updated, in RFC 3339 format' })
   updatedAt!: string;
 }
