@@ -113,8 +113,12 @@ describe('the verdict of a deployment', function () {
     };
     const ports = async (): Promise<string> =>
       cluster.docker(['exec', await cluster.docker(['ps', '-q', '-f', 'name=data_db']), 'netstat', '-ltn']);
-    const deploy = (startSeconds: number): Promise<string> => {
-      const db = { ...common, command: ['sh', '-c', `sleep ${startSeconds}; exec httpd -f -p 5432`] };
+    const deploy = (startSeconds: number, mode = 'replicated'): Promise<string> => {
+      const db = {
+        ...common,
+        deploy: { ...common.deploy, mode },
+        command: ['sh', '-c', `sleep ${startSeconds}; exec httpd -f -p 5432`],
+      };
       const app = { ...common, command: 'sleep 1d', depends_on: ['db'] };
       project.write({ 'compose.yaml': JSON.stringify({ name: 'data', services: { db, app } }) });
       return project.deploy('--yes');
@@ -122,6 +126,8 @@ describe('the verdict of a deployment', function () {
     await deploy(0);
     await eventually('the first version', 60_000, async () => (await ports()).includes(':5432'));
     expect(await deploy(6)).to.include('is down while its only task is replaced');
+    expect(await ports()).to.include(':5432');
+    await deploy(6, 'global');
     expect(await ports()).to.include(':5432');
   });
 });

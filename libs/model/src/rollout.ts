@@ -62,6 +62,8 @@ export interface Rollout {
    * tasks run, but fail more requests than before. `check`: they listen, but fail their `enxame.check`.
    */
   code?: 'no-node' | 'requests' | 'check';
+  /** Its service is a dependency whose earlier ports are unknown, so its tasks wait a while for any port. */
+  awaitsAnyPort?: true;
   /** A deployment ordered it, which gives it time limits. */
   isDeployed?: true;
   /** Its deployment accepts failed requests and checks, as for a maintenance page. */

@@ -80,10 +80,13 @@ function portsOf(
   task: Readonly<Task>,
   { model, isEarlier, exposedPort }: { model: Model | undefined; isEarlier: boolean; exposedPort: number },
 ): Ports {
-  const { id, stage, servedPorts = {} } = latestRollout(service);
+  const { id, stage, servedPorts = {}, awaitsAnyPort } = latestRollout(service);
   // Nothing holds the requests to a back end, so it waits for the ports that its predecessors had when they stopped.
-  if (model === undefined && task.rolloutId === id && stage === 'replacing' && !takesRequests(view, service))
-    return { ...none, otherPorts: Object.keys(servedPorts).map(Number).filter(Boolean) };
+  const isReplacement = task.rolloutId === id && (stage === 'replacing' || awaitsAnyPort);
+  if (model === undefined && isReplacement && !takesRequests(view, service)) {
+    const known = Object.keys(servedPorts).map(Number).filter(Boolean);
+    return { ...none, otherPorts: known.length === 0 && awaitsAnyPort ? [anyPort] : known };
+  }
   // Any other sole task runs at once, because the gateways hold its requests until it listens.
   const isSole = !view.tasksOfService(service.id).some((other) => other.id !== task.id && isWanted(other));
   if (task.cause === 'create' || (isSole && model === undefined)) return none;

@@ -28,6 +28,7 @@ export {
 export { differences, type Difference } from './differences.js';
 export {
   fitsBetter,
+  gainsRequests,
   hasSiteThatLacks,
   overlappingSites,
   sitesOf,

@@ -343,7 +343,10 @@ export function itemsOfTask(
   if (guardedVolumes.length > 0) item.guardedVolumes = guardedVolumes;
   const service = view.services.get(task.serviceId);
   if (!carriesAnonymousVolumes(view, task)) item.isOneOff = true;
-  else if (task.cause === 'update' || (service !== undefined && hasCheck(service.spec)))
+  else if (
+    task.cause === 'update' ||
+    (service && (hasCheck(service.spec) || service.rollouts?.at(-1)?.awaitsAnyPort))
+  )
     Object.assign(item, { awaitsPorts: true, isUpdate: true });
   else if (task.cause !== 'create') item.awaitsPorts = true;
   const hostPorts = (service?.endpoint?.ports ?? [])

@@ -1,5 +1,6 @@
 /** What the result of a deployment adds to its steps. Pure. */
-import { isWanted, type ClusterView } from '#libs/model';
+import { replicasMaxOf } from '#libs/compose/changes';
+import { canScaleToZero, isWanted, type ClusterView } from '#libs/model';
 import { findRollout, isScheduled, latestRollout } from '#libs/orchestrator';
 import type { Deployment, Step } from './deployment-table.js';
 import { isUp, nodesLeftBehind } from './judge-service.js';
@@ -22,8 +23,17 @@ export function unconfirmedParts(
   const hasNotRun =
     own.some(({ hasWritten }) => hasWritten) &&
     services.every((service) => isScheduled(view, service) || latestRollout(service).state === 'untried');
+  const stopped = services.filter(
+    (service) =>
+      latestRollout(service).state === 'untried' &&
+      !isScheduled(view, service) &&
+      !canScaleToZero(service.spec) &&
+      replicasMaxOf(service.spec) > 0 &&
+      !view.tasksOfService(service.id).some(isWanted),
+  );
   return [
     ...(hasNotRun ? ['no service has a task to run yet'] : []),
+    ...stopped.map((service) => `${service.spec.Name} has no task: ${latestRollout(service).reason}`),
     ...services.flatMap((service) =>
       nodesLeftBehind(view, service).map(
         ({ description }) => `${service.spec.Name} keeps its old version on ${description.hostname}`,

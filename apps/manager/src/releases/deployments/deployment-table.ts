@@ -117,6 +117,8 @@ export interface Step {
    * that change.
    */
   isOverridden?: true;
+  /** It gets requests that another service has answered, which may be only at the deployment's end. */
+  takesRoute?: true;
   /** The service hands routes over to another one, and keeps them until all services are up. */
   keepsSites?: true;
   /** The service stays on its dependents' old networks until all services are up. */

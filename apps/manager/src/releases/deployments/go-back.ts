@@ -106,6 +106,11 @@ function stopNew(
     return withOutcome(step, 'it starts when that node is back');
   if (isCancelled && (hasMadeWay(steps) || step.action === 'recreate'))
     return withOutcome(step, 'it stays, because a service was removed to make way for it');
+  if (
+    step.takesRoute &&
+    steps.some(({ stage, kind, hasWritten }) => stage === 'prune' && kind === 'service' && hasWritten)
+  )
+    return withOutcome(step, 'it stays, because the service that had its route has been pruned', true);
   return stop(transaction, step, service);
 }
 

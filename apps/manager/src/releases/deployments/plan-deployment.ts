@@ -158,6 +158,9 @@ function finish(pass: Pass, judged: Step[]): Result {
   if (isLast || (isFirst && deployment.kind === 'deploy')) {
     const closedRoute = (isLast ? routeFailure : failureBeforePruning)(view, judged);
     if (closedRoute !== undefined) return awaitRoute(pass, judged, closedRoute);
+    // A route may have changed hands only just now, so its requests are counted for a moment.
+    const isWatched = isLast && deployment.kind === 'deploy' && judged.some(({ takesRoute }) => takesRoute);
+    if (isWatched && !pass.hasWaited('route', limits.confirmMs)) return { state: 'running', steps: judged };
     const broken = brokenService(input, deployment, judged);
     if (broken === 'pending') return { state: 'running', steps: judged };
     if (broken !== undefined) return failService(pass, judged, broken);

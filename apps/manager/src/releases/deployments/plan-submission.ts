@@ -48,7 +48,7 @@ import { changedByOthers, plainLabelsOf } from './manual-changes.js';
 import { withLateCompletions } from './one-off-services.js';
 import { requireUsableSecrets, routeSecretNotes } from './route-secrets.js';
 import { inOrder, plainly, removalStep, serviceStep, specToRecord, tryOut } from './service-steps.js';
-import { requireFreeRoutes } from './site-handover.js';
+import { requireFreeRoutes, withTakenRoute } from './site-handover.js';
 import { planSnapshot } from './snapshot-rules.js';
 import {
   contentOf,
@@ -169,7 +169,11 @@ export function* orderedSteps(
   services: readonly DeployedService[],
 ): Generator<void, Step[]> {
   const unordered = yield* mapInSteps(services, (service) =>
-    withInheritedPorts(view, serviceStep(view, stack, service), service.spec),
+    withTakenRoute(
+      view,
+      withInheritedPorts(view, serviceStep(view, stack, service), service.spec),
+      service.spec,
+    ),
   );
   const steps = new Map(
     inOrder(withHandoverOrder(view, unordered, services)).map((step) => [step.name, step]),

@@ -270,6 +270,14 @@ const bad: Release[] = [
     breaksCheck: 'api:2',
   },
   {
+    rule: 7,
+    what: 'a renamed service answers 500 once it has the route',
+    before: `deploy old:1,${site}`,
+    release: `deploy web:2,${site} prune=service:old on-failure=rollback`,
+    visitors: (web, _api, _number, isRouted) => (web === '2' && isRouted ? 'error' : 'avoided'),
+    leaves: 'old:1',
+  },
+  {
     rule: 9,
     what: 'a back end breaks a check, and the stack is undone',
     before: `deploy api:1 web:1,${site},check`,

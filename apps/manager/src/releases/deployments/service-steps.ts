@@ -9,6 +9,7 @@ import {
   stackLabel,
   type Change,
   type ClusterView,
+  type Rollout,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -126,7 +127,11 @@ export function accepted(transaction: Transaction, write: ServiceWrite): Service
 export function markDeployed(
   transaction: Transaction,
   name: string,
-  { allowsErrors, inheritedPorts }: Pick<Deployment, 'allowsErrors'> & Pick<Step, 'inheritedPorts'> = {},
+  {
+    allowsErrors,
+    awaitsAnyPort,
+    inheritedPorts,
+  }: Pick<Rollout, 'allowsErrors' | 'awaitsAnyPort'> & Pick<Step, 'inheritedPorts'> = {},
 ): void {
   const service = transaction.view.serviceByName(name)!;
   const inherited = inheritedPorts && {
@@ -138,6 +143,7 @@ export function markDeployed(
   const { rollouts } = amended(service, {
     isDeployed: true,
     ...(allowsErrors && { allowsErrors }),
+    ...(awaitsAnyPort && { awaitsAnyPort }),
     ...inherited,
   });
   transaction.add([{ op: 'patch', table: 'services', id: service.id, fields: { rollouts } }]);

@@ -4,7 +4,15 @@
  * gets its new ones when all services are up. It never has both, because its logins and allow list cover all its routes.
  * Pure.
  */
-import { fitsBetter, overlappingSites, replicasMaxOf, takesSite, widensRoute } from '#libs/compose/changes';
+import {
+  fitsBetter,
+  gainsRequests,
+  hasSiteThatLacks,
+  overlappingSites,
+  replicasMaxOf,
+  takesSite,
+  widensRoute,
+} from '#libs/compose/changes';
 import {
   EnxameError,
   isJob,
@@ -46,6 +54,17 @@ export function handsOverSite(
   taker: string,
 ): boolean {
   return takesSite(changeOf(view, deployment, taker), changeOf(view, deployment, giver));
+}
+
+/** Marks the step if its service gains a site whose requests another service answers now. */
+export function withTakenRoute(view: ClusterView, step: Step, after: ServiceSpec): Step {
+  const before = view.serviceByName(after.Name)?.spec;
+  const takesRoute =
+    hasSiteThatLacks(after, before) &&
+    [...view.services.all()].some(
+      ({ spec }) => spec !== before && gainsRequests({ before, after }, { before: spec }),
+    );
+  return takesRoute ? { ...step, takesRoute } : step;
 }
 
 export function specChangeOf(view: ClusterView, after: ServiceSpec) {

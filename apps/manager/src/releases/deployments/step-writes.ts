@@ -136,11 +136,18 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
   const bridging =
     keeping || !hasCallers ? undefined : writeWithOldNetworks(transaction, deployment, service);
   const { spec, warnings, rolloutId } = keeping ?? bridging ?? writeService(transaction, kind, service);
+  const written = transaction.view.serviceByName(step.name)!;
+  const isGap = hasGap(transaction.view, deployment, step, written);
+  // Only an update in place can ask a working predecessor where it listens.
+  const awaitsAnyPort =
+    isGap &&
+    (kind === 'undo' || step.action !== 'update') &&
+    content.services.some(({ after }) => after.some(({ name }) => name === step.name));
   markDeployed(transaction, step.name, {
     allowsErrors: deployment.allowsErrors,
     inheritedPorts: step.inheritedPorts,
+    ...(awaitsAnyPort && { awaitsAnyPort }),
   });
-  const written = transaction.view.serviceByName(step.name)!;
   return {
     ...step,
     state: 'running',
@@ -150,7 +157,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
     hasWritten: true,
     ...(isNew && !step.isJob && (kind === 'deploy' || comesBack) && { isNew }),
     ...(live && replicasMaxOf(live.spec) === 0 && { wasStopped: true }),
-    ...(hasGap(transaction.view, deployment, step, written) && { hasGap: true }),
+    ...(isGap && { hasGap: true }),
     ...(keeping ? { keepsSites: true } : withheld),
     ...(bridging && { keepsNetworks: true }),
     warnings: [

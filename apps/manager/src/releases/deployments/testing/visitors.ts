@@ -19,10 +19,10 @@ export class Visitors {
   failed = 0;
   #sent = 0;
 
-  /** `answer` gets the tags of the images of the tasks that a request reaches, and the request's number. */
+  /** `answer` gets the tags of the images of the tasks that a request reaches, the request's number, and whether `old` has left the route to `web`. */
   constructor(
     readonly perVisit: number,
-    readonly answer: (web: string, api: string, number: number) => Answer,
+    readonly answer: (web: string, api: string, number: number, isRouted: boolean) => Answer,
   ) {}
 
   visit(view: ClusterView, nowMs: number): Change[] {
@@ -38,7 +38,9 @@ export class Visitors {
     const revisions: Record<RevisionId, RevisionTraffic> = {};
     for (let count = 0; count < this.perVisit; count++, this.#sent++) {
       const web = pick('shop_web');
-      const answer = web ? this.answer(tagOf(web), tagOf(pick('shop_api')), this.#sent) : 'avoided';
+      const answer = web
+        ? this.answer(tagOf(web), tagOf(pick('shop_api')), this.#sent, !view.serviceByName('shop_old'))
+        : 'avoided';
       if (answer === 'avoided') continue;
       if (answer !== 'ok') this.failed++;
       const traffic = (revisions[web!.revisionId] ??= emptyTraffic());
