@@ -93,7 +93,7 @@ const tables: Readonly<Record<string, Bound>> = {
   orderTable: { onePer: 'host name' },
   pastSpecs: { limit: 'pastSpecsMax' },
   problemTable: { onePer: 'host name' },
-  promotions: { limit: 'promotionsKeptMax' },
+  promotions: { onePer: 'failover whose old data is kept, beside the latest other promotions' },
   queuedMessages: { limit: 'queueLengthMax' },
   rebalanceStates: onePerCluster,
   replicaNodes: { onePer: 'replica' },

@@ -8,13 +8,14 @@ import { benchBuild } from './build.js';
 import { benchCanary } from './canary.js';
 import { benchContainers } from './containers.js';
 import { benchCron } from './cron.js';
+import { benchDashboard } from './dashboard.js';
 import { benchData } from './data.js';
 import { benchDeploy } from './deploy.js';
-import { benchDashboard } from './dashboard.js';
 import { benchFailover } from './failover.js';
 import { benchGatewayChanges } from './gateway/changes.js';
 import { benchGatewayReleases } from './gateway/releases.js';
 import { benchGatewaySpeed } from './gateway/speed.js';
+import { benchIdleStandbys } from './idle-standbys.js';
 import { benchIdle } from './idle.js';
 import { benchLeaderFailover } from './leader-failover.js';
 import { benchLogs } from './logs.js';
@@ -58,6 +59,7 @@ const benches: Record<string, () => Promise<void>> = {
   deploy: () => benchDeploy(isQuick),
   data: () => benchData(isQuick),
   standby: () => benchStandby(isQuick),
+  'idle-standbys': () => benchIdleStandbys(isQuick),
   soak: () => benchSoak(isQuick),
   gateway: () => benchGatewayChanges(isQuick).then(() => benchGatewaySpeed(isQuick)),
   'gateway-changes': () => benchGatewayChanges(isQuick),

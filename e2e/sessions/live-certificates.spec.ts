@@ -289,7 +289,7 @@ describe('certificates of a running cluster', function () {
     const from = { id: second.id, hostname: 'old' };
     await live.store.propose([{ op: 'delete', table: 'nodes', id: from.id }]);
     const killedAfter = async (words: string): Promise<string[]> => {
-      await eventually('the refusal', 25_000, () => second.lastRefusal.includes(words));
+      await eventually('the refusal', 25_000, () => second.lastRefusal?.message.includes(words));
       const task = { 'com.docker.swarm.task.id': 't' };
       const containers = (
         [
@@ -304,7 +304,7 @@ describe('certificates of a running cluster', function () {
       const killed: string[] = [];
       await killReplacedTasks(
         { list: () => containers, stop: (id: string) => killed.push(id) } as never,
-        second.lastRefusal,
+        second.lastRefusal!,
       );
       return killed;
     };

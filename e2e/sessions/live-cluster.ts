@@ -2,9 +2,13 @@
  * A test cluster of managers and agents that use real gRPC and mutual TLS on loopback. It implements only what concerns
  * certificates. All managers share one store, and the test controls the clock.
  */
-import { supportedFeatures } from '#libs/model';
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { eventually } from '#libs/concurrency/testing';
-import type { ClusterEvent, NodeConfig, NodeId } from '#libs/model';
+import { EnxameError, supportedFeatures, type ClusterEvent, type NodeConfig, type NodeId } from '#libs/model';
 import {
   certificateLifeMsMin,
   checkCertificateRequest,
@@ -16,21 +20,16 @@ import {
   type RootCa,
 } from '#libs/pki';
 import { RpcServer, type ServerTls } from '#libs/rpc';
-import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer, type AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { CertificateRenewer } from '../../apps/agent/src/node/certificate-renewer.js';
 import { obtainIdentity, type IdentityOptions } from '../../apps/agent/src/node/identity.js';
 import { FollowedCluster } from '../../apps/agent/src/session/followed-cluster.js';
-import { SessionClient } from '../../apps/agent/src/session/session-client.js';
 import { KnownManagers } from '../../apps/agent/src/session/known-managers.js';
+import { SessionClient } from '../../apps/agent/src/session/session-client.js';
 import { certificateService } from '../../apps/manager/src/cluster/membership/certificate-service.js';
 import { Membership } from '../../apps/manager/src/cluster/membership/membership.js';
-import { MemoryStore } from '../../apps/manager/src/cluster/sessions/testing/memory-store.js';
-import { SessionServer } from '../../apps/manager/src/cluster/sessions/session-server.js';
 import { RotationReconciler } from '../../apps/manager/src/cluster/rotation/rotation-reconciler.js';
+import { SessionServer } from '../../apps/manager/src/cluster/sessions/session-server.js';
+import { MemoryStore } from '../../apps/manager/src/cluster/sessions/testing/memory-store.js';
 
 export const lookIntervalMs = 5;
 const deadlineMs = 10_000;
@@ -45,7 +44,7 @@ export class LiveAgent {
   begun = 0;
   ended = 0;
   renewals = 0;
-  lastRefusal = '';
+  lastRefusal: EnxameError | undefined;
 
   constructor(options: IdentityOptions, identity: NodeIdentity, port: number) {
     this.renewer = new CertificateRenewer(options, identity, () => {
@@ -77,7 +76,7 @@ export class LiveAgent {
       },
       onUnknownTasks: () => undefined,
       onConnection: (connected) => (connected ? this.begun++ : this.ended++),
-      onRefusal: (message) => (this.lastRefusal = message),
+      onRefusal: (error) => (this.lastRefusal = error),
       nowMs: () => options.nowMs(),
       fraction: () => 0.5,
       log,

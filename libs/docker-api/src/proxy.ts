@@ -86,7 +86,10 @@ export function connectTo(target: ProxyTarget, waitMs: number): Promise<Socket> 
     const onError = (error: Error): void => {
       clearTimeout(deadline);
       reject(
-        new EnxameError('unavailable', `cannot reach ${nameOf(target)}: ${error.message}`, { cause: error }),
+        new EnxameError('unavailable', `cannot reach ${nameOf(target)}: ${error.message}`, {
+          cause: error,
+          fault: { kind: 'unreachable' },
+        }),
       );
     };
     socket.once('error', onError);

@@ -2,4 +2,4 @@
 export { Grants } from './grants.js';
 export { LeaseHolder, type Deadlines } from './holder.js';
 export * from './terms.js';
-export { awaitedReboot, Witness } from './witness.js';
+export { Witness } from './witness.js';

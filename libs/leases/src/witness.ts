@@ -2,8 +2,7 @@ import { EnxameError } from '#libs/model';
 import type { Grants } from './grants.js';
 
 const rebootMsMax = 5 * 60_000;
-export const awaitedReboot =
-  'the home has announced a reboot. If it is back within five minutes, nothing is lost';
+const awaitedReboot = 'the home has announced a reboot. If it is back within five minutes, nothing is lost';
 
 /** The standby's node renews leases too, so that a lost quorum stops no database. Everything is keyed by the standby's ID. */
 export class Witness {
@@ -32,7 +31,7 @@ export class Witness {
   requireNoReboot(standbyId: string, nowMs: number, isRecorded = false): void {
     if (isRecorded && !this.#rebootsAtMs.has(standbyId)) this.expectReboot(standbyId, nowMs);
     if (nowMs - (this.#rebootsAtMs.get(standbyId) ?? -Infinity) < rebootMsMax)
-      throw new EnxameError('conflict', awaitedReboot);
+      throw new EnxameError('conflict', awaitedReboot, { fault: { kind: 'reboot-awaited' } });
   }
 
   /** Refuses all further renewals. Returns how long the last one may still last. */

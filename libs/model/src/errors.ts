@@ -2,6 +2,7 @@
  * The catalogue of errors that cross a boundary. The error code alone determines the HTTP status, the gRPC status and
  * whether a retry can help, regardless of where the error is thrown.
  */
+import type { Fault } from './faults.js';
 export const errorCatalogue = {
   'invalid-argument': { http: 400, grpc: 3, retry: false },
   unauthorized: { http: 401, grpc: 16, retry: false },
@@ -33,11 +34,14 @@ export const errorCodeOf = (error: unknown): ErrorCode => (isEnxameError(error) 
 /** An operational error: its cause is outside the program's control, and its message is meant for the caller. */
 export class EnxameError extends Error {
   readonly code: ErrorCode;
+  /** Set if code must tell this error from others of its `code`. Read it with `faultOf`. */
+  readonly fault?: Fault;
 
-  constructor(code: ErrorCode, message: string, options?: { cause?: unknown }) {
+  constructor(code: ErrorCode, message: string, options?: { cause?: unknown; fault?: Fault | undefined }) {
     super(message, options);
     this.name = 'EnxameError';
     this.code = code;
+    if (options?.fault) this.fault = options.fault;
   }
 
   get httpStatus(): number {

@@ -21,6 +21,8 @@ export * from './errors.js';
 export * from './events.js';
 export * from './extended.js';
 export * from './fault-domains.js';
+export * from './faults.js';
+export * from './released-faults.js';
 export * from './feature-table.js';
 export * from './features.js';
 export * from './generic-resources.js';

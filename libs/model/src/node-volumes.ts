@@ -1,6 +1,8 @@
 /** What a manager and a node exchange to list and guard volumes, and to copy one to another node. */
-import type { ErrorCode } from './errors.js';
+import { describeError, errorCodeOf, type ErrorCode } from './errors.js';
+import { faultOf, type Fault } from './faults.js';
 import type { NodeId } from './ids.js';
+import { releasedFaultIn } from './released-faults.js';
 
 /** Root of the routes, on the engine port. Only managers may call them. */
 export const nodeVolumes = '/node-volumes';
@@ -72,7 +74,23 @@ export interface TransferFacts {
 }
 
 /** The last line of a slow response. Empty lines before it show that the node is still working. */
-export type SlowAnswer<T> = { result: T } | { error: string; code?: ErrorCode };
+export type SlowAnswer<T> = { result: T } | FailedAnswer;
+
+export interface FailedAnswer {
+  error: string;
+  code?: ErrorCode;
+  /** Null for an error without a fault. Only the previous release leaves it out. */
+  fault?: Fault | null;
+}
+
+export const failedAnswer = (error: unknown): FailedAnswer => ({
+  error: describeError(error),
+  code: errorCodeOf(error),
+  fault: faultOf(error) ?? null,
+});
+
+export const faultOfAnswer = ({ error, fault }: FailedAnswer): Fault | undefined =>
+  fault === undefined ? releasedFaultIn(error) : (fault ?? undefined);
 
 /** A pinned volume of a task. The task must not use a copy that a move has left behind. */
 export interface GuardedVolume {

@@ -2,16 +2,8 @@
  * What the leader and the nodes exchange to keep standby copies of volumes. A round is one transfer that brings a
  * standby up to date.
  */
+import { EnxameError } from './errors.js';
 import type { NodeId } from './ids.js';
-
-/** The error with which a node refuses a round after its standby copy has been promoted. */
-export const promotedAlready = 'the standby has been promoted already';
-
-/**
- * The leader appends this text and a list of volumes to the error with which it refuses a removed node. That tells the
- * node, which gets no more assignments, to stop writing to those volumes.
- */
-export const replacedVolumesNotice = '; standbys have replaced its volumes ';
 
 export interface CopiedVolume {
   name: string;
@@ -67,8 +59,11 @@ export interface HandoverItem {
 export const withWarning = (advice: string, standby: { warning?: string | undefined } | undefined): string =>
   standby?.warning ? `${advice}. ${standby.warning}` : advice;
 
-/** Part of the error with which a standby's node refuses to use its copy. */
-export const copyDamage = "something has changed or removed files of the standby's copy";
+/** The error with which a standby's node refuses to use its copy. */
+export const damagedCopy = (advice = ''): EnxameError =>
+  new EnxameError('data-damaged', `something has changed or removed files of the standby's copy${advice}`, {
+    fault: { kind: 'copy-damaged' },
+  });
 
 /** How long ago a standby's last round began, according to its node. Zero if the node does not know. */
 export interface CopyAge {
@@ -76,9 +71,3 @@ export interface CopyAge {
   /** False if the agent has restarted since, and so relies on a clock that may have been set. */
   isCounted: boolean;
 }
-
-/** In the error of a standby that cannot be promoted until it has applied its last round. */
-export const unappliedRound = 'cannot apply the last changes to the copy';
-
-/** Begins the error of a node whose old volumes may have writes that a handover did not take along. */
-export const lateWriter = 'a program or mount of the host';

@@ -61,6 +61,12 @@ export function failureKindOf(error: unknown): FailureKind | undefined {
   return error instanceof Error ? (error as { failureKind?: FailureKind }).failureKind : undefined;
 }
 
+/** True if a task's error has Docker's words for a bind mount, a device or a volume's directory that the node lacks. */
+export const lacksHostPath = (error: string): boolean =>
+  /bind source path does not exist|(custom device|failed to mount local volume).*: no such file or directory/.test(
+    error,
+  );
+
 /** What a task's error says besides the exit code. */
 export function withoutExitCode(error: string): string {
   return error.replace(exitPrefix, '');
@@ -84,7 +90,8 @@ function failureInText(state: TaskState, error: string): TaskFailure {
     if (error.endsWith('dockerexec: unhealthy container')) return { kind: 'unhealthy', ...exit };
     return { kind: error.includes('out of memory') ? 'out-of-memory' : 'exit', ...exit };
   }
-  if (/address already in use|port is already allocated/i.test(error)) return { kind: 'port' };
+  if (/failed to bind host port|address already in use|port is already allocated/i.test(error))
+    return { kind: 'port' };
   if (/\b(mount|volume)\b/i.test(error)) return { kind: 'volume' };
   if (
     state === 'rejected' &&

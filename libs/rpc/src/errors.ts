@@ -2,10 +2,11 @@
  * Converts errors to and from gRPC. The status comes from the error catalogue. The exact code travels in a trailer,
  * because several codes share one status.
  */
-import { EnxameError, errorCatalogue, isEnxameError, type ErrorCode } from '#libs/model';
 import { Metadata, status, type ServiceError } from '@grpc/grpc-js';
+import { EnxameError, errorCatalogue, isEnxameError, type ErrorCode, type Fault } from '#libs/model';
 
 export const codeTrailer = 'enxame-code';
+const faultTrailer = 'enxame-fault-bin';
 /** Trailers must fit an HTTP/2 header block. */
 const messageLengthMax = 4096;
 
@@ -16,6 +17,8 @@ export function toServiceError(error: unknown): Pick<ServiceError, 'code' | 'det
     : new EnxameError('internal', 'internal error', { cause: error });
   const metadata = new Metadata();
   metadata.set(codeTrailer, known.code);
+  const fault = Buffer.from(JSON.stringify(known.fault) ?? '');
+  if (fault.length > 0 && fault.length <= messageLengthMax) metadata.set(faultTrailer, fault);
   // grpc-js throws on a lone surrogate, which users' text in a message may contain. Encoding as UTF-8 replaces it.
   const details = Buffer.from(known.message.slice(0, messageLengthMax)).toString();
   return { code: known.grpcStatus, details, metadata };
@@ -51,8 +54,11 @@ export function fromServiceError(error: unknown): EnxameError {
       ? (named as ErrorCode)
       : (codeOfStatus.get(service.code) ?? 'internal');
   const words = service.details || service.message || `gRPC status ${service.code}`;
+  const [fault] = service.metadata?.get(faultTrailer) ?? [];
   // No `cause`: grpc-js's error has nothing beyond code and message.
-  return translated(code, words);
+  return fault
+    ? new EnxameError(code, words, { fault: JSON.parse(fault.toString()) as Fault })
+    : translated(code, words);
 }
 
 /** Part of the protocol: managers of every version give this reason, and agents of every version look for it. */

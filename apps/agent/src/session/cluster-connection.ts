@@ -202,8 +202,8 @@ export class ClusterConnection {
       onAssignment: (delta) => this.#consumers.update(this.#set.apply(delta)),
       onDirectives: (directives) => options.onDirectives(directives),
       onUnknownTasks: (taskIds) => taskIds.forEach((taskId) => this.#worker.forget(taskId)),
-      onRefusal: (message) =>
-        void killReplacedTasks(runtime, message).catch((error: unknown) =>
+      onRefusal: (refusal) =>
+        void killReplacedTasks(runtime, refusal).catch((error: unknown) =>
           log('warn', 'cannot stop a task whose standby was promoted', { error }),
         ),
       onConnection: (connected) => {

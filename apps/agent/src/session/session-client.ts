@@ -335,7 +335,7 @@ export class SessionClient implements LeaderSession {
         const { code, message } = broken;
         const isRefused = refusalCodes.has(code) || isClockError(broken);
         if (isRefused) this.#refusal = broken;
-        if (isRefused) this.#options.onRefusal?.(message);
+        if (isRefused) this.#options.onRefusal?.(broken);
         const fields = { manager: target, code, reason: message };
         if (isRefused) this.#logRefusal('warn', 'the managers refuse this node', fields);
         else log(this.#registered ? 'warn' : 'debug', 'the connection to a manager failed', fields);

@@ -1,13 +1,14 @@
 /** What a session needs from the rest of the agent, and the message that introduces the node to the leader. */
 import type { Log } from '#libs/log';
-import type {
-  AssignmentDelta,
-  AttachmentClaim,
-  HeldTls,
-  MachineStop,
-  NodeDescription,
-  TaskId,
-  TaskStatusReport,
+import {
+  EnxameError,
+  type AssignmentDelta,
+  type AttachmentClaim,
+  type HeldTls,
+  type MachineStop,
+  type NodeDescription,
+  type TaskId,
+  type TaskStatusReport,
 } from '#libs/model';
 import type { LearnedLinks } from '#libs/network';
 import type { NodeIdentity, NodeRole } from '#libs/pki';
@@ -60,7 +61,7 @@ export interface SessionClientOptions {
   onDirectives(directives: NodeDirectives): void;
   onConnection(connected: boolean): void;
   /** Called each time that a manager refuses this node. */
-  onRefusal?(message: string): void;
+  onRefusal?(error: EnxameError): void;
   nowMs(): number;
   /** A random number in [0, 1). */
   fraction(): number;

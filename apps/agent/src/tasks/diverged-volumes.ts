@@ -1,6 +1,6 @@
 /** A node that returns after its volumes were promoted elsewhere must stop writing to them, and keep them under another name. */
 import type { Log } from '#libs/log';
-import { replacedVolumesNotice, type DivergedItem, type NodeId } from '#libs/model';
+import { EnxameError, type DivergedItem, type NodeId } from '#libs/model';
 import { reachesAny, setSealed, type ContainerRuntime, type VolumeStore } from '#libs/runtime';
 
 export interface DivergedDependencies {
@@ -58,13 +58,12 @@ export async function setDivergedAside(
  */
 export async function killReplacedTasks(
   runtime: DivergedDependencies['runtime'],
-  refusal: string,
+  { fault }: EnxameError,
 ): Promise<void> {
-  const names = refusal.split(replacedVolumesNotice)[1]?.split(', ');
-  if (names === undefined) return;
+  if (fault?.kind !== 'node-removed') return;
   const users = runtime
     .list()
     .filter(({ phase, config }) => phase === 'running' && 'com.docker.swarm.task.id' in config.labels)
-    .filter(({ config }) => reachesAny(config, names));
+    .filter(({ config }) => reachesAny(config, fault.replacedVolumes));
   await Promise.all(users.map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })));
 }

@@ -7,6 +7,7 @@ import { dataMountsOf } from '../task-data.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import { lockHolding } from './locks.js';
 import { isPerNode } from './pins.js';
+import { worstFaultOf } from './standby-faults.js';
 import { standbyOwners } from './standby-groups.js';
 import { promotions, standbys } from './standbys.js';
 import { isNode, locationsOfVolume, resolveNode, volumeHomes } from './tables.js';
@@ -91,7 +92,8 @@ export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string 
     return !node || (known?.spec.Availability === 'active' && known.status.state !== 'down');
   });
   // A second row replaces the first.
-  const { node, failure } = usable.sort((a, b) => b.createdAtMs - a.createdAtMs)[0] ?? {};
+  const [row] = usable.sort((a, b) => b.createdAtMs - a.createdAtMs);
+  const [node, failure] = [row?.node, worstFaultOf(row)];
   const target = node ? `the standby on ${node.hostname}` : 'a standby on another node';
   const note = `the node is drained, and the task moves when ${target} has caught up`;
   return failure ? `${note} (the last attempt failed: ${failure.error})` : note;

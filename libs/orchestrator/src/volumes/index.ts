@@ -27,6 +27,7 @@ export * from './dump-volume.js';
 export * from './volume-data.js';
 export * from './stack-snapshots.js';
 export * from './standbys.js';
+export * from './standby-faults.js';
 export { awaitsHandover, handoverNoteOf, stopsForHandover } from './handovers.js';
 export * from './replaced-volumes.js';
 export { rejoinAdvice, taskErrorOf } from './standby-advice.js';

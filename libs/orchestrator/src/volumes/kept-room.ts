@@ -7,6 +7,7 @@ import { isScheduled } from '../cron/labels.js';
 import { volumeLocks } from './locks.js';
 import { isPerNode, needsSeveralNodes } from './pins.js';
 import { servingVersionOf } from './serving-versions.js';
+import { worstFaultOf } from './standby-faults.js';
 import { usersOf } from './standby-groups.js';
 import { leases, promotions, standbys } from './standbys.js';
 import { resolveNode, type NodeReference } from './tables.js';
@@ -59,8 +60,9 @@ export function roomForPromotions(
     if (isJustLost || (!isDown && home.status.stopping !== undefined)) expect(volumes, standby?.node);
   }
   // A drain evicts the home's other tasks before its handover begins.
-  for (const { volumes, node, copy, failure, isDiscarded } of standbys.rows(view).all()) {
-    const [reference] = copy && !failure && !isDiscarded ? dataNodesOf(view, volumes[0]!) : [];
+  for (const row of standbys.rows(view).all()) {
+    const { volumes, node, copy, isDiscarded } = row;
+    const [reference] = copy && !worstFaultOf(row) && !isDiscarded ? dataNodesOf(view, volumes[0]!) : [];
     const home = reference && resolveNode(view, reference);
     if (home?.spec.Availability === 'drain' && home.status.state === 'ready') expect(volumes, node);
   }

@@ -1,13 +1,15 @@
 /** The cluster's records of standby copies and their promotions. `apps/manager/src/data/standbys` writes them. */
 import {
-  copyDamage,
   FeatureTable,
   type Change,
   type ClusterView,
   type ErrorCode,
+  type Fault,
   type NodeId,
   type ObjectMeta,
+  type VolumeLoss,
 } from '#libs/model';
+import { standbyFaultsOf, type MissingImage, type StandbyFaults } from './standby-faults.js';
 import { isNode, type NodeReference } from './tables.js';
 
 export interface StandbyCopy {
@@ -34,7 +36,7 @@ export interface Standby extends ObjectMeta {
   /** Also names the copy's directory. */
   id: string;
   volumes: string[];
-  /** Grows with each promotion of these volumes, so that a former home can be told from the current one. */
+  /** Grows with each promotion of these volumes. It is only shown. */
   epoch: number;
   /** Absent until a node with room has been found. */
   node?: NodeReference | undefined;
@@ -45,14 +47,13 @@ export interface Standby extends ObjectMeta {
    * copy.
    */
   handedOver?: StandbyCopy | undefined;
-  /**
-   * Set until an attempt succeeds. `isFull`: the standby's node has no room for the changes, or its disk has failed.
-   * `startsNothing`: that node could not even start a test container.
-   */
+  /** Read both with the functions of `standby-faults.ts`. */
+  faults?: StandbyFaults | undefined;
+  missingImages?: MissingImage[] | undefined;
+  /** What the previous release stores instead of those two. */
   failure?:
     | { atMs: number; error: string; code?: ErrorCode; isFull?: true; startsNothing?: true }
     | undefined;
-  /** Why the node lacks images. Read it with `missingImagesOf`, because the services may no longer use them. */
   imageError?: string | undefined;
   /** The row stays until the node has deleted the copy. */
   isDiscarded?: true | undefined;
@@ -89,6 +90,8 @@ export interface Promotion extends ObjectMeta {
   startIndex?: number;
   state: (typeof promotionStates)[number];
   error?: string | undefined;
+  /** Set if it failed on a node, and was not given up by the leader or a user. */
+  faultKind?: Fault['kind'] | 'other' | undefined;
   /** Set if the last changes could not be sent. The writes between the two times are lost. */
   loss?: { sinceMs: number; untilMs: number } | undefined;
   /** With `loss`: the copy's `index`. What had ended by then is in the copy, whatever the clocks say. */
@@ -106,7 +109,13 @@ export interface Promotion extends ObjectMeta {
   /** Why the leader began it, if a volume's own disk is the cause. */
   diskFault?: string | undefined;
   /** With `isReturn`: what failed on `from`. The row stays, to keep the volumes away from that node. */
-  refusal?: { serviceId: string; error: string } | undefined;
+  refusal?:
+    | {
+        serviceId: string;
+        error: string /** The check for obstacles notices when the cause is gone. */;
+        isTestable?: boolean;
+      }
+    | undefined;
   /** The version at which it ended, if `arrivals` has changed since. */
   doneVersion?: number;
   /** The services that worked on `from` and have yet to run on `to`, by ID, each with a hash of its container's spec. */
@@ -170,26 +179,43 @@ export function completeStandbysOf(
     .sort((a, b) => b.copy.atMs - a.copy.atMs);
 }
 
-/** The standby whose last round found that the home has lost one of the volumes. Its failure says which. */
+/** The standby whose last round found that the home has lost one of the volumes. */
 export function recordedLossOf(
   view: ClusterView,
   volumes: readonly string[],
   home: Pick<NodeReference, 'hostname'>,
-): Readonly<Standby> | undefined {
-  return [...standbys.rows(view).all()].find(
-    ({ failure, isDiscarded, volumes: own }) =>
-      !isDiscarded &&
-      failure?.code === 'not-found' &&
-      failure.error.endsWith(` on ${home.hostname}`) &&
-      own.some((name) => volumes.includes(name)),
-  );
+): { row: Readonly<Standby>; loss: VolumeLoss } | undefined {
+  for (const row of standbys.rows(view).all()) {
+    const { loss } = standbyFaultsOf(row);
+    if (
+      loss?.hostname === home.hostname &&
+      !row.isDiscarded &&
+      row.volumes.some((name) => volumes.includes(name))
+    )
+      return { row, loss };
+  }
+  return undefined;
 }
+
+/** Changes some of a standby's faults, and leaves the others as they are. */
+export function patchFaults(
+  row: Readonly<Standby>,
+  changed: StandbyFaults,
+  fields: Partial<Standby> = {},
+): Change {
+  const left = Object.entries({ ...standbyFaultsOf(row), ...changed }).filter(
+    ([, fault]) => fault !== undefined,
+  );
+  const faults = left.length === 0 ? undefined : Object.fromEntries(left);
+  return standbys.patch(row, { ...fields, faults, failure: undefined });
+}
+
+export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast' | 'isKept'> = {}): Change =>
+  standbys.patch(row, { ...fields, isDiscarded: true, faults: undefined, failure: undefined });
 
 /** Ends the volume's standbys without deleting their data, for a user who gives up a home that cannot send it any more. */
 export function planStandbysKept(view: ClusterView, volume: string): Change[] {
-  return completeStandbysOf(view, volume).map((row) =>
-    standbys.patch(row, { isDiscarded: true, isKept: true, failure: undefined }),
-  );
+  return completeStandbysOf(view, volume).map((row) => discard(row, { isKept: true }));
 }
 
 /** True while a standby takes over without this node, so that nothing may wait for its return. */
@@ -210,6 +236,3 @@ export function urgentPromotionOf(
       own.some((name) => volumes.includes(name)),
   );
 }
-
-export const isCopyDamaged = ({ failure }: Readonly<Standby>): boolean =>
-  failure?.error.includes(copyDamage) === true;

@@ -8,6 +8,8 @@ import { isLostVolume } from './lost-volumes.js';
 import { isPerNode } from './pins.js';
 import { replacementWarning } from './replaced-volumes.js';
 import { keptSnapshots } from './stack-snapshots.js';
+import { isCopyDamaged } from './standby-faults.js';
+import { completeStandbysOf, planStandbysKept, promotions, recordedLossOf } from './standbys.js';
 import {
   homeOf,
   isSameNode,
@@ -17,13 +19,6 @@ import {
   volumeMoves,
   type NodeReference,
 } from './tables.js';
-import {
-  completeStandbysOf,
-  isCopyDamaged,
-  planStandbysKept,
-  promotions,
-  recordedLossOf,
-} from './standbys.js';
 import { servicesMounting } from './volume-users.js';
 
 /** `stand-in`: a task ran there away from its data. `moved`: left behind by a move or a restore. `replaced`: set aside by a restore. `snapshot`: taken before a deployment. `diverged`: left behind by a promotion. */

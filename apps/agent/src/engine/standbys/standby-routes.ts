@@ -3,13 +3,18 @@
  * ticket from the source node (`offer`). It hands the ticket to the standby's node (`fetch`), which reads the changes
  * directly from the source. It then tells the standby's node to `commit` them.
  */
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
+import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString, Matches } from 'class-validator';
 import { validateBody, type Route } from '#libs/docker-api';
 import { kindOf } from '#libs/files';
 import type { LeaseTerms } from '#libs/leases';
 import {
   describeError,
   EnxameError,
-  errorCodeOf,
+  failedAnswer,
+  faultOfAnswer,
   volumeCopies,
   type CopiedVolume,
   type PortConflict,
@@ -17,13 +22,9 @@ import {
   type SlowAnswer,
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
-import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString, Matches } from 'class-validator';
-import type { IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
-import type { Readable } from 'node:stream';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectByAnyWay } from '../../node/relay.js';
-import { FetchDto, requestCopy } from '../volumes/live-move-routes.js';
+import { FetchDto, requestCopy, sourceFailure } from '../volumes/live-move-routes.js';
 import { slowRoute } from '../volumes/slow-route.js';
 import type { mountCheck, WantedVolume } from './mount-check.js';
 import type { StandbySource } from './standby-source.js';
@@ -211,10 +212,7 @@ export function standbyRoutes({
           query.has('described') ? raw : undefined,
           output,
           signal,
-        ).then(
-          (result) => ({ result }),
-          (error: unknown) => ({ error: describeError(error), code: errorCodeOf(error) }),
-        );
+        ).then((result) => ({ result }), failedAnswer);
         output.addTrailers({ Verdict: encodeURIComponent(JSON.stringify(verdict)) });
         output.end();
       },
@@ -227,8 +225,5 @@ function verdictOf({ trailers: { verdict } }: IncomingMessage): RoundResult {
     throw new EnxameError('unavailable', 'the connection to the source node was lost');
   const answer = JSON.parse(decodeURIComponent(verdict)) as SlowAnswer<RoundResult>;
   if ('result' in answer) return answer.result;
-  // Keep `deadline-exceeded`, because the leader waits longer before it retries a round whose pause hit its limit. Any
-  // other code would read as a failure of this node rather than of the source.
-  const code = answer.code === 'deadline-exceeded' ? answer.code : 'unavailable';
-  throw new EnxameError(code, `cannot read from the source node: ${answer.error}`);
+  throw sourceFailure(answer.error, { code: answer.code, fault: faultOfAnswer(answer) });
 }

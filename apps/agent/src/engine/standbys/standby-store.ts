@@ -4,21 +4,28 @@
  * Once a standby has a complete copy, it always has one. A round is first stored as a journal, and changes nothing
  * until it is committed. A committed journal is applied again after a crash, before the copy is used for anything.
  */
+import { spawn } from 'node:child_process';
+import { createReadStream, createWriteStream, existsSync } from 'node:fs';
+import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { PassThrough, type Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Turns } from '#libs/concurrency';
 import { isMissing, makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
 import { defaultUnpackProgram } from '#libs/images';
 import { Grants, leaseMs, renewEveryMs, Witness } from '#libs/leases';
 import {
-  copyDamage,
+  damagedCopy,
   describeError,
+  diskProblemOf,
   EnxameError,
-  errorCodeOf,
   formatBytes,
-  lateWriter,
-  promotedAlready,
-  unappliedRound,
+  isBroken,
   type CopiedVolume,
   type CopyAge,
+  type DiskProblem,
   type MachineStop,
 } from '#libs/model';
 import {
@@ -28,14 +35,6 @@ import {
   type LocalVolume,
   type VolumeStore,
 } from '#libs/runtime';
-import { spawn } from 'node:child_process';
-import { createReadStream, createWriteStream, existsSync } from 'node:fs';
-import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { PassThrough, type Readable } from 'node:stream';
-import { text } from 'node:stream/consumers';
-import { pipeline } from 'node:stream/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
 import { finished, syncTree } from '../volumes/tree-archive.js';
@@ -112,11 +111,14 @@ export class StandbyStore {
     const receiving = this.#inTurn(id, async (folder) => {
       signal.throwIfAborted();
       this.#received.delete(id);
-      // The disk would hide the copy when it returns. The code makes the leader choose another node.
+      // The disk would hide the copy when it returns.
       const noDisk = await this.#deps.volumes.whyNoDisk();
-      if (noDisk !== undefined) throw new EnxameError('resource-exhausted', noDisk);
+      if (noDisk !== undefined) throw diskRefusal('unmounted', noDisk);
       const state = await settle(folder);
-      if (state.isPromoted) throw new EnxameError('failed-precondition', promotedAlready);
+      if (state.isPromoted)
+        throw new EnxameError('failed-precondition', 'the standby has been promoted already', {
+          fault: { kind: 'copy-promoted' },
+        });
       makeFolderSync(join(folder, '_data'));
       await requireVolumesMount(dirname(folder));
       const outline = await outlineOf(folder);
@@ -158,7 +160,7 @@ export class StandbyStore {
         return result;
       } catch (error) {
         await rm(join(folder, 'journal'), { force: true });
-        throw unreadable.test(String(description?.errored)) ? description!.errored : error;
+        throw isBroken(diskProblemOf(description?.errored)) ? description!.errored : error;
       }
     });
     this.#receiving.set(id, superseded);
@@ -172,7 +174,7 @@ export class StandbyStore {
       this.#received.delete(id);
       if (received?.roundId !== roundId) throw new EnxameError('conflict', 'the copy was interrupted');
       const { beganAtMs, ...state } = received;
-      if (await isDamaged(folder, state.outline)) throw new EnxameError('data-damaged', copyDamage);
+      if (await isDamaged(folder, state.outline)) throw damagedCopy();
       await syncFolder(folder);
       await this.#writeCounted(id, {
         ...state,
@@ -204,7 +206,7 @@ export class StandbyStore {
       volumes !== undefined &&
       !(await this.#isOutdated(id, state)) &&
       !(await isDamaged(folder, ofData(outline)).catch((error: unknown) =>
-        unreadable.test(String(error)) ? true : Promise.reject(error),
+        isBroken(diskProblemOf(error)) ? true : Promise.reject(error),
       ));
     return changes === (this.#changes.get(id) ?? 0) ? isWhole : null;
   }
@@ -265,22 +267,18 @@ export class StandbyStore {
       const state = await settle(folder);
       const copies = names.map((name) => {
         const copy = state.volumes?.find((each) => each.name === name);
+        if (state.volumes === undefined) throw damagedCopy(`: there is no complete copy of volume ${name}`);
         if (copy === undefined)
-          throw new EnxameError(
-            'not-found',
-            `there is no complete copy of volume ${name}${state.volumes ? '' : `: ${copyDamage}`}`,
-          );
+          throw new EnxameError('not-found', `there is no complete copy of volume ${name}`);
         return copy;
       });
       if (await this.#isOutdated(id, state))
-        throw new EnxameError(
-          'data-damaged',
-          `${copyDamage}: the disk on ${dirname(dirname(folder))} has an older one. If that disk was mounted or unmounted since the last round, take that back to get the latest copy`,
+        throw damagedCopy(
+          `: the disk on ${dirname(dirname(folder))} has an older one. If that disk was mounted or unmounted since the last round, take that back to get the latest copy`,
         );
       if (!state.isPromoted && (await isDamaged(folder, ofData(state.outline))))
-        throw new EnxameError(
-          'data-damaged',
-          `${copyDamage}. The next round repairs it. If the home is lost, restore a backup, which keeps what is left of the copy as a volume`,
+        throw damagedCopy(
+          '. The next round repairs it. If the home is lost, restore a backup, which keeps what is left of the copy as a volume',
         );
       await requireVolumesMount(dirname(folder));
       await volumes.noticeLateDisk();
@@ -412,6 +410,11 @@ export class StandbyStore {
   }
 }
 
+function lateWriter(deed: string): EnxameError {
+  const what = `a program or mount of the host ${deed}`;
+  return new EnxameError('conflict', what, { fault: { kind: 'late-writer', what } });
+}
+
 /** Rounds overwrite a standby and may delete it, which must never reach a user's other file system. */
 async function makeReusable({ name, source }: LocalVolume): Promise<void> {
   // An earlier attempt has moved it.
@@ -419,11 +422,10 @@ async function makeReusable({ name, source }: LocalVolume): Promise<void> {
   const path = await realpath(source);
   const hasMount = [...(await mountedPaths())].some((each) => `${each}/`.startsWith(`${path}/`));
   const isElsewhere = hasMount || (await lstat(source)).isSymbolicLink();
-  if (!isElsewhere && (await isHeldOpen(path)))
-    throw new EnxameError('conflict', `${lateWriter} still uses volume ${name}`);
+  if (!isElsewhere && (await isHeldOpen(path))) throw lateWriter(`still uses volume ${name}`);
   const sinceMs = await sealedAtMs({ name, source });
   if (sinceMs !== undefined && (await hasChangedSince(path, sinceMs)))
-    throw new EnxameError('conflict', `${lateWriter} may have changed volume ${name} after the last round`);
+    throw lateWriter(`may have changed volume ${name} after the last round`);
   if (isElsewhere)
     throw new EnxameError('conflict', `${source} is a link, or has a file system mounted in it`);
   const program = spawn(defaultUnpackProgram(), ['unlock', source], { env: {} });
@@ -449,7 +451,10 @@ async function settle(folder: string, { isFirstTry = false } = {}): Promise<Stat
   const journal = join(folder, 'journal');
   if (hasJournal) {
     await apply(folder, createReadStream(journal), new AbortController().signal).catch((error: unknown) => {
-      throw new EnxameError(errorCodeOf(error), `${unappliedRound}: ${describeError(error)}`);
+      throw diskRefusal(
+        diskProblemOf(error) ?? 'unusable',
+        `cannot apply the last changes to the copy: ${describeError(error)}`,
+      );
     });
     state.outline = await outlineOf(folder);
     // No outline covers the time since a crash, so the next round must compare the files.
@@ -468,8 +473,6 @@ async function outlineOf(folder: string): Promise<string> {
   await finished(program, new AbortController().signal);
   return outline;
 }
-
-const unreadable = /input\/output error|bad message|structure needs cleaning/i;
 
 /** A stored copy may have no outline until its next round. */
 const isDamaged = async (folder: string, outline: string | undefined): Promise<boolean> =>
@@ -524,10 +527,14 @@ async function* withinSpace(
   }
 }
 
-const noSpace = (bytes: number): EnxameError =>
-  new EnxameError('resource-exhausted', `not enough disk space for ${formatBytes(bytes)} or more of changes`);
+/** It makes the leader choose another node. */
+const diskRefusal = (problem: DiskProblem, message: string): EnxameError =>
+  new EnxameError('resource-exhausted', message, { fault: { kind: 'disk', problem } });
 
-/** A promotion renames the copy, which works only within one mount. The code makes the leader choose another node. */
+const noSpace = (bytes: number): EnxameError =>
+  diskRefusal('full', `not enough disk space for ${formatBytes(bytes)} or more of changes`);
+
+/** A promotion renames the copy, which works only within one mount.  */
 async function requireVolumesMount(standbys: string): Promise<void> {
   const mounted = [...(await mountedPaths())].sort((a, b) => b.length - a.length);
   const placeOf = async (directory: string): Promise<string> => {
@@ -535,8 +542,8 @@ async function requireVolumesMount(standbys: string): Promise<void> {
     return `${(await stat(path)).dev} ${mounted.find((each) => path.startsWith(`${each}/`))}`;
   };
   if ((await placeOf(standbys)) !== (await placeOf(dirname(standbys))))
-    throw new EnxameError(
-      'resource-exhausted',
+    throw diskRefusal(
+      'unusable',
       `a copy in ${standbys} cannot be promoted, because that is on another mount. Stop Enxame there, and move it to the disk of ${dirname(standbys)} with "cp -a"`,
     );
 }

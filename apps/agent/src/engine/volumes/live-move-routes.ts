@@ -2,22 +2,25 @@
  * A move from node to node, on the engine port. The leader gets a ticket from the source (`offer`), hands it to the target (`fetch`),
  * and asks the source for one `pass` after another. If any connection ends, both nodes stop and the target deletes its copy.
  */
+import { randomUUID } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
+import { IsBoolean, IsInt, IsObject, IsOptional, IsString } from 'class-validator';
 import { connectTo, validateBody, type Route } from '#libs/docker-api';
 import { readText, send, type HttpRequest } from '#libs/http';
 import type { ImageStore } from '#libs/images';
 import {
   describeError,
   EnxameError,
+  failedAnswer,
   nodeVolumes,
   volumeCopies,
+  type ErrorCode,
+  type Fault,
   type FetchLine,
   type RegistryAuth,
 } from '#libs/model';
-import { IsBoolean, IsInt, IsObject, IsOptional, IsString } from 'class-validator';
-import { randomUUID } from 'node:crypto';
-import type { IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
-import { finished } from 'node:stream/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { slowRoute } from './slow-route.js';
 import { requireIdle, requireLocal, type TransferDependencies } from './transfer-routes.js';
@@ -151,7 +154,7 @@ function fetchRoute({ staging, cluster }: LiveMoveDependencies): Route {
       try {
         tell({ result: await staging.fillDurably(params['name'] ?? '', receive) });
       } catch (error) {
-        tell(isUnreachable ? { unreachable: describeError(error) } : { error: describeError(error) });
+        tell(isUnreachable ? { unreachable: describeError(error) } : failedAnswer(error));
       }
       clearInterval(timer);
       connection?.destroy();
@@ -175,6 +178,15 @@ export async function requestCopy(request: HttpRequest): Promise<IncomingMessage
   throw sourceFailure((JSON.parse(await readText(input, refusalBytesMax)) as Error).message);
 }
 
-function sourceFailure(reason: string): EnxameError {
-  return new EnxameError('unavailable', `cannot read from the source node: ${reason}`);
+/** Any code but `unavailable` would read as a failure of this node rather than of the source. */
+export function sourceFailure(
+  reason: string,
+  { code, fault }: { code?: ErrorCode; fault?: Fault } = {},
+): EnxameError {
+  return new EnxameError(
+    // The leader waits longer before it retries a round whose pause hit its limit.
+    code === 'deadline-exceeded' ? code : 'unavailable',
+    `cannot read from the source node: ${reason}`,
+    { fault: { kind: 'source', reason, disk: fault?.kind === 'disk' ? fault.problem : undefined } },
+  );
 }

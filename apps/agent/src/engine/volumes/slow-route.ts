@@ -1,6 +1,6 @@
-import type { ApiRequest, Route } from '#libs/docker-api';
-import { describeError, errorCodeOf, nodeVolumes, type SlowAnswer } from '#libs/model';
 import { finished } from 'node:stream/promises';
+import type { ApiRequest, Route } from '#libs/docker-api';
+import { failedAnswer, nodeVolumes, type SlowAnswer } from '#libs/model';
 
 const keepAliveMs = 5_000;
 
@@ -22,7 +22,7 @@ export function slowRoute(
       );
       const answer: SlowAnswer<unknown> = await work(request.params['name'] ?? '', request).then(
         (result) => ({ result }),
-        (error: unknown) => ({ error: describeError(error), code: errorCodeOf(error) }),
+        failedAnswer,
       );
       clearInterval(keepAlive);
       output.write(`${JSON.stringify(answer)}\n`);

@@ -1,10 +1,10 @@
 /** Copies a directory tree through GNU tar, with owners, modes, times, links, ACLs, extended attributes and holes. */
-import { EnxameError } from '#libs/model';
 import { execFile, spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { diskFaultIn, EnxameError } from '#libs/model';
 
 const preserve = ['--numeric-owner', '--acls', '--xattrs', '--xattrs-include=*', '--file=-'];
 const extract = ['--extract', '--same-owner', '--same-permissions', '--warning=no-timestamp'];
@@ -102,7 +102,9 @@ export function finished(tar: ChildProcessWithoutNullStreams, signal: AbortSigna
       if (code === 0 && message === '') return resolve();
       const [line = ''] = message.split('\n');
       const reason = line.replace(/Wrote only .*/, 'No space left on device');
-      reject(new EnxameError('internal', reason || 'the copy was interrupted'));
+      reject(
+        new EnxameError('internal', reason || 'the copy was interrupted', { fault: diskFaultIn(reason) }),
+      );
     });
   });
 }

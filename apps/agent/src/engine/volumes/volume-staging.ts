@@ -54,7 +54,9 @@ export class VolumeStaging {
   adopt(volume: Parameters<VolumeStore['adoptStaged']>[0], receipt: string): Promise<string | undefined> {
     const { name } = volume;
     if (this.#receipts.get(name) !== receipt)
-      throw new EnxameError('conflict', `the new data for volume ${name} is no longer on the node`);
+      throw new EnxameError('conflict', `the new data for volume ${name} is no longer on the node`, {
+        fault: { kind: 'staging-lost' },
+      });
     return this.#inTurn(name, () => this.#volumes.adoptStaged(volume));
   }
 

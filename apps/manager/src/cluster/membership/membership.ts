@@ -17,7 +17,6 @@ import {
   type Node,
   type NodeConfig,
   type NodeId,
-  replacedVolumesNotice,
 } from '#libs/model';
 import { promotions } from '#libs/orchestrator';
 import {
@@ -34,13 +33,13 @@ import {
   type NodeIdentity,
 } from '#libs/pki';
 import type { ServerTls } from '#libs/rpc';
-import { NewNodes } from './new-nodes.js';
+import type { Clock } from '../../timing/clock.js';
+import type { Random } from '../random.js';
 import { bootstrapChanges, type NewNodeFacts } from './bootstrap.js';
+import { NewNodes } from './new-nodes.js';
 import { checkAddress, checkLinkKey, checkPort, isLinkKeyTaken, requireOwnAddresses } from './node-claims.js';
 import { OwnCertificate } from './own-certificate.js';
 import { roleOf } from './role.js';
-import type { Clock } from '../../timing/clock.js';
-import type { Random } from '../random.js';
 
 export interface MembershipOptions {
   store: ClusterStore;
@@ -262,8 +261,11 @@ export class Membership {
     const replaced = [...promotions.rows(view).all()].flatMap(({ from, diverged }) =>
       from.id === caller.nodeId ? (diverged?.volumes.map(({ name }) => name) ?? []) : [],
     );
-    const notice = replaced.length === 0 ? '' : replacedVolumesNotice + replaced.join(', ');
-    throw new EnxameError('forbidden', `node ${caller.nodeId} is not part of this cluster${notice}`);
+    // An agent of the previous release reads the volumes from this sentence.
+    const notice = replaced.length === 0 ? '' : `; standbys have replaced its volumes ${replaced.join(', ')}`;
+    throw new EnxameError('forbidden', `node ${caller.nodeId} is not part of this cluster${notice}`, {
+      fault: { kind: 'node-removed', replacedVolumes: replaced },
+    });
   }
 
   async #bootstrap(): Promise<void> {

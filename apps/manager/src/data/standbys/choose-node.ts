@@ -1,10 +1,10 @@
 /** Chooses the node for a new standby. */
 import { describeError, EnxameError, formatBytes, type ClusterView } from '#libs/model';
-import { referenceTo, standbys, type NodeReference } from '#libs/orchestrator';
+import { referenceTo, standbys, type NodeReference, type Obstacle } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import type { Job } from './plan-standbys.js';
-import { candidatesOf, sparesMainServices } from './standby-nodes.js';
+import { candidatesOf } from './standby-nodes.js';
 import { firstObstacle } from './start-obstacles.js';
 import { mainServicesOf, overlap } from './volume-groups.js';
 
@@ -49,11 +49,13 @@ async function bestNode(
       facts &&
       others.some(({ copy }) => copy) &&
       (earlierRefusal(view, group.volumes, node) ??
-        (await firstObstacle(nodes, { ...job, to: node }, signal).catch(describeError)));
+        (await firstObstacle(nodes, { ...job, to: node }, signal).catch(
+          (error: unknown): Obstacle => ({ error: describeError(error) }),
+        )));
     if (facts === undefined) refusals.unshift(`${node.hostname}: it does not answer`);
     else if (facts.missingDisk) refusals.unshift(`${node.hostname}: ${facts.missingDisk}`);
-    else if (obstacle && !(job.isUnprotected && obstacle.endsWith(sparesMainServices)))
-      refusals.unshift(obstacle);
+    else if (obstacle && !(job.isUnprotected && obstacle.sparesMainServices))
+      refusals.unshift(obstacle.error);
     else if (facts.freeBytes <= neededBytes)
       refusals.unshift(
         `${node.hostname}: ${formatBytes(neededBytes)} are needed, and ${formatBytes(facts.freeBytes)} are free`,

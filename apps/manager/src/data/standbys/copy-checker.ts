@@ -1,9 +1,17 @@
-/** Asks the standbys' nodes whether their copies are still whole, because the next round may be a day away. */
-import { copyDamage, type ClusterStore } from '#libs/model';
-import { isCopyDamaged, referenceTo, resolveNode, standbys, type Standby } from '#libs/orchestrator';
+/** Asks the standbys' nodes between rounds whether their copies could take over, because the next round may be a day away. */
+import { damagedCopy, type ClusterStore } from '#libs/model';
+import {
+  patchFaults,
+  referenceTo,
+  resolveNode,
+  standbyFaultsOf,
+  standbys,
+  type Standby,
+  type StandbyFaults,
+} from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
-import type { NodeVolumes } from '../volumes/node-volumes.js';
-import { isUp, sourceOf } from './volume-groups.js';
+import { NodeVolumes } from '../volumes/node-volumes.js';
+import { isUp } from './volume-groups.js';
 
 interface Dependencies {
   store: Pick<ClusterStore, 'view' | 'propose'>;
@@ -30,13 +38,7 @@ export class CopyChecker {
   async check(): Promise<void> {
     const view = this.#deps.store.view();
     const rows = [...standbys.rows(view).all()].filter(
-      ({ copy, node, isDiscarded, failure, volumes }) =>
-        copy &&
-        node &&
-        !isDiscarded &&
-        isUp(resolveNode(view, node)) &&
-        // After a failure, rounds try again and report more, as long as the home is there.
-        (failure === undefined || sourceOf(view, volumes).state === 'down'),
+      ({ copy, node, isDiscarded }) => copy && node && !isDiscarded && isUp(resolveNode(view, node)),
     );
     // So a node that returns is asked at once.
     for (const id of this.#due.keys()) if (!rows.some((row) => row.id === id)) this.#due.delete(id);
@@ -48,15 +50,32 @@ export class CopyChecker {
     const [beganAtMs, due] = [steadyClock.nowMs(), { atMs: Infinity }];
     if (beganAtMs < (this.#due.get(row.id)?.atMs ?? -Infinity)) return;
     this.#due.set(row.id, due);
-    const [node, path] = [referenceTo(resolveNode(store.view(), row.node!)!), `/${row.id}/standby/whole`];
-    const isWhole = await nodes
-      .ask<boolean | null>({ node, method: 'POST', path, signal: AbortSignal.timeout(answerMs) })
-      .catch(() => null);
+    const node = referenceTo(resolveNode(store.view(), row.node!)!);
+    const ask = <T>(step: string, body?: object): Promise<T | undefined> =>
+      nodes
+        .ask<T>({
+          node,
+          method: 'POST',
+          path: `/${row.id}/standby/${step}`,
+          body,
+          signal: AbortSignal.timeout(answerMs),
+        })
+        .catch(() => undefined);
+    const isWhole = await ask<boolean | null>('whole');
+    // A standby without room for the latest changes can usually still take over, but no round checks its node.
+    const obstacle =
+      standbyFaultsOf(row).disk && (await ask<string | null>('obstacle', { ports: [], paths: [] }));
     const nowMs = steadyClock.nowMs();
-    due.atMs = nowMs + Math.max(everyMs, isWhole ? restFactor * (nowMs - beganAtMs) : 0);
-    const wasWhole = !isCopyDamaged(row);
-    if (isWhole === null || isWhole === wasWhole || standbys.rows(store.view()).get(row.id) !== row) return;
-    const failure = { atMs: clock.nowMs(), error: copyDamage, code: 'data-damaged' as const };
-    await store.propose([standbys.patch(row, { failure: isWhole ? undefined : failure })]);
+    due.atMs =
+      nowMs + Math.max(everyMs, isWhole && obstacle === undefined ? restFactor * (nowMs - beganAtMs) : 0);
+    const now = standbys.rows(store.view()).get(row.id);
+    // A round may have repaired the copy meanwhile.
+    if (now === undefined || now.isDiscarded || now.copy?.index !== row.copy!.index) return;
+    const [{ damage, disk }, changed]: [StandbyFaults, StandbyFaults] = [standbyFaultsOf(now), {}];
+    if (isWhole === (damage !== undefined))
+      changed.damage = isWhole ? undefined : { atMs: clock.nowMs(), error: damagedCopy().message };
+    if (disk && obstacle !== undefined && Boolean(obstacle) !== Boolean(disk.startsNothing))
+      changed.disk = { ...disk, startsNothing: Boolean(obstacle) };
+    if (Object.keys(changed).length > 0) await store.propose([patchFaults(now, changed)]);
   }
 }

@@ -1,10 +1,10 @@
-import { copyDamage, isWanted, type NodeId } from '#libs/model';
-import { leases, promotions, referenceTo, standbys, volumeHomes } from '#libs/orchestrator';
-import { applyChanges } from '#libs/store';
 import { expect } from 'chai';
-import { checkNodes } from '../volumes/move-rules.js';
+import { damagedCopy, isWanted, type NodeId } from '#libs/model';
+import { leases, patchFaults, promotions, referenceTo, standbys, volumeHomes } from '#libs/orchestrator';
+import { applyChanges } from '#libs/store';
 import { presentTask } from '../../objects/tasks/task.presenter.js';
-import { diskLoss } from './failed-disks.js';
+import { checkNodes } from '../volumes/move-rules.js';
+import { failure } from '../volumes/node-volumes.js';
 import { isNeeded } from './failover-rules.js';
 import { dueHandovers } from './handover-items.js';
 import { planStandbys } from './plan-standbys.js';
@@ -12,6 +12,7 @@ import { planPromotion } from './promotion-rules.js';
 import { failoverRule, standbyRule } from './standby-rule.js';
 import { standbyFindings } from './standby-states.js';
 import { presentPromotion } from './standbys.controller.js';
+import { diskError, unreachable } from './testing/faults.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('drains and the standby on n2 of a database on n1', () => {
@@ -42,24 +43,27 @@ describe('drains and the standby on n2 of a database on n1', () => {
 
   it('waits for the lease if the home is lost during the takeover from a failed disk', async () => {
     await start(automatic);
-    const failure = {
+    const fault = {
       atMs: cluster.world.nowMs,
-      error: diskLoss('rows', { id: 'n1' as NodeId, hostname: 'n1' }),
-      code: 'not-found',
+      error: '',
+      volume: 'rows',
+      hostname: 'n1',
+      how: 'disk-failed',
     } as const;
-    cluster.commit([standbys.patch(rowOn('n2')!, { failure })]);
+    cluster.commit([patchFaults(rowOn('n2')!, { loss: fault })]);
     cluster.disturb = (step) =>
       step === 'before age' && !cluster.world.agents.isDead('n1' as NodeId) && cluster.kill('n1');
     await cluster.runFor(120_000);
     const [{ isAutomatic, loss } = {}] = promotions.rows(view()).all();
     expect([cluster.home, isAutomatic]).to.deep.equal(['n2', true]);
-    expect(loss!.untilMs - failure.atMs).to.be.above(30_000);
+    expect(loss!.untilMs - fault.atMs).to.be.above(30_000);
   });
 
   it("takes over although a round has met the home's dying disk", async () => {
     await start(automatic);
     cluster.disturb = (step) => {
-      if (step === 'before offer') throw new Error('node n1: EIO: i/o error, stat');
+      if (step === 'before offer')
+        throw failure({ id: 'n1' as NodeId, hostname: 'n1' }, diskError('failed', 'EIO: i/o error, stat'));
     };
     await cluster.runFor(15_000);
     cluster.disturb = () => undefined;
@@ -124,7 +128,7 @@ describe('drains and the standby on n2 of a database on n1', () => {
     cluster.disturb = (step) => {
       if (step !== 'before fetch') return;
       seen.push(cluster.findings.join());
-      throw new Error('No space left on device');
+      throw diskError('full', 'No space left on device');
     };
     await cluster.runFor(90_000);
     expect(seen).to.have.length.within(3, 9);
@@ -137,11 +141,11 @@ describe('drains and the standby on n2 of a database on n1', () => {
   it('does not offer a copy that its node has refused as damaged', async () => {
     await start(automatic);
     cluster.disturb = (step) => {
-      if (step === 'before promote') throw new Error(copyDamage);
+      if (step === 'before promote') throw damagedCopy();
     };
     cluster.kill('n1');
     await cluster.runFor(90_000);
-    expect(status()).to.contain(`is not ready: node n1 is down, and ${copyDamage}`);
+    expect(status()).to.contain(`is not ready: node n1 is down, and ${damagedCopy().message}`);
     expect(status() + cluster.places.join()).to.not.match(/volume promote|taking over/);
   });
 
@@ -403,7 +407,7 @@ describe('drains and the standby on n2 of a database on n1', () => {
     for (const blocked of [['n2'], ['n2', 'n3']]) {
       await start(automatic);
       cluster.disturb = (step, node) => {
-        if (step === 'before fetch' && blocked.includes(node!)) throw new Error('cannot reach 10.0.0.1:2378');
+        if (step === 'before fetch' && blocked.includes(node!)) throw unreachable();
       };
       await cluster.runFor(25_000);
       expect(rows()).to.have.length(1);
@@ -448,7 +452,7 @@ describe('drains and the standby on n2 of a database on n1', () => {
     it(title, async () => {
       await start(automatic);
       cluster.disturb = (step, node) => {
-        if (step === 'before fetch' && blocked.includes(node!)) throw new Error('cannot reach 10.0.0.1:2378');
+        if (step === 'before fetch' && blocked.includes(node!)) throw unreachable();
       };
       cluster.world.patchNode('n1' as NodeId, {
         status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },
@@ -525,8 +529,8 @@ describe('drains and the standby on n2 of a database on n1', () => {
     await start(automatic);
     const [lease] = leases.rows(view()).all();
     const { nowMs } = cluster.world;
-    const failure = { atMs: nowMs, error: 'not enough space', isFull: true } as const;
-    cluster.world.commit([standbys.patch(standbys.rows(view()).get(lease!.standbyId)!, { failure })]);
+    const disk = { atMs: nowMs, error: 'not enough space', problem: 'full' } as const;
+    cluster.world.commit([patchFaults(standbys.rows(view()).get(lease!.standbyId)!, { disk })]);
     expect(isNeeded(view(), lease!, nowMs)).to.equal(false);
     cluster.world.patchNode('n1' as NodeId, {
       status: { ...view().nodes.get('n1')!.status, stopping: 'poweroff' },

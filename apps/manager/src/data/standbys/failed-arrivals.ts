@@ -2,11 +2,14 @@
  * No check foresees every mount or setting that a node refuses. So if a service that worked cannot start on its new
  * home, the volumes leave again, and that node is unfit for their standby until the cause is known to be gone. Pure.
  */
+import { hash } from 'node:crypto';
 import {
   failedAtStart,
+  failureOf,
   isJob,
   isTerminal,
   isWanted,
+  lacksHostPath,
   shownTaskSpec,
   type Change,
   type ClusterView,
@@ -21,11 +24,10 @@ import {
   isScheduled,
   promotions,
   type NodeReference,
+  type Obstacle,
   type Promotion,
 } from '#libs/orchestrator';
-import { hash } from 'node:crypto';
-import { cannotStart, sparesMainServices } from './standby-nodes.js';
-import { hostPathsOf } from './start-obstacles.js';
+import { obstacleOn, sparingMainServices } from './start-obstacles.js';
 import { groupsIn, labelledServices, mainServicesOf, overlap, usersOf } from './volume-groups.js';
 
 const trialMs = 3_600_000;
@@ -112,6 +114,7 @@ export function refusalAfter(
       return {
         serviceId: service.id,
         error: `service ${service.spec.Name} failed there (${failed[0]!.status.error})`,
+        isTestable: isTestable(failed[0]!),
       };
   }
   return undefined;
@@ -168,13 +171,8 @@ export function isRefusalKept(view: ClusterView, row: Readonly<Promotion>): bool
 }
 
 /** True if `findObstacle` tests for the cause, and so notices when it is gone. */
-function isTestable(view: ClusterView, { serviceId, error }: NonNullable<Promotion['refusal']>): boolean {
-  const paths = hostPathsOf(view.services.get(serviceId)!.spec);
-  return (
-    error.includes('failed to bind host port') ||
-    (/does not exist|no such file/i.test(error) &&
-      paths.some((path) => error.split(/[\s:"'()]+/).includes(path)))
-  );
+function isTestable({ status }: Readonly<Task>): boolean {
+  return failureOf(status)?.kind === 'port' || lacksHostPath(status.error ?? '');
 }
 
 /** The obstacle of a standby on a node that has refused one of its services. `isTested`: the caller runs `findObstacle` too. */
@@ -183,23 +181,21 @@ export function earlierRefusal(
   volumes: readonly string[],
   node: NodeReference,
   { isTested = true } = {},
-): string | undefined {
+): Obstacle | undefined {
   const row = [...promotions.rows(view).all()].find(
     (each) =>
       isRefusalKept(view, each) &&
       overlap(each, { volumes }) &&
       isSameNode(view, each.from, node) &&
-      !(isTested && isTestable(view, each.refusal!)),
+      !(isTested && each.refusal!.isTestable),
   );
-  const isMain = groupsIn(view).some((group) =>
-    mainServicesOf(view, group).some(({ id }) => id === row?.refusal!.serviceId),
-  );
+  if (row === undefined) return undefined;
+  const { serviceId, error, isTestable: endsByItself } = row.refusal!;
   const advice =
-    row && isTestable(view, row.refusal!)
-      ? ''
-      : '. Once that is fixed, promote a standby there, or remove the standby and failover labels and add them again';
-  return (
-    row &&
-    `${cannotStart} ${node.hostname}: ${row.refusal!.error}${advice}${isMain ? '' : sparesMainServices}`
+    '. Once that is fixed, promote a standby there, or remove the standby and failover labels and add them again';
+  const obstacle = obstacleOn(node, endsByItself ? error : error + advice);
+  const isMain = groupsIn(view).some((group) =>
+    mainServicesOf(view, group).some(({ id }) => id === serviceId),
   );
+  return isMain ? obstacle : sparingMainServices(obstacle);
 }

@@ -2,7 +2,7 @@
  * An automatic standby also takes over if only a volume's own disk has failed or is gone. The home still works, so it stops the
  * tasks when it is told to, and its other services stay. Pure.
  */
-import { isWanted, settingsOf, type Change, type ClusterView, type Task } from '#libs/model';
+import { describeLoss, isWanted, settingsOf, type Change, type ClusterView, type Task } from '#libs/model';
 import {
   isLostVolume,
   promotions,
@@ -11,7 +11,7 @@ import {
   resolveNode,
   standbys,
   volumeLocks,
-  type NodeReference,
+  worstFaultOf,
   type Standby,
 } from '#libs/orchestrator';
 import { chooseSuccessor } from './failover-rules.js';
@@ -22,11 +22,6 @@ import type { Source, VolumeGroup } from './volume-groups.js';
 const retryMs = 10_000;
 /** A disk that is only mounted late costs no writes. */
 const mountWaitMs = 25_000;
-
-export const diskLoss = (volume: string, { hostname }: NodeReference): string =>
-  `the disk of volume ${volume} has failed on ${hostname}`;
-export const isDiskLoss = (failure: Standby['failure']): boolean =>
-  failure?.error.startsWith('the disk of volume ') === true;
 
 /**
  * A task that asks for an automatic failover and cannot start, because its home lacks the data. A volume that only
@@ -67,17 +62,17 @@ export function planDiskTakeover(
   const triedAtMs = promotions.rows(view).get(row.id)?.updatedAtMs ?? -Infinity;
   if (Math.abs(nowMs - triedAtMs) < retryMs) return undefined;
   const request = { id: row.id, volumes, from, to: referenceTo(node) };
-  const { failure } = recordedLossOf(view, volumes, from) ?? {};
-  const waiting = failure && taskWithoutData(view, group);
-  if (isDiskLoss(failure) || (waiting && Math.abs(nowMs - waiting.updatedAtMs) >= mountWaitMs))
+  const { loss } = recordedLossOf(view, volumes, from) ?? {};
+  const waiting = loss && taskWithoutData(view, group);
+  if (loss?.how === 'disk-failed' || (waiting && Math.abs(nowMs - waiting.updatedAtMs) >= mountWaitMs))
     return storePromotion(view, {
       ...request,
       cause: 'failover',
       isDataMissing: true,
-      diskFault: failure!.error,
+      diskFault: describeLoss(loss!),
     });
   const isReadOnly =
-    state === 'usable' && row.failure === undefined && row.copy?.readOnlyVolume !== undefined;
+    state === 'usable' && worstFaultOf(row) === undefined && row.copy?.readOnlyVolume !== undefined;
   return isReadOnly
     ? storePromotion(view, {
         ...request,

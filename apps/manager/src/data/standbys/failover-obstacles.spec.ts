@@ -1,7 +1,9 @@
+import { expect } from 'chai';
 import { isWanted, type NodeId, type ServiceSpec } from '#libs/model';
 import {
   backupRecords,
   dataNodesOf,
+  imageFaultsOf,
   leases,
   planRescuedStandbys,
   promotions,
@@ -12,17 +14,17 @@ import {
   volumeDataOf,
   volumeHomes,
 } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { checkRestore } from '../volume-backups/restore-rules.js';
-import { presentPromotable } from '../volumes/volumes.presenter.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
+import { presentPromotable } from '../volumes/volumes.presenter.js';
 import { CopyAges } from './copy-ages.js';
 import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planPromotion } from './promotion-rules.js';
 import { whyUnsuitable } from './standby-nodes.js';
 import { addedVolumeRule, sharedFailoverRule, sharedStandbyRule } from './standby-rule.js';
 import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
+import { diskError } from './testing/faults.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('what keeps the standby on n2 from taking over from n1', () => {
@@ -232,8 +234,8 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
 
   it('a disk that has failed does, so the standby moves', async () => {
     cluster.disturb = (step) => {
-      if (step === 'before fetch' && cluster.standby === 'n2' && !row().failure)
-        throw new Error('EROFS: read-only file system');
+      if (step === 'before fetch' && cluster.standby === 'n2' && !row().faults)
+        throw diskError('read-only', 'EROFS: read-only file system');
     };
     await cluster.runFor(60_000);
     expect(cluster.standby).to.match(/n[34]/);
@@ -377,7 +379,7 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       failAt('before image', 'before facts');
       release('demo:2');
       await cluster.runFor(20_000);
-      expect(row().imageError).to.equal(undefined);
+      expect(imageFaultsOf(row())).to.deep.equal([]);
       failAt('before image');
       await cluster.runFor(20_000);
       expect(status()).to.contain('image demo:2 is missing');

@@ -3,6 +3,7 @@ import { leaseMs, longLeaseMs } from '#libs/leases';
 import {
   formatDuration,
   formatSpan,
+  isBroken,
   serviceLabels,
   type Change,
   type ClusterView,
@@ -17,22 +18,25 @@ import {
   isNode,
   isReplacedInPlace,
   leases,
+  mainObstacleOf,
+  missingImagesOf,
   promotions,
   referenceTo,
   replacedVolumesOf,
   resolveNode,
+  standbyFaultsOf,
   standbys,
+  worstFaultOf,
   type Lease,
   type NodeReference,
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
 import { ageOf } from './copy-ages.js';
-import { missingImagesOf } from './image-errors.js';
 import { planAbandoned } from './lease-endings.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { fallbackOf } from './stalled-updates.js';
-import { isCutOff, obstacleOf, sparesMainServices, takesTasks, whyCrowded } from './standby-nodes.js';
+import { diskProblems, isCutOff, takesTasks, whyCrowded } from './standby-nodes.js';
 import {
   forbidsFailover,
   groupsIn,
@@ -76,7 +80,8 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   if (node.status.state === 'down') return `node ${hostname} is down`;
   if (node.spec.Availability !== 'active' || node.status.stopping !== undefined)
     return `node ${hostname} takes no tasks`;
-  if (row.failure?.startsNothing) return `${diskFaultOf(row)}, and that node cannot start containers`;
+  if (standbyFaultsOf(row).disk?.startsNothing)
+    return `${diskFaultOf(row)}, and that node cannot start containers`;
   const services = servicesToStart(view, group, row);
   const [missing] = missingImagesOf(row, services);
   if (missing !== undefined) return `node ${hostname} lacks ${missing.what}`;
@@ -84,30 +89,21 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
   return unsuitable && `the services cannot run on ${hostname}: ${unsuitable}`;
 }
 
-/** A recursive `mkdir` of Node.js reports a read-only disk as ENOENT. */
-export const isDiskFailure = (error: string): boolean =>
-  /read-only file system|(input\/output|i\/o) error|bad message|structure needs cleaning|EBADMSG|EUCLEAN|ENOENT[^']*mkdir/i.test(
-    error,
-  );
-
-function diskFaultOf({ node, failure }: Readonly<Standby>): string {
-  const [disk, { error }] = [`the disk of node ${node!.hostname}`, failure!];
-  if (isDiskFailure(error)) return `${disk} has failed`;
-  if (error.includes('is not mounted')) return `${disk} is not mounted`;
-  return /space|fill/.test(error) ? `${disk} is full` : `${disk} does not take the changes`;
-}
+const diskFaultOf = (row: Readonly<Standby>): string =>
+  `the disk of node ${row.node!.hostname} ${diskProblems[standbyFaultsOf(row).disk!.problem]}`;
 
 /** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
 function whyNoRoom(view: ClusterView, group: VolumeGroup, row: Readonly<Standby>): string | undefined {
-  const { failure, node } = row;
-  if (failure?.isFull) return diskFaultOf(row);
+  const { node } = row;
+  if (standbyFaultsOf(row).disk) return diskFaultOf(row);
   const crowded = whyCrowded(
     view,
     { ...group, services: servicesToStart(view, group, row) },
     resolveNode(view, node!)!,
   );
-  const obstacle = failure?.error.endsWith(sparesMainServices) ? undefined : obstacleOf({ failure });
-  return obstacle ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`);
+  return (
+    mainObstacleOf(row)?.error ?? (crowded && `the services cannot run on ${node!.hostname}: ${crowded}`)
+  );
 }
 
 /** `waitMs` is how long it will be until the standby can take over. */
@@ -192,11 +188,11 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
   // A machine that shuts down waits for its handover to another standby only while it has a lease.
   if (source.node.status.stopping && row && isCutOff(view, row, { group, home: source.node })) return true;
   // The last changes may not fit beside a copy that could still take over.
-  if (source.node.status.stopping && row?.failure?.isFull && !isDiskFailure(row.failure.error))
+  const disk = row && standbyFaultsOf(row).disk;
+  if (source.node.status.stopping && disk && !isBroken(disk.problem))
     return takesTasks(witnessOf(view, lease));
   // The former home is turning its volumes into the copy.
-  const { handedOver, isDiscarded, failure } = row ?? {};
-  if (handedOver && !isDiscarded && !failure) return takesTasks(witnessOf(view, lease));
+  if (row?.handedOver && !row.isDiscarded && !worstFaultOf(row)) return takesTasks(witnessOf(view, lease));
   // The handover of a shutdown loses nothing, however old the copy gets meanwhile, and would end with the lease.
   const limits = source.node.status.stopping ? { ...group, maxLossMs: Infinity } : group;
   return (

@@ -1,7 +1,7 @@
-import type { RenewalAnswer } from '#libs/leases';
-import { EnxameError, isWanted, leaseEnded, type Change, type NodeId, type ServiceSpec } from '#libs/model';
-import { volumeLocks, backupRecords, leases, lostVolumes, promotions, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
+import type { RenewalAnswer } from '#libs/leases';
+import { isWanted, leaseEnded, type Change, type NodeId, type ServiceSpec } from '#libs/model';
+import { backupRecords, leases, lostVolumes, promotions, standbys, volumeLocks } from '#libs/orchestrator';
 import { acceptReports } from '../../cluster/sessions/status-writer.js';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
@@ -12,6 +12,7 @@ import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel } from './promotion-rules.js';
 import { failoverRule } from './standby-rule.js';
 import { standbyFindings } from './standby-states.js';
+import { errorWith } from './testing/faults.js';
 import { names, StandbyWorld } from './testing/standby-world.js';
 
 describe('the automatic failover of a database on n1', () => {
@@ -350,9 +351,9 @@ describe('the automatic failover of a database on n1', () => {
   it("names the home if a round fails there, and keeps the standby's node", async () => {
     cluster.disturb = (step) => {
       if (step === 'before fetch')
-        throw new EnxameError(
-          'unavailable',
-          'node n2: cannot read from the source node: No space left on device',
+        throw errorWith(
+          { kind: 'source', reason: 'No space left on device', disk: 'full' },
+          'node n2: cannot read',
         );
     };
     await cluster.runFor(30_000);

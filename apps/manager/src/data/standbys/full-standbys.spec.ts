@@ -1,8 +1,8 @@
-import type { NodeId } from '#libs/model';
-import { referenceTo, standbys } from '#libs/orchestrator';
 import { expect } from 'chai';
+import type { NodeId } from '#libs/model';
+import { patchFaults, referenceTo, standbys } from '#libs/orchestrator';
+import { CopyChecker } from './copy-checker.js';
 import { judgeFailovers } from './failover-rules.js';
-import { FullStandbys } from './full-standbys.js';
 import { dueHandovers } from './handover-items.js';
 import { StandbyWorld } from './testing/standby-world.js';
 import { groupsIn } from './volume-groups.js';
@@ -20,11 +20,12 @@ describe('a full standby of a home that is being switched off', () => {
     const nodeOf = (id: string) => world.view.nodes.get(id)!;
     world.patchNode('n1' as NodeId, { status: { ...nodeOf('n1').status, stopping: 'poweroff' } });
     world.commit([
-      standbys.patch(full!, { failure: { atMs: world.nowMs, error: 'no space', isFull: true } }),
+      patchFaults(full!, { disk: { atMs: world.nowMs, error: 'no space', problem: 'full' } }),
       standbys.put({ id: 'first', volumes: full!.volumes, epoch: 1, node: referenceTo(nodeOf('n3')) }),
     ]);
     async function after(answer: string | null | Error) {
-      await new FullStandbys({
+      await new CopyChecker({
+        clock: { nowMs: () => world.nowMs },
         store: {
           view: () => world.view,
           propose: (changes) => Promise.resolve(world.commit(changes) as never),

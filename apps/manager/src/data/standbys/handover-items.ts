@@ -2,9 +2,12 @@
 import { isWanted, type ClusterView, type HandoverItem, type Node } from '#libs/model';
 import {
   dataNodesOf,
+  mainObstacleOf,
   promotions,
   resolveNode,
+  standbyFaultsOf,
   standbys,
+  worstFaultOf,
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
@@ -12,7 +15,6 @@ import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 import { ageOf } from './copy-ages.js';
 import { confirmedLeaseOf, failoverMs } from './failover-rules.js';
 import { isSwitchedOffWithFailover, stretchedIntervalMs } from './plan-standbys.js';
-import { obstacleOf, sparesMainServices } from './standby-nodes.js';
 import { groupsIn, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
 
 /** A manager may take the quorum with it, and the services would then get no traffic on their new home. */
@@ -42,7 +44,7 @@ function patienceFor(
   // A full disk can stop its manager too. Without a quorum, there is no failover to leave time for.
   if (2 * staying.length <= managers.length) return {};
   const old = standbys.rows(view).get(confirmedLeaseOf(view, first.volumes, home)?.standbyId ?? '');
-  if (!old?.copy || old.failure?.startsNothing) return {};
+  if (!old?.copy || standbyFaultsOf(old).disk?.startsNothing) return {};
   const nowMs = Math.max(...[first, old, home, ...staying].map(({ updatedAtMs }) => updatedAtMs));
   const { maxLossMs = 0 } = groupsIn(view).find((group) => overlap(group, first)) ?? {};
   const leftMs = maxLossMs - ageOf(old.copy, nowMs) - failoverMs;
@@ -59,8 +61,7 @@ export const dueHandovers: ItemKind = {
     if (promotion !== undefined && isArriving(view, promotion))
       return { kind: 'volume-standbys/handover', id, nodeId: promotion.from.id, volumes: promotion.volumes };
     const row = standbys.rows(view).get(id);
-    const isBlocked = row && obstacleOf(row)?.endsWith(sparesMainServices) === false;
-    if (!row?.node || row.isDiscarded || isBlocked) return undefined;
+    if (!row?.node || row.isDiscarded || mainObstacleOf(row)) return undefined;
     const home = view.nodes.get(dataNodesOf(view, row.volumes[0]!)[0]?.id ?? '');
     if (home === undefined || !mayTakeTasks(resolveNode(view, row.node))) return undefined;
     const item = { kind: 'volume-standbys/handover', id, nodeId: home.id, volumes: row.volumes } as const;
@@ -70,7 +71,7 @@ export const dueHandovers: ItemKind = {
       isSwitchedOffWithFailover(view, home, row.volumes);
     // A shutdown goes on with a first copy only if no standby can take the last changes.
     if (row.copy === undefined)
-      return isDue && home.status.stopping === 'poweroff' && !row.failure?.isFull && !row.handedOver
+      return isDue && home.status.stopping === 'poweroff' && !standbyFaultsOf(row).disk && !row.handedOver
         ? { ...item, isOnlyWay: true, ...patienceFor(view, row, home) }
         : undefined;
     const ageMs = ageOf(row.copy, promotion?.updatedAtMs ?? 0);
@@ -87,7 +88,7 @@ export const dueHandovers: ItemKind = {
     if (table === 'nodes') for (const each of dueHandovers.ids(view)) rebuild(each);
     // The time for a first copy depends on the standby that it replaces.
     const changed = table === standbys.name ? standbys.rows(view).get(id) : undefined;
-    if (changed?.failure)
+    if (changed && worstFaultOf(changed))
       for (const other of standbys.rows(view).all())
         if (!other.copy && overlap(other, changed)) rebuild(other.id);
   },

@@ -12,7 +12,6 @@ import { sendAnonymousVolumes } from './anonymous-volumes.js';
 import type { FailedStops } from './failed-stops.js';
 import { pullImages } from './image-pulls.js';
 import { stretchedIntervalMs, type Job } from './plan-standbys.js';
-import { sparesMainServices } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
 import { hasWriterOn, sparedByStep } from './stop-order.js';
 import { mainServicesOf } from './volume-groups.js';
@@ -109,9 +108,13 @@ async function requireStartable(
 ): Promise<void> {
   const { store, nodes } = deps;
   const services = isUrgent ? mainServicesOf(store.view(), job.group) : job.group.services;
-  const imageError = await pullImages(deps, { services, node: job.to, signal });
-  if (imageError !== undefined) throw new EnxameError('unavailable', imageError.replaceAll('\n', '; '));
-  const obstacle = await findObstacle(nodes, store.view(), job, signal);
-  if (obstacle !== undefined && !(isUrgent && obstacle.endsWith(sparesMainServices)))
-    throw new EnxameError('conflict', obstacle);
+  const missing = await pullImages(deps, { services, node: job.to, signal });
+  if (missing.length > 0)
+    throw new EnxameError(
+      'unavailable',
+      missing.map(({ image, error }) => `image ${image}: ${error}`).join('; '),
+    );
+  const { error, sparesMainServices } = (await findObstacle(nodes, store.view(), job, signal)) ?? {};
+  if (error !== undefined && !(isUrgent && sparesMainServices))
+    throw new EnxameError('conflict', error, { fault: { kind: 'obstacle', sparesMainServices } });
 }

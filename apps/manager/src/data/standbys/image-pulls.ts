@@ -1,10 +1,9 @@
 /** Brings the services' images to a standby's node. */
-import { describeError, type ClusterStore } from '#libs/model';
-import type { NodeReference } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { describeError, type ClusterStore } from '#libs/model';
+import { imageOf, type MissingImage, type NodeReference } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 import { NodeSilence, type NodeVolumes } from '../volumes/node-volumes.js';
-import { imageErrorLine, imageOf } from './image-errors.js';
 import type { VolumeGroup } from './volume-groups.js';
 
 interface Dependencies {
@@ -22,10 +21,10 @@ const patienceMs = 30_000;
 export const revisionsOf = ({ services }: VolumeGroup): string =>
   services.map(({ revisionId }) => revisionId).join();
 
-const linesOf = (missing: ReadonlyMap<string, string>): string | undefined =>
-  Array.from(missing, ([image, error]) => imageErrorLine(image, error)).join('\n') || undefined;
+const listOf = (missing: ReadonlyMap<string, string>): MissingImage[] =>
+  Array.from(missing, ([image, error]) => ({ image, error: error.replaceAll('\n', ' ') }));
 
-/** Returns the standby's `imageError`, or throws if the node is silent. Meanwhile, `missing` has a reason for each image that is not there. */
+/** Returns the images that the node lacks, or throws if it is silent. Meanwhile, `missing` has a reason for each one. */
 export async function pullImages(
   { store, nodes }: Dependencies,
   {
@@ -34,7 +33,7 @@ export async function pullImages(
     signal: cancelled,
   }: Pick<VolumeGroup, 'services'> & { node: NodeReference; signal: AbortSignal },
   missing = new Map<string, string>(),
-): Promise<string | undefined> {
+): Promise<MissingImage[]> {
   const signal = AbortSignal.any([cancelled, AbortSignal.timeout(pullMsMax)]);
   for (const service of services) {
     const image = imageOf(service);
@@ -49,7 +48,7 @@ export async function pullImages(
     );
     cancelled.throwIfAborted();
   }
-  return linesOf(missing);
+  return listOf(missing);
 }
 
 /** Asks no registry. False if the node does not answer. */
@@ -95,7 +94,7 @@ export class OpenPulls {
   async join(
     { standbyId, group, to }: { standbyId: string; group: VolumeGroup; to: NodeReference },
     signal: AbortSignal,
-  ): Promise<{ imageError?: string | undefined; isSilent?: true } | undefined> {
+  ): Promise<{ missingImages: MissingImage[]; isSilent?: true } | undefined> {
     if (this.#open.get(standbyId)?.revisions !== revisionsOf(group)) {
       this.delete(standbyId);
       this.#open.set(standbyId, this.#begin(group, to));
@@ -103,9 +102,9 @@ export class OpenPulls {
     const { ended, missing, beganAtMs } = this.#open.get(standbyId)!;
     const end = await Promise.race([ended, sleep(turnMs, undefined, { signal, ref: false })]);
     if (end) this.#open.delete(standbyId);
-    if (end === 'silent') return { isSilent: true };
+    if (end === 'silent') return { missingImages: [], isSilent: true };
     return end || this.#deps.steadyClock.nowMs() - beganAtMs > patienceMs
-      ? { imageError: linesOf(missing) }
+      ? { missingImages: listOf(missing) }
       : undefined;
   }
 

@@ -1,13 +1,13 @@
-import { EnxameError, lateWriter } from '#libs/model';
-import { promotions } from '#libs/orchestrator';
 import { expect } from 'chai';
+import { EnxameError } from '#libs/model';
+import { promotions } from '#libs/orchestrator';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
 import { presentPromotion } from './standbys.controller.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('old volumes that cannot become the standby after a handover', () => {
   for (const [cause, alerts] of [
-    [`${lateWriter} still uses volume rows`, ['late-writer/volume/rows']],
+    ['a program of the host still uses volume rows', ['late-writer/volume/rows']],
     ['it is a link', []],
   ] as const)
     it(`raise ${alerts.length} alerts if ${cause}`, async () => {
@@ -22,7 +22,9 @@ describe('old volumes that cannot become the standby after a handover', () => {
         if (step !== 'before take-over') return;
         before = latest();
         wasChecking = shown().isChecking;
-        throw new EnxameError('conflict', cause);
+        throw new EnxameError('conflict', cause, {
+          fault: alerts[0] && { kind: 'late-writer', what: cause },
+        });
       };
       cluster.promote();
       await cluster.runFor(30_000);

@@ -4,6 +4,7 @@ import { isTerminal, isWanted, type Change, type ClusterView, type NodeId } from
 import {
   abandonedVolumesOf,
   dataMountsOf,
+  discard,
   leases,
   mustFollowVolume,
   standbys,
@@ -36,7 +37,7 @@ export function planAbandoned(view: ClusterView, lease: Readonly<Lease>): Change
   if (row === undefined || row.isDiscarded) return [];
   if (seemsStopped(view, lease)) return [leases.delete(lease.id, lease.version)];
   if ((view.nodes.get(lease.holderId)?.status.state ?? 'down') !== 'down') return [];
-  return [standbys.patch(row, { isDiscarded: true, isKept: true, failure: undefined })];
+  return [discard(row, { isKept: true })];
 }
 
 /** Times the abandoned leases. Nobody grants a lease whose standby is gone, so the wait begins when that is first seen. */

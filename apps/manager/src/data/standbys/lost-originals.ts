@@ -2,20 +2,19 @@
  * Asks a home whether it still has the volumes that a standby was copied from. Without a task, the cluster does not
  * notice that a volume is gone, and even a task accepts a new volume of the same name.
  */
-import { describeError, type ClusterView } from '#libs/model';
+import { describeError, describeLoss, EnxameError, type ClusterView, type VolumeLoss } from '#libs/model';
 import {
   completeStandbysOf,
   dataNodesOf,
   isStandbyLastCopy,
   planRescuedStandbys,
   planStandbysKept,
+  standbyFaultsOf,
   standbys,
   type NodeReference,
   type StandbyCopy,
 } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
-import { diskLoss } from './failed-disks.js';
-import { isDiskFailure } from './failover-rules.js';
 import { newestFirst } from './plan-standbys.js';
 
 type Originals = StandbyCopy['volumes'];
@@ -42,25 +41,25 @@ export const isCreatedAgain = (
   originalAtMs = createdAtMs,
 ): boolean => createdAtMs !== originalAtMs && moveId === undefined;
 
-/**
- * Returns a message if the home node has lost a volume. `recordedLossOf` recognizes these messages by their last words.
- */
+export const lossError = (loss: VolumeLoss): EnxameError =>
+  new EnxameError('not-found', describeLoss(loss), { fault: { kind: 'volume-lost', loss } });
+
+/** Returns the first volume that the home has lost. */
 export async function findLoss(
   nodes: Pick<NodeVolumes, 'facts'>,
   home: NodeReference,
   originals: Originals,
   signal: AbortSignal,
   { wasUnreadable = false } = {},
-): Promise<string | undefined> {
+): Promise<VolumeLoss | undefined> {
   for (const [name, createdAtMs] of Object.entries(originals)) {
     const { volume } = await nodes.facts(home, name, signal);
-    if (volume?.diskFault === 'failed' || (volume?.diskFault && wasUnreadable)) return diskLoss(name, home);
-    if (volume?.lacksMount)
-      return `volume ${name} lacks a disk that was mounted at ${volume.lostMount ?? 'its directory'} on ${home.hostname}`;
-    if (volume === undefined || volume.hasNoDirectory)
-      return `the data of volume ${name} is missing on ${home.hostname}`;
-    if (isCreatedAgain(volume, createdAtMs))
-      return `volume ${name} was removed and created again on ${home.hostname}`;
+    const place = { volume: name, hostname: home.hostname };
+    if (volume?.diskFault === 'failed' || (volume?.diskFault && wasUnreadable))
+      return { ...place, how: 'disk-failed' };
+    if (volume?.lacksMount) return { ...place, how: 'unmounted', mount: volume.lostMount };
+    if (volume === undefined || volume.hasNoDirectory) return { ...place, how: 'missing' };
+    if (isCreatedAgain(volume, createdAtMs)) return { ...place, how: 'created-again' };
   }
   return undefined;
 }
@@ -78,12 +77,7 @@ export async function prepareRescue(
   const [home] = dataNodesOf(view, volume);
   if (home === undefined || isStandbyLastCopy(view, volume)) return planStandbysKept;
   // The original may be there, but damaged.
-  if (
-    completeStandbysOf(view, volume).some(
-      ({ failure }) => failure && !failure.isFull && isDiskFailure(failure.error),
-    )
-  )
-    return planStandbysKept;
+  if (completeStandbysOf(view, volume).some((row) => standbyFaultsOf(row).homeDisk)) return planStandbysKept;
   const signal = AbortSignal.any([cancelled, AbortSignal.timeout(answerWaitMs)]);
   const loss = await findLoss(nodes, home, originalsOf(view, [volume]), signal, {
     wasUnreadable: true,

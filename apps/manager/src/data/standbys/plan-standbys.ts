@@ -7,6 +7,8 @@
  */
 import type { Change, ClusterView, IdSource, Node } from '#libs/model';
 import {
+  discard,
+  failedAtMsOf,
   isAbandoned,
   isCopyDamaged,
   isLostVolume,
@@ -14,26 +16,30 @@ import {
   isSameNode,
   leases,
   operationOn,
+  patchFaults,
   promotions,
   recordedLossOf,
   referenceTo,
   replacedVolumesOf,
   resolveNode,
+  standbyFaultsOf,
   standbys,
   volumeLocks,
+  worstFaultOf,
   type NodeReference,
   type Promotion,
   type Standby,
 } from '#libs/orchestrator';
 import { planReturnTo } from '../../objects/services/service-changes.js';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
+import { unlessColliding } from './collisions.js';
 import { awaitedArrivals, isRefusalKept, planArrived, refusalAfter } from './failed-arrivals.js';
 import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
 import {
   confirmedLeaseOf,
   judgeFailovers,
-  whyNotAutomatic,
   planLeases,
+  whyNotAutomatic,
   whyNotWithoutData,
 } from './failover-rules.js';
 import { hasTakenBackRestore } from './lost-restores.js';
@@ -45,12 +51,10 @@ import {
   hasSpareNode,
   isCutOff,
   isInactive,
-  obstacleOf,
   takesTasks,
   whyUnfit,
   whyUnsuitable,
 } from './standby-nodes.js';
-import { unlessColliding } from './collisions.js';
 import { groupsIn, isUp, mainServicesOf, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
@@ -86,24 +90,21 @@ const caughtUpMs = 60_000;
 const pauseFactor = 100;
 /** How long to keep the record of a promotion that left no diverged volumes on the old node. */
 const outcomeLifeMs = 3_600_000;
-export const promotionsKeptMax = 100;
+export const outcomesKeptMax = 100;
 
 export const stretchedIntervalMs = ({ copy }: Readonly<Standby>, { intervalMs }: VolumeGroup): number =>
   Math.max(intervalMs, pauseFactor * (copy?.pauseMs ?? 0));
 
 /** The next round begins early enough to be complete when the copy reaches the interval's age. */
-export function nextRoundAtMs(
-  { copy, failure }: Readonly<Standby>,
-  group: VolumeGroup,
-  nowMs: number,
-): number {
+export function nextRoundAtMs(row: Readonly<Standby>, group: VolumeGroup, nowMs: number): number {
+  const [{ copy }, { attempt }, failedAtMs] = [row, standbyFaultsOf(row), failedAtMsOf(row)];
   const restMs = pauseFactor * (copy?.pauseMs ?? 0);
   // A time in the future comes from a leader with another clock, and must not delay the round.
   const after = (atMs: number, waitMs: number): number => (atMs > nowMs + retryMs ? 0 : atMs + waitMs);
   // If the round exceeded the pause limit, wait longer, unless the service has since changed and may allow more.
-  if (failure?.code === 'deadline-exceeded' && group.owner.updatedAtMs < failure.atMs)
-    return after(failure.atMs, pauseFactor * group.maxPauseMs);
-  if (failure !== undefined) return after(failure.atMs, Math.max(retryMs, restMs));
+  if (attempt?.isPauseLimit && group.owner.updatedAtMs < attempt.atMs)
+    return after(attempt.atMs, pauseFactor * group.maxPauseMs);
+  if (failedAtMs !== undefined) return after(failedAtMs, Math.max(retryMs, restMs));
   if (copy === undefined) return 0;
   const isComplete = group.volumes.every((name) => Object.hasOwn(copy.volumes, name));
   const waitMs = isComplete ? Math.max(group.intervalMs - copy.durationMs, group.intervalMs / 2) : 0;
@@ -150,7 +151,7 @@ export function planStandbys(input: Input): StandbyPlan {
     const { state, home } = sourceOf(view, row.volumes);
     // A recorded loss does not make the standby needed, because no round runs that could clear the record. Discarding
     // is safe: it asks the home node again, and keeps the data if this is the only copy.
-    const isLossRecorded = state === 'missing' && recordedLossOf(view, row.volumes, home) === row;
+    const isLossRecorded = state === 'missing' && recordedLossOf(view, row.volumes, home)?.row === row;
     if (state === 'unclear' || isLossRecorded) plan.changes.push(discard(row, { isLast: true }));
     else if (state === 'usable') plan.jobs.push({ kind: 'release', standbyId: row.id, to: home, dueAtMs: 0 });
   }
@@ -188,12 +189,11 @@ function planNarrowed(view: ClusterView, groups: readonly VolumeGroup[]): Change
   });
 }
 
-export const discard = (row: Readonly<Standby>, fields: Pick<Standby, 'isLast' | 'isKept'> = {}): Change =>
-  standbys.patch(row, { ...fields, isDiscarded: true, failure: undefined });
-
 /** A failure in the future was recorded before the clock was set back, and must not delay the next attempt. */
-const afterFailure = ({ failure }: Readonly<Standby>, nowMs: number): number =>
-  failure && failure.atMs <= nowMs ? failure.atMs + retryMs : 0;
+function afterFailure(row: Readonly<Standby>, nowMs: number): number {
+  const atMs = failedAtMsOf(row) ?? Infinity;
+  return atMs <= nowMs ? atMs + retryMs : 0;
+}
 
 function planDiscarded({ view, nowMs }: Input, plan: StandbyPlan, row: Readonly<Standby>): void {
   const node = row.node && resolveNode(view, row.node);
@@ -373,13 +373,11 @@ function planGroup(
       const to = row.copy && reachable(row);
       if (to) plan.jobs.push({ kind: 'check-age', standbyId: row.id, to, dueAtMs: 0 });
     }
-    const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home);
+    const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home)?.row;
     // So far only a waiting task knows. A restore or a move replaces that task, and would then overwrite the last copy.
     if (source.state === 'missing' && !lost && !volumes.some((name) => isLostVolume(view, name)))
       for (const row of rows.filter((each) => each.copy && !isCopyDamaged(each)))
-        plan.changes.push(
-          standbys.patch(row, { failure: { atMs: nowMs, error: source.reason, code: 'not-found' } }),
-        );
+        plan.changes.push(patchFaults(row, { loss: { atMs: nowMs, error: source.reason, ...source.loss } }));
     if (lost)
       plan.jobs.push({
         kind: 'check-home',
@@ -410,14 +408,15 @@ function planGroup(
     (chosen?.copy
       ? undefined
       : rows.find(
-          (row) => row.id === successorId && !row.failure?.isFull && !isCutOff(view, row, { group, home }),
+          (row) =>
+            row.id === successorId && !standbyFaultsOf(row).disk && !isCutOff(view, row, { group, home }),
         )) ?? chosen;
   if (active === undefined) {
     const epoch = Math.max(1, ...rows.map((row) => row.epoch));
     // The next node may be as full as the last one, so the failure of a first copy stands until one succeeds.
-    const full = rows.find(({ copy, failure }) => copy === undefined && failure?.isFull)?.failure;
-    const failure = full && { atMs: full.atMs, error: full.error, code: 'resource-exhausted' as const };
-    return void plan.changes.push(standbys.put({ id: newId(), volumes, epoch, ...(failure && { failure }) }));
+    const [full] = rows.flatMap((row) => (row.copy ? [] : (standbyFaultsOf(row).disk ?? [])));
+    const faults = full && { attempt: { atMs: full.atMs, error: full.error } };
+    return void plan.changes.push(standbys.put({ id: newId(), volumes, epoch, ...(faults && { faults }) }));
   }
   const isComplete = volumes.every((name) => Object.hasOwn(active.copy?.volumes ?? {}, name));
   const others = newestFirst(rows.filter((row) => row !== active));
@@ -446,7 +445,10 @@ function planGroup(
     // A handover sends one round, and then stops the tasks for all that they wrote meanwhile, so that round must be short.
     const isBehind = !isComplete || nowMs > active.copy.atMs + active.copy.durationMs + caughtUpMs;
     if (isBehind && home.status.stopping === undefined) {
-      const [to, dueAtMs] = [referenceTo(target), active.failure ? nextRoundAtMs(active, group, nowMs) : 0];
+      const [to, dueAtMs] = [
+        referenceTo(target),
+        worstFaultOf(active) ? nextRoundAtMs(active, group, nowMs) : 0,
+      ];
       return void plan.jobs.push({ kind: 'round', standbyId: active.id, group, from, to, dueAtMs });
     }
     if (afterFailure(active, nowMs) > nowMs) return;
@@ -470,7 +472,7 @@ function planGroup(
     });
   // Until the new standby has a copy, keep updating an old one: a standby on an unfit node is better than none.
   const old = others.find(
-    (row) => !active.copy && !isNode(view, row.node, home.id) && !(active.node && row.failure?.isFull),
+    (row) => !active.copy && !isNode(view, row.node, home.id) && !(active.node && standbyFaultsOf(row).disk),
   );
   for (const updated of old ? [old, active] : [active]) {
     const to = reachable(updated);
@@ -507,12 +509,13 @@ function planReturn(
 ): Change | undefined {
   const refusal = refusalAfter(view, arrival, nowMs);
   if (refusal === undefined) return undefined;
-  const usable = rows.filter(({ id, node: reference, copy, failure }) => {
+  const usable = rows.filter((row) => {
+    const { id, node: reference, copy } = row;
     const node = reference && resolveNode(view, reference);
     const triedAtMs = promotions.rows(view).get(id)?.updatedAtMs ?? -Infinity;
     return (
       copy &&
-      !obstacleOf({ failure }) &&
+      !standbyFaultsOf(row).obstacle &&
       Math.abs(nowMs - triedAtMs) >= returnRetryMs &&
       takesReturn(node) &&
       !whyUnsuitable(view, services, node!)
@@ -556,20 +559,19 @@ function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeRef
   return changes.length === verdicts.length ? changes : [];
 }
 
+/** A record stays for as long as its old home has volumes to set aside or to remove, however many there are. */
 function expiredPromotions({ view, nowMs }: Input): Change[] {
   return [...promotions.rows(view).all()]
-    .filter(({ state }) => state !== 'running')
-    .sort(
-      (a, b) => Number(b.diverged !== undefined) - Number(a.diverged !== undefined) || b.version - a.version,
-    )
+    .filter(({ state, diverged }) => state !== 'running' && diverged === undefined)
+    .sort((a, b) => b.version - a.version)
     .filter(
       (row, index) =>
-        index >= promotionsKeptMax ||
-        (!row.diverged &&
-          !isRefusalKept(view, row) &&
-          (nowMs > row.updatedAtMs + outcomeLifeMs || (row.state === 'done' && row.refusal !== undefined)) &&
-          !hasTakenBackJob(view, row) &&
-          !hasTakenBackRestore(view, row)),
+        (index >= outcomesKeptMax ||
+          nowMs > row.updatedAtMs + outcomeLifeMs ||
+          (row.state === 'done' && row.refusal !== undefined)) &&
+        !isRefusalKept(view, row) &&
+        !hasTakenBackJob(view, row) &&
+        !hasTakenBackRestore(view, row),
     )
     .map(({ id, version }) => promotions.delete(id, version));
 }

@@ -1,31 +1,34 @@
 /** Decides whether a standby can be promoted and what that loses, and what is stored when it has been. Pure. */
-import { awaitedReboot } from '#libs/leases';
 import {
+  describeLoss,
   EnxameError,
   formatSpan,
   isTerminal,
-  lateWriter,
   serviceLabels,
   stackLabel,
   type Change,
   type ClusterView,
   type Service,
+  type VolumeLoss,
 } from '#libs/model';
 import {
   beforeReplacement,
   completeStandbysOf,
   dataMountsOf,
   dataNodesOf,
+  discard,
   isNode,
   isSameNode,
   isStandbyLastCopy,
   leases,
+  missingImagesOf,
   planFound,
   promotions,
   referenceTo,
   rejoinAdvice,
   replacedVolumesOf,
   resolveNode,
+  standbyFaultsOf,
   standbyOwners,
   standbys,
   volumeDataOf,
@@ -43,10 +46,9 @@ import { relocate, storeMove } from '../volumes/move-rules.js';
 import type { CopyAges } from './copy-ages.js';
 import { arrivalsOf, planFreshStarts } from './failed-arrivals.js';
 import { leaseToOutlast, whyNotAutomatic, whyNotWithoutData } from './failover-rules.js';
-import { missingImagesOf } from './image-errors.js';
 import { copiesUsedBy, splitOf } from './split-groups.js';
 import { fallbackOf } from './stalled-updates.js';
-import { obstacleOf, takesTasks, whyUnsuitable } from './standby-nodes.js';
+import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
 import {
@@ -93,7 +95,7 @@ const hasNewerCopy = (view: ClusterView, volume: string, { copy }: { copy: Stand
   completeStandbysOf(view, volume).some((other) => other.copy.atMs > copy.atMs);
 
 /** `loss` is the home's own answer, if it has lost a volume. The cluster may not know that yet. */
-export function planPromotion(view: ClusterView, volume: string, loss?: string): PromotionPlan {
+export function planPromotion(view: ClusterView, volume: string, loss?: VolumeLoss): PromotionPlan {
   const refuse = (reason: string): EnxameError =>
     new EnxameError('conflict', `cannot promote the standby of volume ${volume}: ${reason}`);
   const [home] = dataNodesOf(view, volume);
@@ -126,7 +128,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
   const known = sourceOf(view, copied);
   const source: Source =
     known.state === 'usable' && loss !== undefined
-      ? { state: 'missing', home: known.home, reason: loss }
+      ? { state: 'missing', home: known.home, loss, reason: describeLoss(loss) }
       : known;
   if (source.state === 'busy' && !isUp(resolveNode(view, source.home)))
     throw refuse(
@@ -203,8 +205,10 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
         (warning) => warning !== undefined,
       ),
       ...leftBehind,
-      ...[stranded, obstacleOf(row), corruptionWarning(row)].filter((warning) => warning !== undefined),
-      ...(row.failure?.startsNothing
+      ...[stranded, standbyFaultsOf(row).obstacle?.error, corruptionWarning(row)].filter(
+        (warning) => warning !== undefined,
+      ),
+      ...(standbyFaultsOf(row).disk?.startsNothing
         ? [`node ${row.node!.hostname} cannot start containers until its disk has room and works`]
         : []),
       ...waits,
@@ -225,15 +229,10 @@ export function planPromotion(view: ClusterView, volume: string, loss?: string):
 }
 
 /** A disk can return wrong data for a while before its file system notices. */
-const corruptionWarning = ({ failure }: Readonly<Standby>): string | undefined =>
-  isHomeCorrupt(failure)
+const corruptionWarning = (row: Readonly<Standby>): string | undefined =>
+  standbyFaultsOf(row).homeDisk?.problem === 'corrupt'
     ? "the home's file system was found damaged after the last round, so the copy may be damaged too. Check the data, and restore a backup if needed"
     : undefined;
-
-export const isHomeCorrupt = (failure: Standby['failure']): boolean =>
-  failure !== undefined &&
-  !failure.isFull &&
-  /bad message|structure needs cleaning|EBADMSG|EUCLEAN/i.test(failure.error);
 
 /** Without a quorum, a home announces its reboot only to its standbys' nodes. The leader learns of it when one refuses to take over. */
 export function rebootWarning(
@@ -241,10 +240,10 @@ export function rebootWarning(
   home: NodeReference,
   group: VolumeGroup | undefined,
 ): string | undefined {
-  const isRefusal = ({ from, error, version }: Readonly<Promotion>): boolean =>
+  const isRefusal = ({ from, faultKind, version }: Readonly<Promotion>): boolean =>
     from.id === home.id &&
     version > (view.nodes.get(home.id)?.version ?? Infinity) &&
-    error?.endsWith(awaitedReboot) === true;
+    faultKind === 'reboot-awaited';
   if (!isRebooting(view, home) && ![...promotions.rows(view).all()].some(isRefusal)) return undefined;
   const limit =
     group?.maxLossMs === undefined
@@ -321,7 +320,7 @@ export function planRequest(
   view: ClusterView,
   volume: string,
   { acceptsLoss, isOldNodeOff }: Consent,
-  loss?: string,
+  loss?: VolumeLoss,
 ): Change[] {
   const { request, lossReason, needsOldNodeOff } = planPromotion(view, volume, loss);
   if ([...promotions.rows(view).all()].some((each) => each.state === 'running' && overlap(each, request)))
@@ -391,6 +390,7 @@ export function storePromotion(view: ClusterView, request: PromotionRequest): Ch
         diskFault: undefined,
         ...row,
         error: undefined,
+        faultKind: undefined,
       });
 }
 
@@ -450,13 +450,7 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
     ...[...standbys.rows(view).all()]
       .filter((each) => !each.isDiscarded && overlap(each, next))
       .filter(({ copy }) => copy === undefined || volumes.some((name) => Object.hasOwn(copy.volumes, name)))
-      .map((each) =>
-        standbys.patch(each, {
-          isDiscarded: true,
-          failure: undefined,
-          ...((hasLastCopy(each) || isNewer(each)) && { isKept: true }),
-        }),
-      ),
+      .map((each) => discard(each, hasLastCopy(each) || isNewer(each) ? { isKept: true } : {})),
     // A lease that may still have a writer stays, and the new tasks wait for its end.
     ...[...leases.rows(view).all()]
       .filter((each) => each.holderId === from.id && overlap(each, next))
@@ -504,14 +498,4 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
       doubt: corruptionWarning(row),
     }),
   ];
-}
-
-/** A handover cannot stop programs on the host, so the user must hear if one has kept the old volumes from becoming `row`. */
-export function planLateWriter(view: ClusterView, row: Readonly<Standby>, error: string): Change[] {
-  const [promotion] = [...promotions.rows(view).all()]
-    .filter((each) => each.state === 'done' && each.from.id === row.node?.id && overlap(each, row))
-    .sort((a, b) => (b.startIndex ?? 0) - (a.startIndex ?? 0));
-  if (promotion === undefined || !error.includes(lateWriter)) return [];
-  const { version, doneVersion = version } = promotion;
-  return [promotions.patch(promotion, { lateWriter: error.slice(error.indexOf(lateWriter)), doneVersion })];
 }

@@ -1,6 +1,6 @@
+import { expect } from 'chai';
 import type { NodeId, ServiceSpec } from '#libs/model';
 import { standbys } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { volumeSetsOf } from '../volume-backups/backup-sources.js';
 import { failure } from '../volumes/node-volumes.js';
 import { CopyChecker } from './copy-checker.js';
@@ -8,6 +8,7 @@ import { dueHandovers } from './handover-items.js';
 import { latestPromotionOf, planPromotion } from './promotion-rules.js';
 import { sharedStandbyRule } from './standby-rule.js';
 import { hasWriterOn } from './stop-order.js';
+import { errorWith } from './testing/faults.js';
 import { StandbyWorld, takenPort } from './testing/standby-world.js';
 
 describe('a database on n1 with an automatic failover', () => {
@@ -248,7 +249,8 @@ describe('a database on n1 with an automatic failover', () => {
 
   it('doubts the last copy from a home whose file system is damaged', async () => {
     cluster.disturb = (step) => {
-      if (step === 'before fetch') throw new Error('cannot read from the source node: Bad message');
+      if (step === 'before fetch')
+        throw errorWith({ kind: 'source', reason: 'Bad message', disk: 'corrupt' }, 'Bad message');
     };
     await cluster.runFor(20_000);
     cluster.silence('n1');

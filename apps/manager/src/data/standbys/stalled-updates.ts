@@ -13,11 +13,11 @@ import {
   fixedVolumesOf,
   latestRollout,
   leases,
+  missingImagesOf,
   resolveNode,
   servingVersionOf,
   type Standby,
 } from '#libs/orchestrator';
-import { missingImagesOf } from './image-errors.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { formerHomesOf, homesOf, isStraddling } from './stray-volumes.js';
 

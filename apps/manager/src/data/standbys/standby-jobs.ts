@@ -1,8 +1,11 @@
 /** Carries out the jobs of `plan-standbys.ts` on the nodes. The agent's `standby-routes.ts` describes a round. */
 import {
-  describeError,
+  describeLoss,
+  diskProblemOf,
   EnxameError,
   errorCodeOf,
+  faultOf,
+  isBroken,
   isWanted,
   type Change,
   type ClusterStore,
@@ -14,14 +17,22 @@ import {
 } from '#libs/model';
 import {
   abandonedVolumesOf,
+  canonical,
+  clearedByRound,
+  discard,
+  imageFaultsOf,
   leases,
+  patchFaults,
   promotions,
   referenceTo,
+  standbyFaultsOf,
   standbys,
   type Lease,
   type NodeReference,
+  type Obstacle,
   type Standby,
   type StandbyCopy,
+  type StandbyFaults,
 } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import type { Clock } from '../../timing/clock.js';
@@ -31,19 +42,17 @@ import { disownAnonymousVolumes } from './anonymous-volumes.js';
 import { chooseNode } from './choose-node.js';
 import { latestBackupAtMs, type CopyAges } from './copy-ages.js';
 import { earlierRefusal } from './failed-arrivals.js';
-import { diskLoss, isDiskLoss } from './failed-disks.js';
 import { FailedStops } from './failed-stops.js';
-import { isDiskFailure, leaseToOutlast, planForecast } from './failover-rules.js';
+import { leaseToOutlast, planForecast } from './failover-rules.js';
 import { handOver, resumptionOf, type Round, type RoundKind } from './handover.js';
 import { lacksImage, OpenPulls, revisionsOf } from './image-pulls.js';
 import { planFailure } from './job-failures.js';
 import { keepDropped, keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
-import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
+import { findLoss, isAnyReplaced, lossError, originalsOf } from './lost-originals.js';
 import { sendNextLease } from './next-lease.js';
-import { discard, stretchedIntervalMs, type Job } from './plan-standbys.js';
+import { stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, type Promoted } from './promotion-rules.js';
-import { obstacleOf, sparesMainServices } from './standby-nodes.js';
 import { findObstacle } from './start-obstacles.js';
 import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
 
@@ -103,12 +112,13 @@ export class StandbyJobs {
     if (job.kind === 'check-age') return !this.#deps.ages.isMeasured(job.standbyId);
     if (job.dueAtMs <= clock.nowMs()) return true;
     if (job.kind !== 'round' || this.#hasPulled(job)) return false;
-    const { copy, imageError } = this.#rowOf(job);
+    const row = this.#rowOf(job);
+    const { copy } = row;
     if (copy === undefined) return false;
     const isNew = ({ revisionId }: VolumeGroup['owner']): boolean =>
       (store.view().revisions.get(revisionId)?.createdAtMs ?? 0) > copy.atMs;
     return (
-      imageError !== undefined ||
+      imageFaultsOf(row).length > 0 ||
       this.#pulls.has(job.standbyId) ||
       this.#openPulls.has(job.standbyId) ||
       job.group.services.some(isNew)
@@ -123,7 +133,8 @@ export class StandbyJobs {
     // A new leader does not know what its predecessor has pulled.
     if (last === undefined) return void this.#pulls.set(job.standbyId, { revisions: '', untilMs: 0 });
     last.seenAtMs = nowMs;
-    if (row.imageError === undefined && (await lacksImage(this.#deps, job.group, job.to))) last.untilMs = 0;
+    if (imageFaultsOf(row).length === 0 && (await lacksImage(this.#deps, job.group, job.to)))
+      last.untilMs = 0;
   }
 
   /** Stores the job's outcome, also if it is a failure. An aborted job stores nothing more. */
@@ -168,12 +179,7 @@ export class StandbyJobs {
 
   async #place(job: JobOf<'place'>, signal: AbortSignal): Promise<void> {
     const node = await chooseNode(this.#deps.nodes, this.#deps.store.view(), job, signal);
-    await this.#write(job, signal, (row) => [
-      standbys.patch(row, {
-        node,
-        ...(row.failure?.code !== 'resource-exhausted' && { failure: undefined }),
-      }),
-    ]);
+    await this.#write(job, signal, (row) => [patchFaults(row, { place: undefined }, { node })]);
   }
 
   async #update(job: Round, signal: AbortSignal): Promise<void> {
@@ -182,32 +188,36 @@ export class StandbyJobs {
       const copy = await this.#sendRound(job, 'usual', signal);
       const all = [
         earlierRefusal(store.view(), job.group.volumes, job.to),
-        await findObstacle(nodes, store.view(), job, signal).catch(() => obstacleOf(this.#rowOf(job))),
+        await findObstacle(nodes, store.view(), job, signal).catch(
+          () => standbyFaultsOf(this.#rowOf(job)).obstacle,
+        ),
       ].filter((each) => each !== undefined);
-      const failure = this.#obstacle(all.find((each) => !each.endsWith(sparesMainServices)) ?? all[0]);
-      await this.#write(job, signal, (row) => [standbys.patch(row, { copy, failure })]);
+      const obstacle = this.#noted(all.find((each) => !each.sparesMainServices) ?? all[0]);
+      await this.#write(job, signal, (row) => [patchFaults(row, { ...clearedByRound, obstacle }, { copy })]);
     }
     if (this.#hasPulled(job)) return;
     const outcome = await this.#openPulls.join(job, signal);
     if (outcome === undefined) return;
-    const { imageError } = outcome;
+    const { missingImages } = outcome;
+    const isMissing = missingImages.length > 0;
     // A node that does not answer has said nothing about its images.
     const isSilent =
       outcome.isSilent ||
-      (imageError !== undefined &&
-        !(await nodes.facts(job.to, job.standbyId, signal).catch(() => undefined)));
-    if (!isSilent && imageError !== this.#rowOf(job).imageError)
-      await this.#write(job, signal, (row) => [standbys.patch(row, { imageError })]);
+      (isMissing && !(await nodes.facts(job.to, job.standbyId, signal).catch(() => undefined)));
+    if (!isSilent && canonical(missingImages) !== canonical(imageFaultsOf(this.#rowOf(job))))
+      await this.#write(job, signal, (row) => [
+        standbys.patch(row, { missingImages, imageError: undefined }),
+      ]);
     if (this.#openPulls.has(job.standbyId)) return;
     this.#pulls.set(job.standbyId, {
       revisions: revisionsOf(job.group),
       seenAtMs: this.#deps.steadyClock.nowMs(),
-      untilMs: clock.nowMs() + (isSilent ? silentRetryMs : imageError ? imageRetryMs : imageCheckMs),
+      untilMs: clock.nowMs() + (isSilent ? silentRetryMs : isMissing ? imageRetryMs : imageCheckMs),
     });
   }
 
-  #obstacle(error: string | undefined): Standby['failure'] {
-    return error === undefined ? undefined : { atMs: this.#deps.clock.nowMs(), error, code: 'conflict' };
+  #noted(obstacle: Obstacle | undefined): StandbyFaults['obstacle'] {
+    return obstacle && { ...obstacle, atMs: this.#deps.clock.nowMs() };
   }
 
   #hasPulled({ standbyId, group }: Round): boolean {
@@ -223,7 +233,7 @@ export class StandbyJobs {
     const backupAtMs = latestBackupAtMs(store.view(), group.volumes);
     const refuseLoss = async (): Promise<void> => {
       const loss = await findLoss(nodes, from, originals, signal);
-      if (loss !== undefined) throw new EnxameError('not-found', loss);
+      if (loss !== undefined) throw lossError(loss);
     };
     const ask = <T>(node: NodeReference, step: string, body: object): Promise<T> =>
       nodes.ask({
@@ -241,7 +251,7 @@ export class StandbyJobs {
       keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
       isLast: kind === 'last',
     }).catch(async (error: unknown) => {
-      if (errorCodeOf(error) === 'not-found' || isDiskFailure(describeError(error))) await refuseLoss();
+      if (errorCodeOf(error) === 'not-found' || isBroken(diskProblemOf(error))) await refuseLoss();
       throw error;
     });
     if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
@@ -252,19 +262,18 @@ export class StandbyJobs {
     const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch).catch(
       (error: unknown) => {
         // The standby's node passes on the home's errors, such as a full disk.
-        const reason = describeError(error).split('cannot read from the source node: ')[1];
-        if (reason === undefined) throw error;
-        if (offer.readOnlyVolume !== undefined && isDiskFailure(reason))
-          throw new EnxameError('not-found', diskLoss(offer.readOnlyVolume, from));
-        const advice = reason.includes('No space left on device')
-          ? `. Free some space there, or run "enxame volume move ${group.volumes[0]} --to NODE", which needs none`
-          : isDiskFailure(reason)
-            ? `. If its disk has failed, switch it off and run "enxame volume promote ${group.volumes[0]}"`
-            : '';
-        throw new EnxameError(
-          errorCodeOf(error),
-          `cannot read from the source node ${from.hostname}: ${reason}${advice}`,
-        );
+        const fault = faultOf(error);
+        if (fault?.kind !== 'source') throw error;
+        if (offer.readOnlyVolume !== undefined && isBroken(fault.disk))
+          throw lossError({ volume: offer.readOnlyVolume, hostname: from.hostname, how: 'disk-failed' });
+        const advice =
+          fault.disk === 'full'
+            ? `. Free some space there, or run "enxame volume move ${group.volumes[0]} --to NODE", which needs none`
+            : isBroken(fault.disk)
+              ? `. If its disk has failed, switch it off and run "enxame volume promote ${group.volumes[0]}"`
+              : '';
+        const message = `cannot read from the source node ${from.hostname}: ${fault.reason}${advice}`;
+        throw new EnxameError(errorCodeOf(error), message, { fault });
       },
     );
     // A round from a former home, or from the middle of a restore, must not replace the copy.
@@ -295,7 +304,8 @@ export class StandbyJobs {
           stops: this.#stops,
           row: () => this.#rowOf(job),
           sendRound: (kind) => this.#sendRound(job, kind, lock.signal),
-          storeCopy: (copy) => this.#write(job, lock.signal, (row) => [standbys.patch(row, { copy })]),
+          storeCopy: (copy) =>
+            this.#write(job, lock.signal, (row) => [patchFaults(row, clearedByRound, { copy })]),
           killUsers: () => this.#killUsers(job, volumes, lock.signal),
           promote: (lastRound) => this.#promote(job, lock, volumes, { lastRound }),
         },
@@ -438,10 +448,12 @@ export class StandbyJobs {
     const volumes = Object.entries(copy.volumes).map(([name, createdAtMs]) => ({ name, createdAtMs }));
     const path = `/${job.standbyId}/standby/take-over`;
     await this.#deps.nodes.ask({ node: job.to, method: 'POST', path, body: { volumes }, signal });
-    const failure = this.#obstacle(
+    const obstacle = this.#noted(
       earlierRefusal(this.#deps.store.view(), Object.keys(copy.volumes), job.to, { isTested: false }),
     );
-    await this.#write(job, signal, (row) => [standbys.patch(row, { copy, handedOver: undefined, failure })]);
+    await this.#write(job, signal, (row) => [
+      patchFaults(row, { ...clearedByRound, obstacle }, { copy, handedOver: undefined }),
+    ]);
   }
 
   /** Gives up a standby that no service asks for, once the home has answered. Until then it can be promoted. */
@@ -467,12 +479,13 @@ export class StandbyJobs {
   }
 
   /**
-   * Checks if the home's lost volume is back, as with its disk. If so, clears the failure to resume
+   * Checks if the home's lost volume is back, as with its disk. If so, clears the fault to resume
    * rounds.
    */
   async #checkHome(job: NodeJob, signal: AbortSignal): Promise<void> {
     const { store, nodes, clock } = this.#deps;
-    const { volumes, failure, node } = this.#rowOf(job);
+    const { volumes, node } = this.#rowOf(job);
+    const known = standbyFaultsOf(this.#rowOf(job)).loss;
     // No round will replace a time that came from a wrong clock.
     if (node !== undefined && !this.#deps.ages.isMeasured(job.standbyId))
       await this.#checkAge({ ...job, to: node }, signal).catch(() => undefined);
@@ -481,16 +494,14 @@ export class StandbyJobs {
       group.volumes.filter((name) => volumes.includes(name)),
     );
     const originals = originalsOf(store.view(), wanted);
-    const error = await findLoss(nodes, job.to, originals, signal, {
-      wasUnreadable: isDiskLoss(failure),
-    }).catch(() => failure?.error);
+    const loss = await findLoss(nodes, job.to, originals, signal, {
+      wasUnreadable: known?.how === 'disk-failed',
+    }).catch(() => known);
     // The manager that ran a restore was lost before it could keep the copy.
-    if (error === undefined && (await isAnyReplaced(nodes, job.to, originals, signal).catch(() => true)))
+    if (loss === undefined && (await isAnyReplaced(nodes, job.to, originals, signal).catch(() => true)))
       return this.#write(job, signal, (row) => [discard(row, { isKept: true })]);
     await this.#write(job, signal, (row) => [
-      standbys.patch(row, {
-        failure: error === undefined ? undefined : { atMs: clock.nowMs(), error, code: 'not-found' },
-      }),
+      patchFaults(row, { loss: loss && { ...loss, atMs: clock.nowMs(), error: describeLoss(loss) } }),
     ]);
   }
 

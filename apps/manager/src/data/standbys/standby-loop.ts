@@ -1,9 +1,9 @@
 /** Keeps the standbys up to date and carries out promotions, on the leader. A new leader starts every unfinished job again. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Inject, Injectable } from '@nestjs/common';
 import type { Log } from '#libs/log';
 import type { ClusterStore, IdSource } from '#libs/model';
 import { leases, lostVolumes, promotions, standbys, volumeHomes, volumeLocks } from '#libs/orchestrator';
-import { Inject, Injectable } from '@nestjs/common';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   clockToken,
   idSourceToken,
@@ -21,7 +21,6 @@ import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { CopyAges } from './copy-ages.js';
 import { CopyChecker } from './copy-checker.js';
-import { FullStandbys } from './full-standbys.js';
 import { mayGoOn, planStandbys, type Job } from './plan-standbys.js';
 import { SealLifter } from './seal-lifter.js';
 import { StandbyJobs } from './standby-jobs.js';
@@ -41,7 +40,7 @@ const retryMs = 1_000;
 export class StandbyLoop extends LeaderLoop {
   readonly #seals: SealLifter;
   readonly #copies: CopyChecker;
-  readonly #full: FullStandbys;
+
   readonly #jobs: StandbyJobs;
   /** By standby. An aborted job stays until it has ended. */
   readonly #running = new Map<string, { job: Job; controller: AbortController }>();
@@ -69,7 +68,7 @@ export class StandbyLoop extends LeaderLoop {
     });
     this.#seals = new SealLifter(nodes);
     this.#copies = new CopyChecker({ store, nodes, clock, steadyClock });
-    this.#full = new FullStandbys({ store, nodes, steadyClock });
+
     this.#jobs = new StandbyJobs({
       store,
       nodes,
@@ -109,7 +108,7 @@ export class StandbyLoop extends LeaderLoop {
       if (!mayGoOn(job, wanted.get(id))) controller.abort();
     void this.#seals.lift(store.view());
     void this.#copies.check();
-    void this.#full.check();
+
     for (const job of jobs) void this.#jobs.watchImages(job);
     const waiting = jobs.filter(({ standbyId }) => !this.#running.has(standbyId));
     for (const job of waiting) if (this.#jobs.isDue(job)) void this.#start(job);

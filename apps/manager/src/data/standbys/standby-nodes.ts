@@ -1,11 +1,12 @@
 /** Which nodes can hold a standby: those on which all services of its volumes could run. Pure. */
-import { type ClusterView, type Node } from '#libs/model';
+import type { ClusterView, DiskProblem, Node } from '#libs/model';
 import {
   dataNodesOf,
   isNode,
   movesWithVolumes,
   reservationOfGroup,
   resolveNode,
+  standbyFaultsOf,
   standbys,
   type Standby,
 } from '#libs/orchestrator';
@@ -21,14 +22,14 @@ const unreachedMsMax = 30_000;
 export const takesTasks = (node: Readonly<Node> | undefined): node is Readonly<Node> =>
   isUp(node) && node.spec.Availability === 'active' && node.status.stopping === undefined;
 
-/** Begins the failure of a standby whose node lacks a host port or path. */
-export const cannotStart = 'the services could not start on';
-
-/** Ends that failure if it is no reason against a failover. */
-export const sparesMainServices = '. That would not hold up a failover';
-
-export const obstacleOf = ({ failure }: Pick<Standby, 'failure'>): string | undefined =>
-  failure?.error.startsWith(cannotStart) ? failure.error : undefined;
+export const diskProblems: Readonly<Record<DiskProblem, string>> = {
+  full: 'is full',
+  'read-only': 'has failed',
+  failed: 'has failed',
+  corrupt: 'has failed',
+  unmounted: 'is not mounted',
+  unusable: 'does not take the changes',
+};
 
 /** Why the services could not run on the node even if it were up and active. */
 export const whyUnsuitable = (
@@ -85,9 +86,10 @@ export function whyCrowded(view: ClusterView, group: VolumeGroup, node: Readonly
  */
 export function whyUnfit(
   view: ClusterView,
-  { node: reference, copy, handedOver, failure }: Readonly<Standby>,
+  row: Readonly<Standby>,
   { group, home, nowMs }: { group: VolumeGroup; home: Readonly<Node>; nowMs: number },
 ): string | undefined {
+  const [{ node: reference, copy, handedOver }, { disk, obstacle }] = [row, standbyFaultsOf(row)];
   const node = reference && resolveNode(view, reference);
   if (node === undefined) return 'it has left the cluster';
   if (node.id === home.id) return 'it is now the home of the volume';
@@ -102,10 +104,10 @@ export function whyUnfit(
   // A node that only reconnects, as after a change of the leader, keeps the copy that the drain waits for.
   const isAway = node.status.state === 'down' || node.status.stopping !== undefined || isInactive(node);
   if (home.spec.Availability === 'drain' && isAway) return 'it takes no tasks, and the home is drained';
-  if (isCutOff(view, { node: reference, copy, failure }, { group, home })) return 'its rounds cannot connect';
-  return failure?.isFull
-    ? `its disk ${failure.error.includes('is not mounted') ? 'is not mounted' : 'is full or has failed'}`
-    : (obstacleOf({ failure }) ??
+  if (isCutOff(view, row, { group, home })) return 'its rounds cannot connect';
+  return disk
+    ? `its disk ${diskProblems[disk.problem]}`
+    : (obstacle?.error ??
         whyUnsuitable(view, (copy ?? handedOver) ? group.services : mainServicesOf(view, group), node) ??
         (copy && whyCrowded(view, group, node)));
 }
@@ -113,13 +115,14 @@ export function whyUnfit(
 /** True if the standby's rounds cannot connect, and another node is worth a try. A shutdown leaves no time to wait. */
 export function isCutOff(
   view: ClusterView,
-  { node: reference, copy, failure }: Pick<Standby, 'node' | 'copy' | 'failure'>,
+  row: Readonly<Standby>,
   { group, home }: { group: VolumeGroup; home: Readonly<Node> },
 ): boolean {
-  if (!reference || !copy || !failure?.error.includes('cannot reach')) return false;
+  const [{ node: reference, copy }, { link }] = [row, standbyFaultsOf(row)];
+  if (!reference || !copy || !link) return false;
   const node = resolveNode(view, reference);
   const isDue =
-    home.status.stopping !== undefined || failure.atMs > copy.atMs + group.intervalMs + unreachedMsMax;
+    home.status.stopping !== undefined || link.atMs > copy.atMs + group.intervalMs + unreachedMsMax;
   return isDue && takesTasks(node) && hasSpareNode(view, group.services, home, node);
 }
 
@@ -130,10 +133,11 @@ export function fitsMainServices(
   context: Parameters<typeof whyUnfit>[2],
 ): boolean {
   const group = { ...context.group, services: mainServicesOf(view, context.group) };
-  const failure = row.failure?.error.endsWith(sparesMainServices) ? undefined : row.failure;
+  const { obstacle, ...others } = standbyFaultsOf(row);
+  const faults = { ...others, ...(!obstacle?.sparesMainServices && { obstacle }) };
   return (
     (row.copy ?? row.handedOver) !== undefined &&
-    whyUnfit(view, { ...row, failure }, { ...context, group }) === undefined &&
+    whyUnfit(view, { ...row, faults, failure: undefined }, { ...context, group }) === undefined &&
     !isInactive(resolveNode(view, row.node!))
   );
 }
@@ -166,14 +170,13 @@ export function candidatesOf(
     if (!takesTasks(node)) return 'it takes no tasks';
     const unsuitable = whyUnsuitable(view, group.services, node);
     const own = others.find((row) => isNode(view, row.node, node.id));
+    if (unsuitable !== undefined || own === undefined) return unsuitable;
+    const { obstacle, link, disk } = standbyFaultsOf(own);
     return (
-      unsuitable ??
-      (own &&
-        (obstacleOf(own) ??
-          whyCrowded(view, group, node) ??
-          (own.failure?.error.includes('cannot reach')
-            ? own.failure.error
-            : 'its disk is full or has failed')))
+      obstacle?.error ??
+      whyCrowded(view, group, node) ??
+      link?.error ??
+      `its disk ${diskProblems[disk?.problem ?? 'unusable']}`
     );
   };
   const candidates = [...view.nodes.all()]

@@ -8,10 +8,10 @@ import {
   type ClusterView,
 } from '#libs/model';
 import {
-  beforeReplacement,
   isCopyDamaged,
   isSameNode,
   leases,
+  missingImagesOf,
   nodeOfKeptCopy,
   promotions,
   recordedLossOf,
@@ -19,14 +19,16 @@ import {
   replacedVolumesOf,
   replacementWarning,
   resolveNode,
+  standbyFaultsOf,
   standbyOwners,
   standbys,
   volumeDataOf,
+  worstFaultOf,
   type Standby,
 } from '#libs/orchestrator';
 import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
 import { ageOf } from './copy-ages.js';
-import { isDiskLoss, taskWithoutData } from './failed-disks.js';
+import { taskWithoutData } from './failed-disks.js';
 import {
   chooseSuccessor,
   confirmedLeaseOf,
@@ -35,7 +37,6 @@ import {
   judgeFailovers,
   managersMin,
 } from './failover-rules.js';
-import { missingImagesOf } from './image-errors.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { rebootWarning } from './promotion-rules.js';
 import { splitOf } from './split-groups.js';
@@ -156,7 +157,7 @@ function failoverOf(
     const lost = recordedLossOf(view, group.volumes, source.home);
     const promotion = promotions.rows(view).get(standby?.id ?? '');
     const isUnderWay = promotion?.state === 'running' && promotion.diskFault !== undefined;
-    if (!isDiskLoss(lost?.failure) && !taskWithoutData(view, group) && !isUnderWay)
+    if (lost?.loss.how !== 'disk-failed' && !taskWithoutData(view, group) && !isUnderWay)
       return not(`node ${source.home.hostname} is up`);
     const { reason } = chooseSuccessor(view, group, view.nodes.get(source.home.id)!, nowMs);
     return reason === undefined ? { isReady: true } : not(reason);
@@ -212,7 +213,7 @@ function judgeLoss(
 ): Pick<StandbyState, 'condition' | 'reason'> {
   if (standby?.copy === undefined) return { condition: 'failing', reason };
   if (isCopyDamaged(standby))
-    return { condition: 'failing', reason: `${reason}, and ${standby.failure!.error}` };
+    return { condition: 'failing', reason: `${reason}, and ${standbyFaultsOf(standby).damage!.error}` };
   return standby.volumes.some((name) => volumeDataOf(view, name).standby)
     ? { condition: 'needed', reason }
     : {
@@ -234,8 +235,9 @@ function judge(
   if (source.state === 'down' || source.state === 'missing')
     return judgeLoss(view, standby?.copy ? standby : removed, source.reason);
   if (source.state === 'unclear') return { condition: 'failing', reason: source.reason };
-  if (unplaced?.failure) return { condition: 'no-node', reason: unplaced.failure.error };
-  if (removed && !standby?.copy && !standby?.failure) {
+  const [fault, noNode] = [worstFaultOf(standby), worstFaultOf(unplaced)];
+  if (noNode) return { condition: 'no-node', reason: noNode.error };
+  if (removed && !standby?.copy && !fault) {
     const next = standby ? `, and the new copy on ${standby.node?.hostname} is not complete yet` : '';
     return { condition: 'failing', reason: `node ${removed.node?.hostname} has left the cluster${next}` };
   }
@@ -243,7 +245,7 @@ function judge(
   const { hostname } = standby.node;
   if (resolveNode(view, standby.node)?.status.state === 'down')
     return { condition: 'failing', reason: `node ${hostname} is down` };
-  if (standby.failure) return { condition: 'failing', reason: standby.failure.error };
+  if (fault) return { condition: 'failing', reason: fault.error };
   if (standby.copy === undefined) return { condition: 'copying' };
   const intervalMs = stretchedIntervalMs(standby, group);
   if (ageOf(standby.copy, nowMs) > intervalMs + Math.max(intervalMs, graceMsMin))
@@ -291,9 +293,10 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
   const list = 'enxame volume ls';
   const downNode =
     source.state === 'down' ? source.home.hostname : node?.status.state === 'down' ? hostname : undefined;
-  // The standby's failure may also be that of a round, which the loss of the home has cut.
-  const { error } = promotions.rows(view).get(standby?.id ?? '') ?? {};
-  const attemptError = error === standby?.failure?.error ? error : undefined;
+  const { error, cause, faultKind } = promotions.rows(view).get(standby?.id ?? '') ?? {};
+  const attemptError =
+    cause === 'failover' && faultKind && faultKind !== 'reboot-awaited' ? error : undefined;
+  const loss = source.state === 'missing' ? source.loss : undefined;
   const obstacle = isUp(node)
     ? whyStranded(view, group ? mainServicesOf(view, group) : usersOf(view, volumes), node)
     : undefined;
@@ -317,7 +320,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           details,
           causeNode: downNode,
         };
-      if (reason?.includes('lacks a disk'))
+      if (loss?.how === 'unmounted')
         details.push('If that disk still works, mount it again, which loses nothing.');
       else if (source.state === 'missing' && isInUse(view, volumes))
         details.push(
@@ -333,13 +336,13 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
             ? `The standby of ${subject} can take over, because ${reason}.`
             : `The standby of ${subject} is needed, because ${reason}, but the services cannot run on ${hostname}: ${obstacle}.`,
           ...activate,
-          ...(source.state === 'missing' ? jobRemovals(view, volumes, source.reason) : []),
+          ...(loss ? jobRemovals(view, loss.volume) : []),
           withWarning(`enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`, {
             warning: replacementWarning(view, standby!.copy!),
           }),
-          ...(reason?.match(/created again|lacks a disk/)
+          ...(loss?.how === 'created-again' || loss?.how === 'unmounted'
             ? [
-                `enxame volume use ${reason.split(' ')[1]} --on ${source.home?.hostname}   # goes on with the new volume, and keeps the standby's data`,
+                `enxame volume use ${loss.volume} --on ${loss.hostname}   # goes on with the new volume, and keeps the standby's data`,
               ]
             : []),
         ),
@@ -386,13 +389,13 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           `enxame volume promote ${volumes[0]}   # loses nothing`,
         );
       // This follows every restore, and ends with the round that is under way.
-      if (failover?.reason?.includes(beforeReplacement))
+      if (failover?.reason && replacedVolumesOf(view, standby!.copy!, nowMs).length > 0)
         return advice(
           `The standby of ${subject} would not take over by itself until it is updated, because ${failover.reason}.`,
           list,
         );
       // Late in the interval, the failover's own reason is only the copy's age.
-      const tooRare = failover?.reason?.includes(maxLossLabel) && whyTooRare(standby!, group!);
+      const tooRare = failover?.reason && whyTooRare(standby!, group!);
       if (tooRare)
         return problem(
           `The standby of ${subject} might not take over by itself, because ${tooRare}.`,
@@ -416,21 +419,18 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
 
 /** Says how far the standby's replacement is, if it has one with a node. */
 function describeMove(view: ClusterView, old: Readonly<Standby>): string | undefined {
-  const { node, failure } =
-    [...standbys.rows(view).all()].find(
-      (row) => row.id !== old.id && row.node && !row.copy && !row.isDiscarded && overlap(row, old),
-    ) ?? {};
+  const next = [...standbys.rows(view).all()].find(
+    (row) => row.id !== old.id && row.node && !row.copy && !row.isDiscarded && overlap(row, old),
+  );
+  const [node, failure] = [next?.node, worstFaultOf(next)];
   return (
     node && `A new copy on ${node.hostname} ${failure ? `has failed: ${failure.error}` : 'is being made'}.`
   );
 }
 
 /** If only finished jobs mount the volume that is lost, the others need not go back to their copy. */
-function jobRemovals(view: ClusterView, volumes: readonly string[], loss: string): string[] {
-  const users = usersOf(
-    view,
-    volumes.filter((name) => loss.includes(`volume ${name} `)),
-  );
+function jobRemovals(view: ClusterView, lost: string): string[] {
+  const users = usersOf(view, [lost]);
   return users.length > 0 && users.every((each) => isFinished(view, each))
     ? [
         `docker service rm ${users.map(({ spec }) => spec.Name).join(' ')}   # enough if you do not need that volume`,

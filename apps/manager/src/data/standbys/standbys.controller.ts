@@ -1,3 +1,4 @@
+import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import {
   EnxameError,
   isJob,
@@ -6,6 +7,7 @@ import {
   type ClusterStore,
   type ClusterView,
   type Task,
+  type VolumeLoss,
 } from '#libs/model';
 import {
   isScheduled,
@@ -17,7 +19,6 @@ import {
   updateRules,
   type NodeReference,
 } from '#libs/orchestrator';
-import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { Caller, inScope, Operation, Permission, type Access } from '../../api/routing/index.js';
@@ -152,7 +153,7 @@ export class StandbysController {
   }
 
   /** Says which volume the home has lost since the last round. If the home does not answer, the handover finds out. */
-  async #askHome(name: string): Promise<string | undefined> {
+  async #askHome(name: string): Promise<VolumeLoss | undefined> {
     const view = this.store.view();
     const { volumes } = planPromotion(view, name).request;
     const source = sourceOf(view, volumes);

@@ -336,8 +336,10 @@ describe('the standby of a database on n1', () => {
 
   it('can be promoted without a task, also before a round has noticed that the volume is gone', async () => {
     cluster.removeRows();
-    const loss = 'the data of volume rows is missing on n1';
-    expect(() => cluster.promote({}, loss)).to.throw(`loses the latest writes, because ${loss}`);
+    const loss = { volume: 'rows', hostname: 'n1', how: 'missing' } as const;
+    expect(() => cluster.promote({}, loss)).to.throw(
+      'loses the latest writes, because the data of volume rows is missing on n1',
+    );
     cluster.promote({ acceptsLoss: true }, loss);
     await cluster.runFor(30_000);
     expect(cluster.home).to.equal('n2');

@@ -2,9 +2,12 @@ import { hostConfigLabel } from '#libs/model';
 import { expect } from 'chai';
 import { firstObstacle } from './start-obstacles.js';
 
+const obstacleFor = async (...question: Parameters<typeof firstObstacle>) =>
+  (await firstObstacle(...question))?.error;
+
 describe("a volume of the same name on a standby's node", () => {
   const obstacleWith = (user: object, more = {}) =>
-    firstObstacle(
+    obstacleFor(
       {
         ask: async () => null,
         facts: async () => ({ volume: { users: [{ name: 'look', ...user }], ...more } }),
@@ -29,7 +32,7 @@ describe('a handover', () => {
   it('asks for a test start and for the devices of its services', async () => {
     const Labels = { [hostConfigLabel]: '{"Devices": [{"PathOnHost": "/dev/ttyUSB0"}]}' };
     const services = [{ spec: { Name: 'home', TaskTemplate: { ContainerSpec: { Labels } } } }];
-    const asked = await firstObstacle(
+    const asked = await obstacleFor(
       { ask: async (request: object) => JSON.stringify(request) } as never,
       { kind: 'handover', group: { volumes: [], services }, to: {} } as never,
       new AbortController().signal,
@@ -48,7 +51,7 @@ describe('a volume that was created with options', () => {
   for (const [home, standby, expected] of table)
     it(`is judged from ${JSON.stringify([home, standby])}`, async () => {
       const spec = { TaskTemplate: { ContainerSpec: { Mounts: [{ Type: 'volume', Source: 'files' }] } } };
-      const obstacle = await firstObstacle(
+      const obstacle = await obstacleFor(
         { ask: async () => null, facts: async (node: object) => node } as never,
         {
           group: { volumes: [], services: [{ spec }] },
@@ -65,7 +68,7 @@ describe('a host path', () => {
   it('must be of the same kind on both nodes', async () => {
     const spec = { TaskTemplate: { ContainerSpec: { Mounts: [{ Type: 'bind', Source: '/app.conf' }] } } };
     const obstacleWith = (from: unknown, to: unknown) =>
-      firstObstacle(
+      obstacleFor(
         {
           ask: async ({ node, path }: { node: unknown; path: string }) =>
             path.endsWith('directories') ? node : null,

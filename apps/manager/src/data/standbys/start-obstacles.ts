@@ -1,8 +1,7 @@
 /** Asks a standby's node what would keep the services from starting there. */
 import { hostConfigLabel, type ClusterView, type ServiceSpec } from '#libs/model';
-import { fixedVolumesOf, isPerNode, type NodeReference } from '#libs/orchestrator';
+import { fixedVolumesOf, isPerNode, type NodeReference, type Obstacle } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
-import { cannotStart, sparesMainServices } from './standby-nodes.js';
 import { mainServicesOf, type VolumeGroup } from './volume-groups.js';
 
 type Question = Parameters<typeof firstObstacle>[1];
@@ -12,12 +11,21 @@ export async function findObstacle(
   view: ClusterView,
   question: Question,
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<Obstacle | undefined> {
   const obstacle = await firstObstacle(nodes, question, signal);
   const group = { ...question.group, services: mainServicesOf(view, question.group) };
   if (obstacle === undefined || group.services.length === question.group.services.length) return obstacle;
-  return (await firstObstacle(nodes, { ...question, group }, signal)) ?? obstacle + sparesMainServices;
+  return (await firstObstacle(nodes, { ...question, group }, signal)) ?? sparingMainServices(obstacle);
 }
+
+export const obstacleOn = ({ hostname }: NodeReference, why: string): Obstacle => ({
+  error: `the services could not start on ${hostname}: ${why}`,
+});
+
+export const sparingMainServices = ({ error }: Obstacle): Obstacle => ({
+  error: `${error}. That would not hold up a failover`,
+  sparesMainServices: true,
+});
 
 /** The scheduler knows neither host paths nor the ports of other programs, and a pinned task cannot try another node. */
 export async function firstObstacle(
@@ -30,16 +38,18 @@ export async function firstObstacle(
     to,
   }: { kind?: string; standbyId: string; group: VolumeGroup; from: NodeReference; to: NodeReference },
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<Obstacle | undefined> {
   for (const name of group.volumes) {
     const { users = [], isLocal, isMountPoint } = (await nodes.facts(to, name, signal)).volume ?? {};
     if (isLocal === false || isMountPoint)
-      return `${cannotStart} ${to.hostname}: it has another volume named ${name}, ${isMountPoint ? 'on a disk of its own. Unmount or unlink that' : 'with a plugin or a device. Remove that'}`;
+      return obstacleOn(
+        to,
+        `it has another volume named ${name}, ${isMountPoint ? 'on a disk of its own. Unmount or unlink that' : 'with a plugin or a device. Remove that'}`,
+      );
     const user = users.find(
       ({ isRunning, taskId, isByPath }) => isRunning && (taskId === undefined || isByPath),
     );
-    if (user)
-      return `${cannotStart} ${to.hostname}: container ${user.name} uses another volume named ${name}`;
+    if (user) return obstacleOn(to, `container ${user.name} uses another volume named ${name}`);
   }
   const specs = group.services.flatMap(({ spec }) => (isPerNode(spec) ? [] : spec));
   // A volume that was created beforehand with options is not copied, and the node would create a plain one instead.
@@ -47,15 +57,21 @@ export async function firstObstacle(
     const { volume } = group.volumes.includes(name) ? {} : await nodes.facts(from, name, signal);
     if (volume === undefined || volume.isLocal) continue;
     if (volume.isOnHost && isWritable)
-      return `${cannotStart} ${to.hostname}: volume ${name} is on a host path or another disk of ${from.hostname}, which is not copied`;
+      return obstacleOn(
+        to,
+        `volume ${name} is on a host path or another disk of ${from.hostname}, which is not copied`,
+      );
     if ((await nodes.facts(to, name, signal)).volume?.isLocal !== false)
-      return `${cannotStart} ${to.hostname}: volume ${name} must first be created there, with the options that it has on ${from.hostname}`;
+      return obstacleOn(
+        to,
+        `volume ${name} must first be created there, with the options that it has on ${from.hostname}`,
+      );
   }
   const mounts = specs.flatMap(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Mounts ?? []);
   for (const { Source = '' } of mounts) {
     const name = /^\/var\/lib\/docker\/volumes\/([\w.-]+)\/_data/.exec(Source)?.[1];
     if (name && !group.volumes.includes(name) && !(await nodes.facts(to, name, signal)).volume)
-      return `${cannotStart} ${to.hostname}: the host path ${Source} does not exist`;
+      return obstacleOn(to, `the host path ${Source} does not exist`);
   }
   const volumes = mounts.flatMap(({ Type, Source: name, VolumeOptions }) => {
     const { Name: driver, Options: options = {} } = VolumeOptions?.DriverConfig ?? {};
@@ -83,9 +99,9 @@ export async function firstObstacle(
     const [here, there] = await Promise.all([kindsOn(from), kindsOn(to)]);
     const odd = paths.find((_path, at) => typeof here[at] === 'boolean' && there[at] === !here[at]);
     if (odd !== undefined)
-      return `${cannotStart} ${to.hostname}: the host path ${odd} is a file on one node and a directory on the other`;
+      return obstacleOn(to, `the host path ${odd} is a file on one node and a directory on the other`);
   }
-  return obstacle ? `${cannotStart} ${to.hostname}: ${obstacle}` : undefined;
+  return obstacle ? obstacleOn(to, obstacle) : undefined;
 }
 
 /** The paths that must exist on a node of the service. */

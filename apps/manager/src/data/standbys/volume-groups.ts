@@ -1,5 +1,6 @@
 /** Which volumes get a standby together, and whether their node can send them now. Pure. */
 import {
+  describeLoss,
   isJob,
   isTerminal,
   isWanted,
@@ -11,6 +12,7 @@ import {
   type Node,
   type Service,
   type ServiceSpec,
+  type VolumeLoss,
 } from '#libs/model';
 import {
   dataNodesOf,
@@ -163,7 +165,8 @@ export const isRebooting = (view: ClusterView, node: NodeReference): boolean =>
 export type Source =
   | { state: 'usable'; home: NodeReference; node: Readonly<Node> }
   /** `down`: the node is down or has left. `missing`: it is up, but has lost the data. `busy`: this ends by itself. */
-  | { state: 'down' | 'missing' | 'busy'; home: NodeReference; reason: string }
+  | { state: 'down' | 'busy'; home: NodeReference; reason: string }
+  | { state: 'missing'; home: NodeReference; reason: string; loss: VolumeLoss }
   | { state: 'unclear'; home?: undefined; reason: string };
 
 export function sourceOf(view: ClusterView, volumes: readonly string[]): Source {
@@ -210,8 +213,14 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
   const missing = volumes.find(
     (name) => isLostVolume(view, name) || faults.some(({ volume }) => volume === name),
   );
-  const loss = recordedLossOf(view, volumes, home)?.failure?.error;
-  if (missing !== undefined && !loss?.includes(' disk '))
-    return { state: 'missing', home, reason: `the data of volume ${missing} is missing on ${home.hostname}` };
-  return loss === undefined ? { state: 'usable', home, node } : { state: 'missing', home, reason: loss };
+  const recorded = recordedLossOf(view, volumes, home)?.loss;
+  // A round knows more about a disk than a task does.
+  const isOfDisk = recorded?.how === 'disk-failed' || recorded?.how === 'unmounted';
+  const loss: VolumeLoss | undefined =
+    missing === undefined || isOfDisk
+      ? recorded
+      : { volume: missing, hostname: home.hostname, how: 'missing' };
+  return loss
+    ? { state: 'missing', home, loss, reason: describeLoss(loss) }
+    : { state: 'usable', home, node };
 }

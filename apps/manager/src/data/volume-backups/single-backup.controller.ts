@@ -2,6 +2,9 @@
  * Downloads a file from a backup, and marks a backup to be kept permanently. This manager's own node reads the target,
  * because the volume's node may be gone.
  */
+import { posix } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { Body, Controller, HttpCode, Inject, Param, Post, Put } from '@nestjs/common';
 import type { ApiRequest, ApiResponse } from '#libs/docker-api';
 import {
   chooseVolumeBackup,
@@ -10,15 +13,13 @@ import {
   writerOf,
   type ClusterStore,
   type ClusterView,
+  type FailedAnswer,
   type FileJob,
   type KeepJob,
   type VolumeBackup,
 } from '#libs/model';
 import { referenceTo, type NodeReference } from '#libs/orchestrator';
 import { whyReadOnly, type RepositoryAccess } from '#libs/restic';
-import { Body, Controller, HttpCode, Inject, Param, Post, Put } from '@nestjs/common';
-import { posix } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { SelfNode } from '../../api/edge/self-node.js';
 import {
@@ -30,9 +31,9 @@ import {
   Raw,
   type Access,
 } from '../../api/routing/index.js';
+import type { Clock } from '../../timing/clock.js';
 import { noteFailedRead } from '../backup/repository-records.js';
 import { repositoryAccess } from '../backup/target-table.js';
-import type { Clock } from '../../timing/clock.js';
 import { NodeVolumes, refusalOf } from '../volumes/node-volumes.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
@@ -128,8 +129,7 @@ export class SingleBackupController {
       await pipeline(content, output, { end: false });
       const { failure } = content.trailers;
       if (failure === undefined) return void output.end();
-      const { error, code } = JSON.parse(decodeURIComponent(failure)) as { error: string; code: string };
-      throw refusalOf(error, code);
+      throw refusalOf({ fault: null, ...(JSON.parse(decodeURIComponent(failure)) as FailedAnswer) });
     } catch (error) {
       await note(error);
       content.destroy();

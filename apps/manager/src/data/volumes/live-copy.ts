@@ -77,7 +77,7 @@ export class LiveCopy {
       Promise.reject(failure(to, error)),
     );
     if (line === undefined) throw failure(to, 'the connection was lost');
-    if ('error' in line) throw failure(to, refusalOf(line.error, line.code));
+    if ('error' in line) throw failure(to, refusalOf(line));
     if ('unreachable' in line) throw new NoDirectWay(line.unreachable);
     if ('bytes' in line) this.#progress(line.bytes);
     return line;

@@ -1,21 +1,24 @@
 /** Calls the volume routes of other nodes. Errors begin with the node's hostname. */
-import { send as sendRequest } from '#libs/http';
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import { Inject, Injectable } from '@nestjs/common';
 import { connectTo } from '#libs/docker-api';
+import { send as sendRequest } from '#libs/http';
 import {
   describeError,
   EnxameError,
   errorCatalogue,
   errorCodeHeader,
+  faultOf,
+  faultOfAnswer,
+  nodeVolumes,
   type Clones,
   type ErrorCode,
-  nodeVolumes,
+  type FailedAnswer,
   type NodeVolume,
   type SlowAnswer,
   type TransferFacts,
 } from '#libs/model';
 import type { NodeReference } from '#libs/orchestrator';
-import { Inject, Injectable } from '@nestjs/common';
-import type { ClientRequest, IncomingMessage } from 'node:http';
 import { EngineClient } from '../../api/engine/engine-client.js';
 
 const connectWaitMs = 5_000;
@@ -150,7 +153,7 @@ export class NodeVolumes {
     const response = await this.open(call);
     try {
       const answer = JSON.parse(await readLine(response)) as SlowAnswer<T>;
-      if ('error' in answer) throw refusalOf(answer.error, answer.code);
+      if ('error' in answer) throw refusalOf(answer);
       return answer.result;
     } catch (error) {
       throw failure(call.node, error);
@@ -177,7 +180,7 @@ export class NodeVolumes {
       connection.setTimeout(silenceMsMax);
       if (response.statusCode === 200) return response;
       const { message } = JSON.parse(await readLine(response)) as { message: string };
-      throw refusalOf(message, response.headers[errorCodeHeader]);
+      throw refusalOf({ error: message, code: response.headers[errorCodeHeader] as ErrorCode, fault: null });
     } catch (error) {
       throw failure(node, error);
     }
@@ -187,25 +190,37 @@ export class NodeVolumes {
 /** An error that a node has reported, as opposed to a failure to reach the node. */
 class NodeRefusal extends EnxameError {}
 
+/** The failure of a call to a node. */
+export class NodeError extends EnxameError {
+  constructor(
+    readonly node: NodeReference,
+    /** The message without the node's name. */
+    readonly reason: string,
+    cause: unknown,
+  ) {
+    super(cause instanceof NodeRefusal ? cause.code : 'unavailable', `node ${node.hostname}: ${reason}`, {
+      fault: faultOf(cause),
+    });
+  }
+}
+
 /** The node has given no answer, so nothing is known about what was asked. */
-export class NodeSilence extends EnxameError {}
+export class NodeSilence extends NodeError {}
 
 /** These codes are not passed on, because the client would conclude that its own token or manager is at fault. */
 const codesOfCaller: readonly unknown[] = ['unauthorized', 'forbidden', 'not-manager'];
 
-export function refusalOf(message: string, code: unknown): Error {
-  return typeof code === 'string' && Object.hasOwn(errorCatalogue, code) && !codesOfCaller.includes(code)
-    ? new NodeRefusal(code as ErrorCode, message)
-    : new Error(message);
+export function refusalOf(answer: FailedAnswer): Error {
+  const { error, code } = answer;
+  return code && Object.hasOwn(errorCatalogue, code) && !codesOfCaller.includes(code)
+    ? new NodeRefusal(code, error, { fault: faultOfAnswer(answer) })
+    : new Error(error);
 }
 
-export function failure({ hostname }: NodeReference, error: unknown): EnxameError {
-  const reason = typeof error === 'string' ? error : describeError(error);
-  const words = reason === 'aborted' ? 'the connection was lost' : reason;
-  const message = `node ${hostname}: ${words}`;
-  return error instanceof NodeRefusal
-    ? new EnxameError(error.code, message)
-    : new NodeSilence('unavailable', message);
+export function failure(node: NodeReference, error: unknown): NodeError {
+  const isReset = (error as NodeJS.ErrnoException).code === 'ECONNRESET';
+  const reason = isReset ? 'the connection was lost' : describeError(error);
+  return new (error instanceof NodeRefusal ? NodeError : NodeSilence)(node, reason, error);
 }
 
 /** Returns the first non-empty line. A node that fails early sends it while the request is still being written. */

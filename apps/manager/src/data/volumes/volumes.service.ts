@@ -1,4 +1,5 @@
 /** Lists the volumes of all nodes, and starts and cancels moves. */
+import { Inject, Injectable } from '@nestjs/common';
 import { forEachLimited } from '#libs/concurrency';
 import {
   describeError,
@@ -19,7 +20,6 @@ import {
   type VolumeMove,
   type VolumeTurn,
 } from '#libs/orchestrator';
-import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
 import type { Clock } from '../../timing/clock.js';
@@ -36,7 +36,7 @@ import {
   volumesBeside,
   whyUnreachable,
 } from './move-rules.js';
-import { NodeVolumes } from './node-volumes.js';
+import { NodeError, NodeVolumes } from './node-volumes.js';
 import { checkName } from './volume-access.js';
 import { VolumeLocks } from './volume-locks.js';
 import { lastPlace, operationAhead, waitingMoveOf } from './volume-queue.js';
@@ -71,7 +71,7 @@ export class VolumesService {
       } catch (error) {
         list.unreachable.push({
           node: hostname,
-          reason: describeError(error).replace(`node ${hostname}: `, ''),
+          reason: error instanceof NodeError ? error.reason : describeError(error),
         });
         list.volumes.push(...presentVolumes(view, node, undefined));
       }

@@ -2,10 +2,9 @@
  * Repeats a data step that a node's restart has interrupted. That is as safe as a new leader's attempt, because each one
  * begins from what the deployment's row says. The volumes stay locked, and stopped services stay stopped.
  */
-import { describeError, errorCodeOf } from '#libs/model';
-import { dataNodesOf, resolveNode, stackSnapshots, type NodeReference } from '#libs/orchestrator';
-import { limits } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { errorCodeOf, faultOf } from '#libs/model';
+import { dataNodesOf, limits, resolveNode, stackSnapshots, type NodeReference } from '#libs/orchestrator';
 import type { DataRun } from './data-run.js';
 
 /** Each attempt may pause a database or copy a volume, so there are few. Only the check of the nodes repeats often. */
@@ -30,7 +29,7 @@ export async function withRetries(
 function mayBeRestart(run: DataRun, error: unknown): boolean {
   return (
     errorCodeOf(error) === 'unavailable' ||
-    describeError(error).includes('is no longer on the node') ||
+    faultOf(error)?.kind === 'staging-lost' ||
     placesLeft(run).some(({ node }) => isAway(run, node))
   );
 }

@@ -3,26 +3,18 @@
  * the services stop, and each volume is swapped in. Every swap is recorded before and after, and marks the volume, so a
  * new leader neither repeats one nor loses the name of the data that was set aside.
  */
-import {
-  describeError,
-  EnxameError,
-  errorCodeOf,
-  formatBytes,
-  isTerminal,
-  serviceLabels,
-  type ClusterView,
-} from '#libs/model';
-import { holdOn, planFound, stackSnapshots, type NodeReference, type SnapshotCopy } from '#libs/orchestrator';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { EnxameError, formatBytes, isTerminal, serviceLabels, type ClusterView } from '#libs/model';
+import { holdOn, planFound, stackSnapshots, type NodeReference, type SnapshotCopy } from '#libs/orchestrator';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { planReplaced } from '../../data/volume-backups/replaced-data.js';
 import { checkOnlyTasksUse } from '../../data/volumes/move-rules.js';
 import type { HeldLock } from '../../data/volumes/volume-locks.js';
 import type { DataRun } from './data-run.js';
 import { lateWriters, placesOf, requireNoJob } from './data-undo.js';
-import { planHolds } from './holds.js';
 import type { DataVolume, Deployment } from './deployment-table.js';
+import { planHolds } from './holds.js';
 import { refusal } from './snapshot-rules.js';
 
 /** Another try cannot cure this failure. */
@@ -106,11 +98,7 @@ async function stage({ nodes }: DataRun, { copy, from, to }: Part, signal: Abort
   if (source.isEmpty && copy.content?.files) throw changed();
   if (from.id === to.id) {
     const request = { targets: { [name]: volume }, maxPauseMs: serviceLabels.backup.maxPauseMs.defaultValue };
-    const { clones } = await nodes.clone(to, request, signal).catch((error: unknown) => {
-      if (errorCodeOf(error) !== 'resource-exhausted' || describeError(error).includes(to.hostname))
-        throw error;
-      throw new EnxameError('resource-exhausted', `on node ${to.hostname}: ${describeError(error)}`);
-    });
+    const { clones } = await nodes.clone(to, request, signal);
     const { digest, content } = clones[0]!;
     if (content && copy.content && !isDeepStrictEqual(content, { ...copy.content })) throw changed();
     return digest;

@@ -33,6 +33,7 @@ import {
   resolveNode,
   rolloutRules,
   TemplateComparison,
+  worstFaultOf,
 } from '#libs/orchestrator';
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
@@ -148,7 +149,7 @@ function departuresOf({ view, nowMs, newId }: Input, node: Readonly<Node>): Depa
         .flatMap(({ key }) => completeStandbysOf(view, key.volume))
         .find((row) => {
           const target = resolveNode(view, row.node);
-          return !row.failure && target?.status.state === 'ready' && admits(target, service);
+          return !worstFaultOf(row) && target?.status.state === 'ready' && admits(target, service);
         });
       Object.assign(departure, { to: standby?.node.hostname, hasStandby: true });
       continue;

@@ -2,17 +2,18 @@
  * The real planner, jobs, lock and orchestrator, on simulated nodes. A database and its uploads get each write together,
  * and the checks know what was written.
  */
+import { expect } from 'chai';
 import { Grants, Witness } from '#libs/leases';
 import {
   EnxameError,
   isWanted,
-  promotedAlready,
   type Change,
   type ClusterStore,
   type ClusterView,
   type DivergedItem,
   type NodeId,
   type ServiceSpec,
+  type VolumeLoss,
 } from '#libs/model';
 import {
   completeStandbysOf,
@@ -23,7 +24,6 @@ import {
   volumeLocks,
   type NodeReference,
 } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { World } from '../../../cluster/leader/testing/world.js';
 import type { NodeVolumes } from '../../volumes/node-volumes.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
@@ -254,7 +254,7 @@ export class StandbyWorld {
     return (this.#removed = removed);
   }
 
-  promote(consent: Consent = {}, loss?: string): void {
+  promote(consent: Consent = {}, loss?: VolumeLoss): void {
     this.commit(planRequest(this.world.view, 'rows', consent, loss));
   }
 
@@ -464,8 +464,14 @@ export class StandbyWorld {
     const copy = copies.get(id) ?? {};
     copies.set(id, copy);
     if (step === 'fetch') {
-      if (copy.isPromoted) throw new EnxameError('failed-precondition', promotedAlready);
-      if (freeBytes < volumeBytes) throw new EnxameError('resource-exhausted', 'not enough disk space');
+      if (copy.isPromoted)
+        throw new EnxameError('failed-precondition', 'promoted already', {
+          fault: { kind: 'copy-promoted' },
+        });
+      if (freeBytes < volumeBytes)
+        throw new EnxameError('resource-exhausted', 'not enough disk space', {
+          fault: { kind: 'disk', problem: 'full' },
+        });
       if (this.world.agents.isDead(request.sourceId))
         throw new EnxameError('unavailable', 'the connection was lost');
       const source = this.machines.get(request.sourceId)!.volumes;
