@@ -40,7 +40,7 @@ export async function benchIdleStandbys(isQuick: boolean): Promise<void> {
     const names = Array.from({ length: count }, (_, at) => `db${at}`);
     for (const name of names)
       await docker(
-        `service create -d --no-resolve-image --name ${name} -l enxame.volumes=pinned --no-healthcheck --mount src=${name},dst=/data ${cluster.demoImage('1')}`,
+        `service create -d --no-resolve-image --name ${name} -l enxame.volumes=pinned --no-healthcheck --mount src=${name},dst=/data enxame/demo:1`,
       );
     for (const name of names) await cluster.allRunning(name, 1, 120_000);
     await sleep(15_000);

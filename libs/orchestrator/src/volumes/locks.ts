@@ -28,6 +28,10 @@ export const volumeOperations = {
 
 export type VolumeOperation = keyof typeof volumeOperations;
 
+/** True for an operation that gives a volume other data or another home. */
+export const isTransfer = (operation: VolumeOperation): boolean =>
+  !['backup', 'export', 'snapshot'].includes(operation);
+
 export interface VolumeLock extends ObjectMeta {
   /** The volume's name. */
   id: string;

@@ -11,7 +11,7 @@ import {
 } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
-import { isUp } from './volume-groups.js';
+import { isUp } from './volume-sources.js';
 
 interface Dependencies {
   store: Pick<ClusterStore, 'view' | 'propose'>;

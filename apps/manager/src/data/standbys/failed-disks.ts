@@ -17,7 +17,8 @@ import {
 import { chooseSuccessor } from './failover-rules.js';
 import { storePromotion } from './promotion-rules.js';
 import { takesTasks } from './standby-nodes.js';
-import type { Source, VolumeGroup } from './volume-groups.js';
+import type { VolumeGroup } from './volume-groups.js';
+import type { Source } from './volume-sources.js';
 
 const retryMs = 10_000;
 /** A disk that is only mounted late costs no writes. */

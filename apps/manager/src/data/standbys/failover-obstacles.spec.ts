@@ -19,11 +19,13 @@ import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import { presentPromotable } from '../volumes/volumes.presenter.js';
 import { CopyAges } from './copy-ages.js';
+import { groupRule } from './group-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planPromotion } from './promotion-rules.js';
+import { standbyFindings } from './standby-findings.js';
 import { whyUnsuitable } from './standby-nodes.js';
-import { addedVolumeRule, sharedFailoverRule, sharedStandbyRule } from './standby-rule.js';
-import { splitByCopy, standbyFindings, standbyStates } from './standby-states.js';
+import { sharedStandbyRule } from './standby-rule.js';
+import { splitByCopy, standbyStates } from './standby-states.js';
 import { diskError } from './testing/faults.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -148,12 +150,12 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
   describe('a service that shares the volumes', () => {
     const warningsFor = (Labels: Record<string, string>): unknown[] => {
       const spec = { ...view().serviceByName('web')!.spec, Labels };
-      return [...sharedFailoverRule({ view: view(), spec } as never)];
+      return [...groupRule({ view: view(), spec } as never)];
     };
 
     it('forbids the takeover with the label "manual", and the status says so', async () => {
       expect(warningsFor({ 'enxame.failover': 'manual' }).join()).to.contain(
-        'db will not fail over by itself',
+        'EnxameError: service db has enxame.failover=auto, but shares a standby with web',
       );
       update('web', () => ({ Labels: { 'enxame.failover': 'manual' } }));
       await cluster.runFor(60_000);
@@ -161,7 +163,7 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       expect(await homeAfterLoss()).to.equal('n1');
     });
 
-    it('is warned that joining two standbys suspends their failover', async () => {
+    it('may not join two standbys', async () => {
       const { spec } = view().serviceByName('db')!;
       const mounting = (...names: string[]): ServiceSpec['TaskTemplate'] => ({
         ContainerSpec: {
@@ -172,8 +174,8 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
       update('web', () => ({ Labels: spec.Labels!, TaskTemplate: mounting('uploads') }));
       await cluster.runFor(10_000);
       const reader = { Name: 'report', TaskTemplate: mounting('rows', 'uploads') };
-      expect([...sharedFailoverRule({ view: view(), spec: reader } as never)].join()).to.contain(
-        'joins the standbys of db and web',
+      expect([...groupRule({ view: view(), spec: reader } as never)].join()).to.contain(
+        'EnxameError: service report would join the standbys of db and web',
       );
     });
 
@@ -217,9 +219,9 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     cluster.silence('n1');
     const before = view().serviceByName('db')!;
     const spec = structuredClone(before.spec) as ServiceSpec;
-    expect([...addedVolumeRule({ view: view(), spec: before.spec, before })]).to.deep.equal([]);
+    expect([...groupRule({ view: view(), spec: before.spec, before })]).to.deep.equal([]);
     spec.TaskTemplate.ContainerSpec!.Mounts!.push({ Type: 'volume', Source: 'extra', Target: '/extra' });
-    expect([...addedVolumeRule({ view: view(), spec, before })].join()).to.contain(
+    expect([...groupRule({ view: view(), spec, before })].join()).to.contain(
       'volume extra is not in the standby',
     );
     update('db', () => spec);

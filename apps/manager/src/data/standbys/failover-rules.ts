@@ -40,15 +40,14 @@ import { diskProblems, isCutOff, takesTasks, whyCrowded } from './standby-nodes.
 import {
   forbidsFailover,
   groupsIn,
-  isRebooting,
-  isUp,
   localVolumeNames,
   mainServicesOf,
+  nodeIdsOf,
   overlap,
-  sourceOf,
   usersOf,
   type VolumeGroup,
 } from './volume-groups.js';
+import { isRebooting, isUp, sourceOf } from './volume-sources.js';
 
 export const managersMin = 3;
 /** A lost home may have been the third manager, and have left the cluster or been demoted. Its lease still counts. */
@@ -285,7 +284,11 @@ type Verdict =
 type Loss = { home: NodeReference; nowMs: number };
 
 /** Says whether the standby may take over by itself from `home`, which is down. The promotion then waits for the lease to end. */
-function judgeFailover(view: ClusterView, group: VolumeGroup | undefined, { home, nowMs }: Loss): Verdict {
+export function judgeFailover(
+  view: ClusterView,
+  group: VolumeGroup | undefined,
+  { home, nowMs }: Loss,
+): Verdict {
   if (group?.maxLossMs === undefined) return { reason: 'no service asks for an automatic failover' };
   const lease = confirmedLeaseOf(view, group.volumes, home);
   const cluster = whyClusterCannot(view, lease ? managersLeftMin : managersMin);
@@ -303,11 +306,15 @@ function judgeFailover(view: ClusterView, group: VolumeGroup | undefined, { home
     return {
       reason: `service ${manual} shares the copy and has ${serviceLabels.standby.failover.name}=manual`,
     };
+  const left = servicesToStart(view, group, row)
+    .flatMap((service) => localVolumeNames(view, service))
+    .find((name) => nodeIdsOf(view, [name]).includes(home.id) && !confirmedLeaseOf(view, [name], home));
+  if (left !== undefined) return { reason: `there is no complete copy of volume ${left}` };
   const stale = whyTooStale(view, group, row, { nowMs, waitMs: forecastWaitMs(lease!, nowMs) });
   return stale === undefined ? { standbyId: row.id, to: referenceTo(node), volumes } : { reason: stale };
 }
 
-/** A copy takes over as a whole, also with volumes that have left the group since the loss. They have no other standby. */
+/** A copy takes over as a whole, also with volumes that left the group just before the loss. They have no other standby. */
 function volumesToTakeOver(view: ClusterView, group: VolumeGroup, lease: Readonly<Lease>): string[] {
   const { copy } = standbys.rows(view).get(lease.standbyId)!;
   return lease.volumes.filter(
@@ -317,34 +324,14 @@ function volumesToTakeOver(view: ClusterView, group: VolumeGroup, lease: Readonl
   );
 }
 
-/** Groups that were joined since the loss still have their own leases and copies. Those take over together, if one node has them all. */
-export function judgeFailovers(view: ClusterView, group: VolumeGroup, context: Loss): Verdict[] {
-  const own = [...leases.rows(view).all()].filter(
-    (lease) => lease.isConfirmed && lease.holderId === context.home.id && overlap(lease, group),
-  );
-  const isCovered = group.volumes.every((name) => own.some(({ volumes }) => volumes.includes(name)));
-  if (own.length < 2 || !isCovered) return [judgeFailover(view, group, context)];
-  if (new Set(own.map((lease) => witnessOf(view, lease))).size > 1)
-    return [{ reason: 'the copies of its volumes are on different nodes' }];
-  return own.map(({ volumes }) => judgeFailover(view, { ...group, volumes }, context));
-}
-
-/** Why an automatic promotion that has begun may not go on. Its volumes may be in several groups by now, or in part of one. */
+/** Why an automatic promotion that has begun may not go on. */
 export function whyNotAutomatic(
   view: ClusterView,
   promotion: Readonly<Promotion>,
   context: Loss,
 ): string | undefined {
-  const strictestOf = (volumes: readonly string[]): VolumeGroup | undefined =>
-    groupsIn(view)
-      .filter((each) => each.maxLossMs !== undefined && overlap(each, { volumes }))
-      .sort((a, b) => a.maxLossMs! - b.maxLossMs!)[0];
-  const { volumes } = promotion;
-  // Once the first copy of a joined group has taken over, the other volumes are on another node, and so in no group.
-  const group =
-    strictestOf(volumes) ??
-    strictestOf(usersOf(view, volumes).flatMap((each) => localVolumeNames(view, each)));
-  return judgeFailover(view, group && { ...group, volumes }, context).reason;
+  const group = groupsIn(view).find((each) => each.maxLossMs !== undefined && overlap(each, promotion));
+  return judgeFailover(view, group && { ...group, volumes: promotion.volumes }, context).reason;
 }
 
 /**

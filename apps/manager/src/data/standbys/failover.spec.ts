@@ -10,8 +10,8 @@ import { isRevoked } from './failover-rules.js';
 import { LeaseGrantor, offeredLeases } from './lease-grantor.js';
 import { planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel } from './promotion-rules.js';
+import { standbyFindings } from './standby-findings.js';
 import { failoverRule } from './standby-rule.js';
-import { standbyFindings } from './standby-states.js';
 import { errorWith } from './testing/faults.js';
 import { names, StandbyWorld } from './testing/standby-world.js';
 

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { NodeId } from '#libs/model';
 import { patchFaults, referenceTo, standbys } from '#libs/orchestrator';
 import { CopyChecker } from './copy-checker.js';
-import { judgeFailovers } from './failover-rules.js';
+import { judgeFailover } from './failover-rules.js';
 import { dueHandovers } from './handover-items.js';
 import { StandbyWorld } from './testing/standby-world.js';
 import { groupsIn } from './volume-groups.js';
@@ -36,10 +36,10 @@ describe('a full standby of a home that is being switched off', () => {
         steadyClock: { nowMs: () => world.nowMs },
       }).check();
       const { view, nowMs } = world;
-      const { reason } = judgeFailovers(view, groupsIn(view)[0]!, {
+      const { reason } = judgeFailover(view, groupsIn(view)[0]!, {
         home: referenceTo(nodeOf('n1')),
         nowMs,
-      })[0]!;
+      });
       return { reason, endsCopyEarly: 'patienceMs' in dueHandovers.build(view, 'first')! };
     }
     const able = { reason: undefined, endsCopyEarly: true };

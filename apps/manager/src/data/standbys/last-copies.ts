@@ -4,7 +4,7 @@ import type { NodeReference, Standby, StandbyCopy } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { findLoss } from './lost-originals.js';
 import { timeInName } from './promotion-rules.js';
-import { sourceOf } from './volume-groups.js';
+import { sourceOf } from './volume-sources.js';
 
 interface Access {
   nodes: Pick<NodeVolumes, 'ask' | 'facts'>;

@@ -11,7 +11,7 @@ import {
   type Lease,
 } from '#libs/orchestrator';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
-import { isUp } from './volume-groups.js';
+import { isUp } from './volume-sources.js';
 
 /** How long the holder may still write, by what this leader and the earlier ones have granted. */
 export const remainingMsOf = (grants: Grants, { id, isExtended }: Readonly<Lease>, nowMs: number): number =>

@@ -4,7 +4,7 @@ import type { Change, ClusterView, NodeId } from '#libs/model';
 import { dataNodesOf, isAbandoned, isNode, leases, promotions } from '#libs/orchestrator';
 import { isNeeded, isRevoked, isTooLong, witnessOf } from './failover-rules.js';
 import { hasTasksToStop } from './lease-endings.js';
-import { isUp } from './volume-groups.js';
+import { isUp } from './volume-sources.js';
 
 interface Request {
   nodeId: NodeId;

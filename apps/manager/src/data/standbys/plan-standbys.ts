@@ -2,8 +2,7 @@
  * Decides which standbys should exist, and what each must do next. Pure.
  *
  * While the volumes' own node cannot send them, their standby may be the only copy. Nothing is then replaced or
- * discarded, whatever the labels say. A node counts as up for a while after it is lost, so a standby that nobody asks for
- * stays until that node has answered. Otherwise a complete copy is discarded only when a newer one is complete.
+ * discarded, whatever the labels say. Otherwise a complete copy is discarded only when a newer one is complete.
  */
 import type { Change, ClusterView, IdSource, Node } from '#libs/model';
 import {
@@ -32,12 +31,11 @@ import {
 } from '#libs/orchestrator';
 import { planReturnTo } from '../../objects/services/service-changes.js';
 import { jobsAwaitedBy, jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
-import { unlessColliding } from './collisions.js';
 import { awaitedArrivals, isRefusalKept, planArrived, refusalAfter } from './failed-arrivals.js';
 import { hasCrashedSince, planDiskTakeover } from './failed-disks.js';
 import {
   confirmedLeaseOf,
-  judgeFailovers,
+  judgeFailover,
   planLeases,
   whyNotAutomatic,
   whyNotWithoutData,
@@ -55,18 +53,29 @@ import {
   whyUnfit,
   whyUnsuitable,
 } from './standby-nodes.js';
-import { groupsIn, isUp, mainServicesOf, overlap, sourceOf, type VolumeGroup } from './volume-groups.js';
+import {
+  groupsIn,
+  isGrowing,
+  mainServicesOf,
+  overlap,
+  planRegrouped,
+  storedSetsIn,
+  wantedSetsIn,
+  type VolumeGroup,
+} from './volume-groups.js';
+import { isUp, sourceOf } from './volume-sources.js';
 
-/** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's. */
+/** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's, and that of a `regroup` job names the group. */
 export type Job = { standbyId: string; dueAtMs: number } & (
   | { kind: 'place'; group: VolumeGroup; from: NodeReference; isUnprotected: boolean }
   | { kind: 'round' | 'handover'; group: VolumeGroup; from: NodeReference; to: NodeReference }
   | { kind: 'failover'; from: NodeReference; to: NodeReference }
   | {
-      kind: 'take-over' | 'release' | 'discard' | 'check-diverged' | 'check-home' | 'check-age';
+      kind: 'take-over' | 'discard' | 'check-diverged' | 'check-home' | 'check-age';
       from?: undefined;
       to: NodeReference;
     }
+  | { kind: 'regroup'; volumes: string[]; from?: undefined; to: NodeReference }
   | { kind: 'end-lease'; from?: undefined }
 );
 
@@ -128,34 +137,42 @@ export function mayGoOn(running: Job, wanted: Job | undefined): boolean {
   return isSameKind && wanted?.from?.id === running.from?.id;
 }
 
+/** Each step may change any row, and a transaction changes a row only once, so the first step with changes ends the plan. */
 export function planStandbys(input: Input): StandbyPlan {
   const { view } = input;
   const plan: StandbyPlan = { changes: [], jobs: [] };
-  const groups = groupsIn(view);
-  const narrowed = planNarrowed(view, groups);
-  if (narrowed.length > 0) return { changes: narrowed, jobs: [] };
-  const left = new Set(standbys.rows(view).all());
-  const take = (matches: (row: Readonly<Standby>) => boolean): Readonly<Standby>[] =>
-    [...left].filter((row) => matches(row) && left.delete(row));
-
-  for (const row of take(({ isDiscarded }) => isDiscarded === true)) planDiscarded(input, plan, row);
-  const running = [...promotions.rows(view).all()].filter(({ state }) => state === 'running');
-  for (const promotion of running)
-    unlessColliding(plan.changes, () => planRunning(input, plan, promotion, groups));
-  for (const group of groups) {
-    const rows = take((row) => overlap(row, group));
-    if (!running.some((promotion) => overlap(promotion, group)))
-      unlessColliding(plan.changes, () => planGroup(input, plan, group, rows));
+  const [groups, rows, all] = [
+    groupsIn(view),
+    [...standbys.rows(view).all()],
+    [...promotions.rows(view).all()],
+  ];
+  const running = all.filter(({ state }) => state === 'running');
+  const isPromoted = (set: { volumes: string[] }): boolean => running.some((each) => overlap(each, set));
+  const steps = [
+    ...rows.filter(({ isDiscarded }) => isDiscarded).map((row) => () => planDiscarded(input, plan, row)),
+    ...running.map((promotion) => () => planRunning(input, plan, promotion, groups)),
+    ...groups
+      .filter((group) => !isPromoted(group))
+      .map(
+        (group) => () =>
+          planGroup(
+            input,
+            plan,
+            group,
+            rows.filter((row) => !row.isDiscarded && overlap(row, group)),
+          ),
+      ),
+    ...storedSetsIn(view)
+      .filter((set) => !isPromoted(set) || isGrowing(view, set))
+      .map((set) => () => planMembers(view, plan, set)),
+    () => plan.changes.push(...planLeases(input, groups), ...expiredPromotions(input)),
+    () => plan.changes.push(...all.flatMap((row) => (row.state === 'done' && planArrived(view, row)) || [])),
+  ];
+  for (const step of steps) {
+    step();
+    if (plan.changes.length > 0) return { changes: plan.changes, jobs: [] };
   }
-  for (const row of left) {
-    const { state, home } = sourceOf(view, row.volumes);
-    // A recorded loss does not make the standby needed, because no round runs that could clear the record. Discarding
-    // is safe: it asks the home node again, and keeps the data if this is the only copy.
-    const isLossRecorded = state === 'missing' && recordedLossOf(view, row.volumes, home)?.row === row;
-    if (state === 'unclear' || isLossRecorded) plan.changes.push(discard(row, { isLast: true }));
-    else if (state === 'usable') plan.jobs.push({ kind: 'release', standbyId: row.id, to: home, dueAtMs: 0 });
-  }
-  for (const { id, from, diverged, isSetAside } of promotions.rows(view).all()) {
+  for (const { id, from, diverged, isSetAside } of all) {
     const node = diverged && !isSetAside ? resolveNode(view, from) : undefined;
     // A standby runs one job at a time, so this check waits until any job that discards the standby is done.
     if (isUp(node) && !plan.jobs.some(({ standbyId }) => standbyId === id))
@@ -163,30 +180,23 @@ export function planStandbys(input: Input): StandbyPlan {
   }
   for (const lease of leases.rows(view).all())
     if (isAbandoned(view, lease)) plan.jobs.push({ kind: 'end-lease', standbyId: lease.id, dueAtMs: 0 });
-  // Both may change a standby, and a transaction changes a row only once.
-  if (plan.changes.length === 0) plan.changes.push(...planLeases(input, groups));
-  plan.changes.push(...expiredPromotions(input));
-  if (plan.changes.length === 0)
-    plan.changes.push(
-      ...[...promotions.rows(view).all()].flatMap(
-        (row) => (row.state === 'done' && planArrived(view, row)) || [],
-      ),
-    );
   return plan;
 }
 
-/**
- * A standby that was to copy more volumes, which have left its group again, goes back to those that it has. Otherwise
- * their new group could take it for its own, and overwrite the only copy of the others.
- */
-function planNarrowed(view: ClusterView, groups: readonly VolumeGroup[]): Change[] {
-  return [...standbys.rows(view).all()].flatMap((row) => {
-    const volumes = row.volumes.filter((name) => Object.hasOwn(row.copy?.volumes ?? {}, name));
-    if (row.isDiscarded || volumes.length === 0 || volumes.length === row.volumes.length) return [];
-    const isWanted = groups.some((group) => row.volumes.every((name) => group.volumes.includes(name)));
-    const isPromoted = promotions.rows(view).get(row.id)?.state === 'running';
-    return isWanted || isPromoted ? [] : standbys.patch(row, { volumes });
-  });
+/** A node counts as up for a while after it is lost, so a job asks the home before the group changes. */
+function planMembers(view: ClusterView, plan: StandbyPlan, { volumes }: { volumes: string[] }): void {
+  const changes = planRegrouped(view, { volumes });
+  if (changes.length === 0) return;
+  const kept = volumes.filter((name) => wantedSetsIn(view).some((set) => set.volumes.includes(name)));
+  const { state, home } = sourceOf(view, kept.length > 0 ? kept : volumes);
+  if (state === 'usable' || (state === 'missing' && kept.length > 0))
+    plan.jobs.push({ kind: 'regroup', standbyId: `group/${volumes[0]}`, volumes, to: home, dueAtMs: 0 });
+  // No round runs that could clear a recorded loss. Discarding asks the home again, and keeps the data if this is the only copy.
+  else if (
+    kept.length === 0 &&
+    (state === 'unclear' || (state === 'missing' && recordedLossOf(view, volumes, home)))
+  )
+    plan.changes.push(...changes);
 }
 
 /** A failure in the future was recorded before the clock was set back, and must not delay the next attempt. */
@@ -276,11 +286,11 @@ function planRunning(
     return fail(`an update can neither start nor be rolled back: ${refusal.message}`);
   // One service at a time, because each rollback is admitted against the present state.
   const rollback = rollbacks.find(({ changes }) => changes.length > 0);
-  if (rollback !== undefined)
-    return void plan.changes.push(...(plan.changes.length === 0 ? rollback.changes : []));
+  if (rollback !== undefined) return void plan.changes.push(...rollback.changes);
   if (cause === 'failover') return void plan.jobs.push({ ...job, kind: 'failover' });
   if (source.state !== 'usable') return fail(source.reason);
   if (group === undefined) return fail('no service asks for a standby any longer');
+  if (isGrowing(view, group)) return;
   if (cause === 'drain' && !mustHandOver(view, source.node, volumes))
     return fail(`node ${source.home.hostname} is no longer drained`);
   const [migration] = source.node.status.stopping ? [] : jobsCutShortBy(view, group.services);
@@ -390,7 +400,7 @@ function planGroup(
   const { home: from, node: home } = source;
   const stranded = group.services.find((each) => isLeftWaiting(view, each, home));
   // A move may be what the update waits for.
-  if (stranded && plan.changes.length === 0 && !volumes.some((name) => operationOn(view, name))) {
+  if (stranded && !volumes.some((name) => operationOn(view, name))) {
     plan.changes.push(
       ...planReturnTo(input, stranded, 'the update could not start, and the earlier task has ended').changes,
     );
@@ -439,8 +449,7 @@ function planGroup(
       plan.changes.push(discard(row));
 
   const target = active.node && resolveNode(view, active.node);
-  if (volumes.join() !== active.volumes.join())
-    return void plan.changes.push(standbys.patch(active, { volumes }));
+
   if (active.copy !== undefined && takesTasks(target) && mustHandOver(view, home, volumes)) {
     // A handover sends one round, and then stops the tasks for all that they wrote meanwhile, so that round must be short.
     const isBehind = !isComplete || nowMs > active.copy.atMs + active.copy.durationMs + caughtUpMs;
@@ -548,15 +557,12 @@ const isOutdated = ({ view, nowMs }: Input, { copy }: Readonly<Standby>): boolea
   copy !== undefined && (replacedVolumesOf(view, copy, nowMs).length > 0 || lacksJob(view, copy, nowMs));
 
 function planAutomatic({ view, nowMs }: Input, group: VolumeGroup, from: NodeReference): Change[] {
-  const verdicts = judgeFailovers(view, group, { home: from, nowMs });
-  const changes = verdicts.flatMap((verdict) => {
-    if (verdict.reason !== undefined) return [];
-    const { standbyId: id, to, volumes } = verdict;
-    const last = promotions.rows(view).get(id);
-    if (last?.isAutomatic && Math.abs(nowMs - last.updatedAtMs) < retryMs) return [];
-    return storePromotion(view, { id, volumes, from, to, cause: 'failover', isAutomatic: true });
-  });
-  return changes.length === verdicts.length ? changes : [];
+  const verdict = judgeFailover(view, group, { home: from, nowMs });
+  if (verdict.reason !== undefined) return [];
+  const { standbyId: id, to, volumes } = verdict;
+  const last = promotions.rows(view).get(id);
+  if (last?.isAutomatic && Math.abs(nowMs - last.updatedAtMs) < retryMs) return [];
+  return [storePromotion(view, { id, volumes, from, to, cause: 'failover', isAutomatic: true })];
 }
 
 /** A record stays for as long as its old home has volumes to set aside or to remove, however many there are. */

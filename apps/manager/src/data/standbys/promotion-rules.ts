@@ -51,18 +51,8 @@ import { fallbackOf } from './stalled-updates.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
-import {
-  groupsOf,
-  isFinished,
-  isRebooting,
-  isUp,
-  mainServicesOf,
-  overlap,
-  sourceOf,
-  usersOf,
-  type Source,
-  type VolumeGroup,
-} from './volume-groups.js';
+import { groupsIn, isFinished, mainServicesOf, overlap, usersOf, type VolumeGroup } from './volume-groups.js';
+import { isRebooting, isUp, sourceOf, type Source } from './volume-sources.js';
 
 export type PromotionRequest = Pick<
   Promotion,
@@ -103,7 +93,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: VolumeLo
     ({ node }) => !home || !isSameNode(view, node, home),
   );
   const row = complete.find(({ node }) => isUp(resolveNode(view, node))) ?? complete[0];
-  const group = groupsOf(view).find(({ volumes }) => volumes.includes(volume));
+  const group = groupsIn(view).find(({ volumes }) => volumes.includes(volume));
   if (row === undefined && group !== undefined) {
     const isPromoted = home !== undefined && latestPromotionOf(view, volume)?.state === 'done';
     const note = isPromoted ? `. The last promotion has succeeded, and the home is ${home.hostname}` : '';
@@ -446,11 +436,14 @@ export function planPromoted(view: ClusterView, promoted: Promoted): Change[] {
   const changes = [
     ...planFreshStarts(view, volumes, from),
     // Discard the standbys of these volumes: their copies are older than the promoted one, or have diverged from it.
-    // Keep a standby whose copy has none of these volumes yet, because it may be the only copy of other volumes.
+    // A standby whose copy has none of these volumes yet stays, because it may be the only copy of the others.
     ...[...standbys.rows(view).all()]
       .filter((each) => !each.isDiscarded && overlap(each, next))
-      .filter(({ copy }) => copy === undefined || volumes.some((name) => Object.hasOwn(copy.volumes, name)))
-      .map((each) => discard(each, hasLastCopy(each) || isNewer(each) ? { isKept: true } : {})),
+      .map((each) =>
+        each.copy && !overlap({ volumes: Object.keys(each.copy.volumes) }, next)
+          ? standbys.patch(each, { volumes: Object.keys(each.copy.volumes) })
+          : discard(each, hasLastCopy(each) || isNewer(each) ? { isKept: true } : {}),
+      ),
     // A lease that may still have a writer stays, and the new tasks wait for its end.
     ...[...leases.rows(view).all()]
       .filter((each) => each.holderId === from.id && overlap(each, next))

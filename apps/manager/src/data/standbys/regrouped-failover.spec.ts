@@ -1,9 +1,9 @@
+import { expect } from 'chai';
 import type { AppliedChange, NodeId } from '#libs/model';
 import { leases, standbys } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { divergedVolumes } from './diverged-items.js';
 import { planPromotion, planRequest, storePromotion } from './promotion-rules.js';
-import { standbyFindings } from './standby-states.js';
+import { standbyFindings } from './standby-findings.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('a takeover from n1 whose volumes are regrouped', () => {
@@ -46,7 +46,9 @@ describe('a takeover from n1 whose volumes are regrouped', () => {
     replaceWeb(['uploads'], { ...auto, 'enxame.failover': 'manual' });
     await cluster.runFor(90_000);
     expect(cluster.home).to.equal('n1');
-    expect(JSON.stringify(standbyFindings(view(), cluster.world.nowMs))).to.contain('web2 shares the copy');
+    expect(JSON.stringify(standbyFindings(view(), cluster.world.nowMs))).to.contain(
+      'web2 shares the volumes',
+    );
     cluster.commit(planRequest(view(), 'rows', { acceptsLoss: true, isOldNodeOff: true }));
     await cluster.runFor(60_000);
     expect(cluster.places).to.deep.equal(['n2', 'n2']);

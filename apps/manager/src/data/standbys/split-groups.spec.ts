@@ -1,15 +1,15 @@
+import { expect } from 'chai';
 import { isWanted, type Change, type NodeId, type ServiceId } from '#libs/model';
 import { handoverNoteOf, homeOf, promotions, standbys } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
+import { Transaction } from '../../releases/deployments/transaction.js';
 import { planNewHome } from '../volumes/home-changes.js';
 import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromoted, planPromotion, planRequest } from './promotion-rules.js';
+import { standbyFindings } from './standby-findings.js';
 import { whyCrowded, whyUnsuitable } from './standby-nodes.js';
-import { standbyFindings } from './standby-states.js';
-import { Transaction } from '../../releases/deployments/transaction.js';
-import { groupsOf } from './volume-groups.js';
+import { groupsIn } from './volume-groups.js';
 
 describe('a database whose volumes are connected to those of services without a label', () => {
   let world: World;
@@ -162,7 +162,7 @@ describe('a database whose volumes are connected to those of services without a 
     const both = ['a', 'b'].map((name) => world.view.serviceByName(name)!);
     expect(whyUnsuitable(world.view, both, world.view.nodes.get('n3')!)).to.contain('together');
     const crowded = (view = world.view) =>
-      groupsOf(view).flatMap((group) =>
+      groupsIn(view).flatMap((group) =>
         whyCrowded(view, group, view.nodes.get('n3')!) ? group.volumes : [],
       );
     expect(crowded(), 'with different homes').to.deep.equal([]);
@@ -182,7 +182,7 @@ describe('a database whose volumes are connected to those of services without a 
       'with room for both',
     ).to.deep.equal(['handover', 'handover']);
     commit(planNewHome(world.view, 'a', node('n3')));
-    commit(plan().changes);
+    for (const _step of [1, 2]) commit(plan().changes);
     expect(promotions.rows(world.view).get('b')!.error).to.match(/cannot run on n3: .*CPU/);
   });
 
@@ -208,7 +208,7 @@ describe('a database whose volumes are connected to those of services without a 
     commit();
     apply('db', standby);
     commit();
-    expect(standbyFindings(world.view, world.nowMs)[0]?.commands).to.deep.equal([
+    expect(standbyFindings(world.view, world.nowMs).at(-1)?.commands).to.deep.equal([
       'enxame volume use x --on n1',
       'enxame volume move z --to n1',
     ]);

@@ -10,16 +10,17 @@ import {
 import {
   canonical,
   dataNodesOf,
-  fixedVolumesOf,
   latestRollout,
-  leases,
   missingImagesOf,
   resolveNode,
   servingVersionOf,
   type Standby,
 } from '#libs/orchestrator';
 import { whyOneCannotRun } from './node-fit.js';
-import { formerHomesOf, homesOf, isStraddling } from './stray-volumes.js';
+import { localVolumeNames, nodeIdsOf, overlap, storedSetsIn } from './volume-groups.js';
+
+const homesOf = (view: ClusterView, service: Readonly<Service>): string[] =>
+  nodeIdsOf(view, localVolumeNames(view, service));
 
 /** The wanted revision, and those since the serving one that it only repeats with `--force`. */
 function attemptsOf(
@@ -43,7 +44,7 @@ function attemptsOf(
 function wayBackOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> | undefined {
   const serving = servingVersionOf(view, service);
   if (serving === undefined) return undefined;
-  const [former, wanted] = [formerHomesOf(view, service), homesOf(view, service)];
+  const [former, wanted] = [homesOf(view, serving), homesOf(view, service)];
   const isForced =
     (service.spec.TaskTemplate.ForceUpdate ?? 0) > (serving.spec.TaskTemplate.ForceUpdate ?? 0);
   const leavesHome = wanted.length > 0 && !wanted.some((id) => former.includes(id));
@@ -56,35 +57,28 @@ function wayBackOf(view: ClusterView, service: Readonly<Service>): Readonly<Serv
   return former.some(wasLost) ? undefined : serving;
 }
 
-/** True if a lost home has a lease for some of the service's volumes, but has others too, which no failover may take. */
-function outgrowsLease(view: ClusterView, { spec }: Readonly<Service>): boolean {
-  const names = [...fixedVolumesOf(spec.TaskTemplate).keys()];
-  const lost = [...leases.rows(view).all()].filter(
-    ({ isConfirmed, holderId, volumes }) =>
-      isConfirmed &&
-      view.nodes.get(holderId)?.status.state === 'down' &&
-      volumes.some((name) => names.includes(name)),
+/** True if the update mounts data that is not in the earlier version's group, and that no takeover would bring along. */
+function needsOtherData(view: ClusterView, service: Readonly<Service>, serving: Readonly<Service>): boolean {
+  const own = { volumes: localVolumeNames(view, serving) };
+  const known = [own, ...storedSetsIn(view).filter((set) => overlap(set, own))].flatMap(
+    ({ volumes }) => volumes,
   );
-  return names.some(
-    (name) =>
-      !lost.some(({ volumes }) => volumes.includes(name)) &&
-      dataNodesOf(view, name).some(({ id }) => lost.some(({ holderId }) => holderId === id)),
+  return localVolumeNames(view, service).some(
+    (name) => !known.includes(name) && dataNodesOf(view, name).length > 0,
   );
 }
 
-/** The version that needs a standby: the earlier one, if the update has failed, wants data elsewhere, or no other node could start it either. */
+/** The version that needs a standby: the earlier one, if the update has failed, needs other data, or no other node could start it either. */
 export function protectedVersionOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> {
   const serving = wayBackOf(view, service);
   if (serving === undefined) return service;
   const attempts = attemptsOf(view, service, serving).map(({ id }) => id);
   const tasks = view.tasksOfService(service.id).filter(({ revisionId }) => attempts.includes(revisionId));
-  const homes = formerHomesOf(view, service);
+  const homes = homesOf(view, serving);
   const isStalled =
     latestRollout(service).stage === 'paused' ||
-    (homes.length > 0 && homesOf(view, service).some((id) => !homes.includes(id))) ||
     tasks.some(({ status }) => status.state === 'rejected') ||
-    isStraddling(view, service) ||
-    outgrowsLease(view, service) ||
+    needsOtherData(view, service, serving) ||
     (tasks.every(({ nodeId }) => nodeId === undefined) &&
       [...view.nodes.all()].every(
         (node) => homes.includes(node.id) || whyOneCannotRun(view, [service], node),
@@ -116,7 +110,7 @@ export function isLeftWaiting(view: ClusterView, version: Readonly<Service>, hom
   return (
     open.length > 0 &&
     open.every(({ revisionId, nodeId }) => revisionId === service.revisionId && nodeId === undefined) &&
-    (isStraddling(view, service) ||
+    (homesOf(view, service).length > 1 ||
       [...view.nodes.all()].every((node) => whyOneCannotRun(view, [service], node))) &&
     !whyOneCannotRun(view, [version], home)
   );

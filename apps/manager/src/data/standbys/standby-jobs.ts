@@ -54,7 +54,8 @@ import { sendNextLease } from './next-lease.js';
 import { stretchedIntervalMs, type Job } from './plan-standbys.js';
 import { planPromoted, type Promoted } from './promotion-rules.js';
 import { findObstacle } from './start-obstacles.js';
-import { groupsOf, overlap, sourceOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, planRegrouped, usersOf, type VolumeGroup } from './volume-groups.js';
+import { sourceOf } from './volume-sources.js';
 
 export interface JobDependencies {
   store: ClusterStore;
@@ -78,7 +79,7 @@ const pollMs = 50;
 const leaseCheckMs = 5_000;
 const endCheckMs = 500;
 const divergedCheckMs = 2_000;
-const releaseRetryMs = 2_000;
+const regroupRetryMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
 const imageLookMs = 10_000;
@@ -170,8 +171,8 @@ export class StandbyJobs {
         return this.#checkHome(job, signal);
       case 'check-age':
         return this.#checkAge(job, signal).catch(() => this.#deps.sleep(leaseCheckMs, signal));
-      case 'release':
-        return this.#release(job, signal).catch(() => this.#deps.sleep(releaseRetryMs, signal));
+      case 'regroup':
+        return this.#regroup(job, signal).catch(() => this.#deps.sleep(regroupRetryMs, signal));
       case 'discard':
         return this.#discard(job, signal);
     }
@@ -456,13 +457,13 @@ export class StandbyJobs {
     ]);
   }
 
-  /** Gives up a standby that no service asks for, once the home has answered. Until then it can be promoted. */
-  async #release(job: NodeJob, signal: AbortSignal): Promise<void> {
+  async #regroup(job: JobOf<'regroup'>, signal: AbortSignal): Promise<void> {
     const { store, nodes } = this.#deps;
-    await nodes.facts(job.to, job.standbyId, signal);
-    await this.#write(job, signal, (row) =>
-      groupsOf(store.view()).some((group) => overlap(row, group)) ? [] : [discard(row, { isLast: true })],
-    );
+    // What is stored must have been wanted before the home answered.
+    const changes = planRegrouped(store.view(), job);
+    await nodes.facts(job.to, 'no-such-volume', signal);
+    signal.throwIfAborted();
+    await store.propose(changes);
   }
 
   async #discard(job: NodeJob, signal: AbortSignal): Promise<void> {
@@ -490,7 +491,7 @@ export class StandbyJobs {
     if (node !== undefined && !this.#deps.ages.isMeasured(job.standbyId))
       await this.#checkAge({ ...job, to: node }, signal).catch(() => undefined);
     // A volume that no service mounts any more must not hold up the others.
-    const wanted = groupsOf(store.view()).flatMap((group) =>
+    const wanted = groupsIn(store.view()).flatMap((group) =>
       group.volumes.filter((name) => volumes.includes(name)),
     );
     const originals = originalsOf(store.view(), wanted);

@@ -12,7 +12,8 @@ import {
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
 import { whyOneCannotRun } from './node-fit.js';
-import { groupsIn, isUp, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
+import { isUp } from './volume-sources.js';
 
 /** A node that reboots is back within this time, and then needs only the changes. */
 export const absenceMsMax = 300_000;

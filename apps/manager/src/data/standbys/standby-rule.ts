@@ -10,31 +10,22 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import {
-  completeStandbysOf,
   fixedVolumesOf,
   hasTemplatedMounts,
   homeOf,
   isPerNode,
   needsSeveralNodes,
   resolveNode,
-  standbyOwners,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, slowFailoverMs } from './failover-rules.js';
 import { graceMsOf, hasWritableMount } from './stop-order.js';
-import {
-  forbidsFailover,
-  groupsOf,
-  labelledServices,
-  localVolumeNames,
-  overlap,
-  usersOf,
-} from './volume-groups.js';
+import { labelledServices, localVolumeNames, usersOf } from './volume-groups.js';
 
 const label = serviceLabels.standby.intervalMs;
 /** Longer than a failover takes. */
 const longGraceMs = 40_000;
-const asks = (spec: ServiceSpec): boolean => settingsOf(spec).standby.intervalMs !== undefined;
+export const asks = (spec: ServiceSpec): boolean => settingsOf(spec).standby.intervalMs !== undefined;
 
 export function* standbyRule({ view, spec, before }: RuleInput): Objections {
   if (!asks(spec)) {
@@ -58,9 +49,6 @@ export function* standbyRule({ view, spec, before }: RuleInput): Objections {
       spec,
       'a global or per-node service, or one whose replicas need several nodes, has a separate copy of its volumes on each node',
     );
-  for (const { Type, Source = '', Target, ReadOnly } of container?.Mounts ?? [])
-    if (Type === 'bind' && !ReadOnly && !Source.endsWith('.sock'))
-      yield `the standby of ${spec.Name} leaves out the host path at ${Target}, which may tie the service to its node. Use a named volume, or mount it read-only`;
   const hasAnonymous =
     container?.Mounts?.some(({ Type, Source }) => Type === 'volume' && !Source) ||
     (before !== undefined && usesAnonymousVolumes(view, before.id));
@@ -103,7 +91,7 @@ export function* failoverRule({ view, spec, before }: RuleInput): Objections {
 }
 
 /** The spec, and those of the services that share volumes with it, directly or through others. */
-function groupWith({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): ServiceSpec[] {
+export function groupWith({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): ServiceSpec[] {
   const others = new Set(usersOf(view, [...fixedVolumesOf(spec.TaskTemplate).keys()]));
   for (const other of others)
     if (other.spec.Name !== spec.Name)
@@ -127,50 +115,4 @@ export function* sharedStandbyRule({ view, spec }: RuleInput): Objections {
   const [asker, off] = [group.find(asks), group.find((each) => label.isSetOn(each) && !asks(each))];
   if (asker !== undefined && off !== undefined)
     yield `${label.name}=off has no effect on service ${off.Name}, because it shares a standby with ${asker.Name}. Its volumes are still copied, and it moves with them`;
-}
-
-/** A takeover cannot start such a volume afresh, because a silent home may have filled it, and may still write to it. */
-export function* addedVolumeRule({ view, spec, before }: RuleInput): Objections {
-  const own = isPerNode(spec) ? [] : [...fixedVolumesOf(spec.TaskTemplate).keys()];
-  const isCopied = (name: string): boolean => completeStandbysOf(view, name).length > 0;
-  const mounted = fixedVolumesOf(before?.spec.TaskTemplate ?? {});
-  const added = own.find((name) => !mounted.has(name) && !isCopied(name));
-  if (added !== undefined && own.some(isCopied))
-    yield `volume ${added} is not in the standby until a task has used it and a round has copied it. If the home is lost before then, the services may have to wait for you, even with an automatic failover`;
-}
-
-/** Services that share volumes fail over together, so this warns if they ask for different things. */
-export function* sharedFailoverRule({ view, spec }: RuleInput): Objections {
-  const isAuto = (each: ServiceSpec): boolean => settingsOf(each).standby.failover === 'auto';
-  const own = [...fixedVolumesOf(spec.TaskTemplate).keys()];
-  if (own.length === 0) return;
-  if (!isAuto(spec) && !labelledServices(view.services).some((each) => isAuto(each.spec))) return;
-  const group = groupWith({ view, spec });
-  const auto = group.find(isAuto);
-  if (auto === undefined) return;
-  const joined = groupsOf(view).filter((each) => overlap(each, { volumes: own }));
-  if (joined.length > 1)
-    yield `service ${spec.Name} joins the standbys of ${joined.map(({ owner }) => owner.spec.Name).join(' and ')} into one. They may not fail over by themselves until one node has a copy of all their volumes, and "enxame volume ls" shows it as automatic`;
-  const { name } = serviceLabels.standby.failover;
-  const manual = group.find(forbidsFailover);
-  const undecided = group.find((each) => !isAuto(each) && asks(each));
-  if (manual !== undefined)
-    yield `service ${auto.Name} will not fail over by itself, because it shares a standby with ${manual.Name}, which has ${name}=manual`;
-  else if (undecided !== undefined)
-    yield `service ${undecided.Name} shares a standby with ${auto.Name}, so it fails over by itself too, and then loses its latest writes. To prevent that for both, give it ${name}=manual`;
-}
-
-/** The leader moves only the services that name a volume. */
-export function* boundVolumeRule({ view, spec }: RuleInput): Objections {
-  const others = asks(spec)
-    ? [...view.services.all()].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))
-    : [];
-  const isOwn = (name: string): boolean => asks(spec) && fixedVolumesOf(spec.TaskTemplate).has(name);
-  for (const { Name, TaskTemplate } of [spec, ...others])
-    for (const { Source = '' } of TaskTemplate.ContainerSpec?.Mounts ?? []) {
-      const name = /\/volumes\/([\w.-]+)\/_data(\/|$)/.exec(Source)?.[1];
-      if (name === undefined || fixedVolumesOf(TaskTemplate).has(name)) continue;
-      if (isOwn(name) || (Name === spec.Name && standbyOwners(view).has(name)))
-        yield `service ${Name} mounts volume ${name} through a host path, so it does not move with the standby: it holds up a drain, and a failover stops it. Mount the volume by its name`;
-    }
 }

@@ -45,7 +45,8 @@ import {
   StandbyListDto,
   type StandbyDto,
 } from './standbys.dto.js';
-import { isUp, overlap, sourceOf, usersOf } from './volume-groups.js';
+import { overlap, usersOf } from './volume-groups.js';
+import { isUp, sourceOf } from './volume-sources.js';
 
 const answerWaitMs = 10_000;
 const aliveWaitMs = 3_000;

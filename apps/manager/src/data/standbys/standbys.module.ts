@@ -1,7 +1,7 @@
 /** Standby copies of volumes on other nodes, and their promotion. docs/contributing/standbys.md has the design. */
+import { Inject, Module } from '@nestjs/common';
 import type { ClusterStore } from '#libs/model';
 import { standbys } from '#libs/orchestrator';
-import { Inject, Module } from '@nestjs/common';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { steadyClock } from '../../cluster/sessions/index.js';
 import { HealthModule } from '../../problems/health/health.module.js';
@@ -9,8 +9,8 @@ import { ProblemWatch } from '../../problems/health/problem-watch.js';
 import type { Clock } from '../../timing/clock.js';
 import { VolumesModule } from '../volumes/volumes.module.js';
 import { CopyAges } from './copy-ages.js';
+import { standbyFindings } from './standby-findings.js';
 import { StandbyLoop } from './standby-loop.js';
-import { standbyFindings } from './standby-states.js';
 import { StandbysController } from './standbys.controller.js';
 
 function watchAges(store: ClusterStore, clock: Clock): CopyAges {

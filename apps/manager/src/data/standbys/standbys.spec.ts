@@ -1,15 +1,15 @@
+import { expect } from 'chai';
 import { EnxameError, type NodeId, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
 import {
   backupRecords,
   heldServices,
   lostSecondsOf,
+  planRescuedStandbys,
   promotions,
   standbys,
-  planRescuedStandbys,
   volumeDataOf,
 } from '#libs/orchestrator';
 import { backupTargets, targetId } from '#libs/restic';
-import { expect } from 'chai';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
 import { isServing } from '../../traffic/gateway/gateway-endpoints.js';
 import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
@@ -19,8 +19,8 @@ import { relocate } from '../volumes/move-rules.js';
 import { prepareRescue } from './lost-originals.js';
 import { mayGoOn, planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel, planPromotion, repeatWarnings } from './promotion-rules.js';
+import { standbyFindings } from './standby-findings.js';
 import { standbyRule } from './standby-rule.js';
-import { standbyFindings } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('the standby of a database on n1', () => {

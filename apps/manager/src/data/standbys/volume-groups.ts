@@ -1,42 +1,33 @@
-/** Which volumes get a standby together, and whether their node can send them now. Pure. */
+/**
+ * Which volumes stay together. A group is stored as the `volumes` of its standbys, and follows the services' mounts only
+ * after its home has answered, so it neither splits nor merges while that node is lost. Pure.
+ */
 import {
-  describeLoss,
   isJob,
   isTerminal,
-  isWanted,
   memoized,
   serviceLabels,
   settingsOf,
   wantedReplicas,
+  type Change,
   type ClusterView,
-  type Node,
   type Service,
   type ServiceSpec,
-  type VolumeLoss,
 } from '#libs/model';
 import {
   dataNodesOf,
-  distinctNodes,
+  discard,
   droppedVolumesOf,
   fixedVolumesOf,
-  hasTasksToStop,
-  heldServices,
-  isLostVolume,
   isScheduled,
   labelledServices,
-  recordedLossOf,
-  resolveNode,
   stableVersion,
   standbyIntervalOf,
+  standbys,
   usersOf,
-  volumeLocks,
-  volumeOperations,
-  type NodeReference,
 } from '#libs/orchestrator';
-import { isForJob } from '../../releases/deployments/deployment-table.js';
 import { sharedVolumesOf } from '../volume-backups/backup-sources.js';
 import { protectedVersionOf } from './stalled-updates.js';
-import { formerHomesOf, homesOf, isStraddling, strayVolumesOf } from './stray-volumes.js';
 
 export { labelledServices, usersOf };
 
@@ -93,134 +84,109 @@ export function mainServicesOf(
   return askers.some((service) => main.includes(service)) ? main : [...new Set([...askers, ...main])];
 }
 
-export function groupsOf(view: ClusterView): VolumeGroup[] {
-  const groups: VolumeGroup[] = [];
-  const seen = new Set<Readonly<Service>>();
-  const isHomeless = (each: Readonly<Service>): boolean =>
-    isStraddling(view, each) && homesOf(view, each).length > 1;
-  const owners = labelledServices(view.services);
-  for (const owner of new Set([...owners.filter((each) => !isHomeless(each)), ...owners])) {
-    if (seen.has(owner)) continue;
-    const [users, names, homes] = [
-      new Set([owner]),
-      new Set<string>(),
-      homesOf(view, protectedVersionOf(view, owner)),
-    ];
-    const services: Readonly<Service>[] = [];
-    for (const service of users) {
-      const stray = strayVolumesOf(view, service, homes);
-      if (
-        stray.length === 0 ||
-        service === owner ||
-        formerHomesOf(view, service).some((id) => homes.includes(id))
-      ) {
-        seen.add(service);
-        services.push(service);
-      }
-      const own = localVolumeNames(view, protectedVersionOf(view, service)).filter(
-        (name) => !stray.includes(name),
-      );
-      for (const name of droppedVolumesOf(view, service))
-        if (homes.length === 0 || dataNodesOf(view, name).every(({ id }) => homes.includes(id)))
-          own.push(name);
-      for (const name of own) names.add(name);
-      for (const other of usersOf(view, own)) {
-        const version = protectedVersionOf(view, other);
-        if (version === other || localVolumeNames(view, version).some((name) => own.includes(name)))
-          users.add(other);
-      }
-    }
-    const volumes = [...names].filter((name) => dataNodesOf(view, name).length > 0).sort();
-    if (groups.some((group) => overlap(group, { volumes }))) continue;
-    const members = services
-      .filter((service) => !isFinished(view, service))
-      .map((service) => protectedVersionOf(view, service));
-    const { maxPauseMs } = settingsOf(owner.spec).backup;
-    const limits = services
-      .map(({ spec }) => settingsOf(spec).standby)
-      .flatMap(({ failover, maxLossMs }) => (failover === 'auto' ? maxLossMs : []));
-    const keptManualBy = services.find(({ spec }) => forbidsFailover(spec))?.spec.Name;
-    const settings = {
-      intervalMs: standbyIntervalOf(owner),
-      maxPauseMs,
-      ...(limits.length > 0 && (keptManualBy ? { keptManualBy } : { maxLossMs: Math.min(...limits) })),
-    };
-    if (volumes.length > 0) groups.push({ volumes, services: members, owner, ...settings });
+export const nodeIdsOf = (view: ClusterView, volumes: readonly string[]): string[] => [
+  ...new Set(volumes.flatMap((name) => dataNodesOf(view, name).map(({ id }) => id))),
+];
+
+const withData = (view: ClusterView, volumes: Iterable<string>): string[] =>
+  [...volumes].filter((name) => dataNodesOf(view, name).length > 0).sort();
+
+/** Those of the version that needs the standby, and those that an earlier version still uses. */
+export const volumesUsedBy = (view: ClusterView, service: Readonly<Service>): string[] => [
+  ...localVolumeNames(view, protectedVersionOf(view, service)),
+  ...droppedVolumesOf(view, service),
+];
+
+/** The volumes of each stored group. A group has several standbys while one replaces another. */
+export const storedSetsIn = memoized((view: ClusterView): { volumes: string[] }[] => {
+  let sets: { volumes: string[] }[] = [];
+  for (const row of standbys.rows(view).all()) {
+    if (row.isDiscarded) continue;
+    const volumes = new Set(
+      [row, ...sets.filter((set) => overlap(set, row))].flatMap((each) => each.volumes),
+    );
+    sets = [...sets.filter((set) => !overlap(set, row)), { volumes: [...volumes].sort() }];
   }
-  return groups;
+  return sets;
+});
+
+/**
+ * The groups that the services' mounts call for: the volumes of a service that asks for a standby, those that other
+ * services mount beside them, and so on. A volume on another node never joins.
+ */
+export const wantedSetsIn = memoized((view: ClusterView): { volumes: string[] }[] => {
+  const sets: { volumes: string[] }[] = [];
+  for (const owner of labelledServices(view.services)) {
+    const own = { volumes: withData(view, volumesUsedBy(view, owner)) };
+    if (own.volumes.length === 0 || sets.some((set) => overlap(set, own))) continue;
+    const stored = storedSetsIn(view).find((set) => overlap(set, own))?.volumes ?? [];
+    const first = own.volumes.find((name) => stored.includes(name)) ?? own.volumes[0]!;
+    const [volumes, homes] = [new Set([first]), nodeIdsOf(view, [first])];
+    // The loop also visits the volumes that it adds.
+    for (const name of volumes)
+      for (const used of usersOf(view, [name]).map((user) => volumesUsedBy(view, user)))
+        for (const other of used.includes(name) ? used : [])
+          if (stored.includes(other) || nodeIdsOf(view, [other]).every((id) => homes.includes(id)))
+            volumes.add(other);
+    sets.push({ volumes: withData(view, volumes) });
+  }
+  return sets;
+});
+
+/** Stores the group as its services want it. A standby goes with the volumes that it has copied, and ends if none is wanted. */
+export function planRegrouped(view: ClusterView, group: { volumes: readonly string[] }): Change[] {
+  return [...standbys.rows(view).all()].flatMap((row) => {
+    if (row.isDiscarded || !overlap(row, group)) return [];
+    const copy = row.copy ?? row.handedOver;
+    const wanted = wantedSetsIn(view).find((set) =>
+      overlap(set, copy ? { volumes: Object.keys(copy.volumes) } : row),
+    );
+    if (wanted === undefined) return discard(row, { isLast: true });
+    return wanted.volumes.join() === row.volumes.join() ? [] : standbys.patch(row, wanted);
+  });
 }
 
-export const groupsIn = memoized(groupsOf);
+/** True until a volume that the services have added is stored. A transfer would leave it behind. */
+export const isGrowing = (view: ClusterView, group: { volumes: readonly string[] }): boolean =>
+  wantedSetsIn(view).some(
+    (set) => overlap(set, group) && set.volumes.some((name) => !group.volumes.includes(name)),
+  );
+
+/** The stored groups for which a service still asks, and those that have yet to get their first standby. */
+export const groupsIn = memoized((view: ClusterView): VolumeGroup[] => {
+  const stored = storedSetsIn(view);
+  const fresh = wantedSetsIn(view).filter((wanted) => !stored.some((set) => overlap(set, wanted)));
+  return [...stored, ...fresh]
+    .flatMap(({ volumes }) => groupOf(view, withData(view, volumes)) ?? [])
+    .sort((a, b) => a.volumes[0]!.localeCompare(b.volumes[0]!));
+});
+
+function groupOf(view: ClusterView, volumes: string[]): VolumeGroup | undefined {
+  const homes = nodeIdsOf(view, volumes);
+  // A service that also needs another node cannot start, and must not hold up those that can.
+  const users = usersOf(view, volumes).filter((service) => {
+    const used = volumesUsedBy(view, service);
+    const mayRun =
+      standbyIntervalOf(service) < Infinity || nodeIdsOf(view, used).every((id) => homes.includes(id));
+    return mayRun && overlap({ volumes: used }, { volumes });
+  });
+  const owner = labelledServices(view.services).find((service) => users.includes(service));
+  if (owner === undefined) return undefined;
+  const limits = users
+    .map(({ spec }) => settingsOf(spec).standby)
+    .flatMap(({ failover, maxLossMs }) => (failover === 'auto' ? maxLossMs : []));
+  const keptManualBy = users.find(({ spec }) => forbidsFailover(spec))?.spec.Name;
+  return {
+    volumes,
+    services: [...new Set([owner, ...users])]
+      .filter((service) => !isFinished(view, service))
+      .map((service) => protectedVersionOf(view, service)),
+    owner,
+    intervalMs: standbyIntervalOf(owner),
+    maxPauseMs: settingsOf(owner.spec).backup.maxPauseMs,
+    ...(limits.length > 0 && (keptManualBy ? { keptManualBy } : { maxLossMs: Math.min(...limits) })),
+  };
+}
 
 export const overlap = (a: { volumes: readonly string[] }, b: { volumes: readonly string[] }): boolean =>
   a.volumes.some((name) => b.volumes.includes(name));
-
-export const isUp = (node: Readonly<Node> | undefined): node is Readonly<Node> =>
-  node?.status.state === 'ready';
-
-/** True for five minutes after a node has announced its reboot. */
-export const isRebooting = (view: ClusterView, node: NodeReference): boolean =>
-  resolveNode(view, node)?.status.stopping === 'reboot';
-
-export type Source =
-  | { state: 'usable'; home: NodeReference; node: Readonly<Node> }
-  /** `down`: the node is down or has left. `missing`: it is up, but has lost the data. `busy`: this ends by itself. */
-  | { state: 'down' | 'busy'; home: NodeReference; reason: string }
-  | { state: 'missing'; home: NodeReference; reason: string; loss: VolumeLoss }
-  | { state: 'unclear'; home?: undefined; reason: string };
-
-export function sourceOf(view: ClusterView, volumes: readonly string[]): Source {
-  const [home, other] = distinctNodes(
-    view,
-    volumes.flatMap((name) => dataNodesOf(view, name)),
-  );
-  if (home === undefined) return { state: 'unclear', reason: 'the cluster has no record of its node' };
-  if (other !== undefined)
-    return {
-      state: 'unclear',
-      reason: `its services have data on both ${home.hostname} and ${other.hostname}`,
-    };
-  const node = resolveNode(view, home);
-  if (node === undefined || node.status.state === 'down')
-    return {
-      state: 'down',
-      home,
-      reason: `node ${home.hostname} ${node ? 'is down' : 'has left the cluster'}`,
-    };
-  if (node.status.state !== 'ready')
-    return { state: 'busy', home, reason: `node ${home.hostname} is reconnecting` };
-  for (const name of volumes) {
-    const lock = volumeLocks.rows(view).get(name);
-    // Wait for a restore or an import: it replaces volumes one by one, so a round could copy a mix of old and new data.
-    // That begins only once the tasks have stopped, and they write until then.
-    if (
-      lock?.stopsTasksOn !== undefined &&
-      lock.operation !== 'promotion' &&
-      !hasTasksToStop(view, name, node.id)
-    )
-      return { state: 'busy', home, reason: `volume ${name} is being ${volumeOperations[lock.operation]}` };
-  }
-  // A stack's undo gives up its locks when the leader changes, perhaps with only some volumes replaced.
-  const holds = usersOf(view, volumes).flatMap(({ id }) => heldServices.rows(view).get(id) ?? []);
-  if (holds.some((hold) => !hold.allowsCurrent && !isForJob(view, hold)))
-    return { state: 'busy', home, reason: "an undo is replacing its stack's data" };
-  const faults = usersOf(view, volumes)
-    .flatMap(({ id }) => view.tasksOfService(id))
-    .flatMap((task) => (isWanted(task) && task.nodeId === node.id ? (task.status.volumeFault ?? []) : []));
-  const moved = faults.find(({ movedTo }) => movedTo !== undefined);
-  if (moved !== undefined)
-    return { state: 'unclear', reason: `${home.hostname} has only an old copy of volume ${moved.volume}` };
-  const missing = volumes.find(
-    (name) => isLostVolume(view, name) || faults.some(({ volume }) => volume === name),
-  );
-  const recorded = recordedLossOf(view, volumes, home)?.loss;
-  // A round knows more about a disk than a task does.
-  const isOfDisk = recorded?.how === 'disk-failed' || recorded?.how === 'unmounted';
-  const loss: VolumeLoss | undefined =
-    missing === undefined || isOfDisk
-      ? recorded
-      : { volume: missing, hostname: home.hostname, how: 'missing' };
-  return loss
-    ? { state: 'missing', home, loss, reason: describeLoss(loss) }
-    : { state: 'usable', home, node };
-}

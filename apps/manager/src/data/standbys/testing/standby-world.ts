@@ -34,8 +34,8 @@ import { remainingMsOf } from '../lease-endings.js';
 import { answerRenewal } from '../lease-renewals.js';
 import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
 import { planRequest, type Consent } from '../promotion-rules.js';
+import { standbyFindings } from '../standby-findings.js';
 import { StandbyJobs } from '../standby-jobs.js';
-import { standbyFindings } from '../standby-states.js';
 
 /** `writes` are times. */
 type Volumes = Map<string, { createdAtMs: number; writes: readonly number[]; promotedFrom?: string }>;

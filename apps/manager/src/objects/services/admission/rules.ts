@@ -6,8 +6,14 @@
 import { labelErrors, type ServiceRule } from '#libs/model';
 import { cronRule, dependencyRule, rolloutRule, scaleRule, volumeRule } from '#libs/orchestrator';
 import { placementLabelRule } from '#libs/scheduler';
+import { groupRule } from '../../../data/standbys/group-rules.js';
+import { failoverRule, sharedStandbyRule, standbyRule } from '../../../data/standbys/standby-rule.js';
+import { backupRule } from '../../../data/volume-backups/backup-rule.js';
 import { scaleRouteRule } from '../../../scheduling/autoscaling/label-rules.js';
 import { certificateRule } from '../../../traffic/certificates/own-certificate.js';
+import { checkRule } from '../../../traffic/check-request.js';
+import { siteRule } from '../../../traffic/gateway/site-rules.js';
+import { passwordRule } from '../../secrets-and-configs/password-file.js';
 import {
   lingeringWriterRule,
   outsideWriterRule,
@@ -15,22 +21,10 @@ import {
   secondReplicaRule,
 } from '../exclusive-volumes.js';
 import { constraintRule } from '../service-rules.js';
-import { passwordRule } from '../../secrets-and-configs/password-file.js';
-import { checkRule } from '../../../traffic/check-request.js';
-import { siteRule } from '../../../traffic/gateway/site-rules.js';
-import {
-  addedVolumeRule,
-  boundVolumeRule,
-  failoverRule,
-  sharedFailoverRule,
-  sharedStandbyRule,
-  standbyRule,
-} from '../../../data/standbys/standby-rule.js';
-import { backupRule } from '../../../data/volume-backups/backup-rule.js';
-import { lastReplicaRule } from './last-replica-rule.js';
 import { absentNodeRule } from './absent-node-rule.js';
 import { deploymentClaimRule, heldClaimRule } from './held-claims.js';
 import { ignoredLabelRule } from './label-rules.js';
+import { lastReplicaRule } from './last-replica-rule.js';
 import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
 
@@ -52,9 +46,7 @@ export const specRules: readonly ServiceRule[] = [
   standbyRule,
   sharedStandbyRule,
   failoverRule,
-  sharedFailoverRule,
-  addedVolumeRule,
-  boundVolumeRule,
+  groupRule,
   placementLabelRule,
   ambiguousNameRule,
   absentNodeRule,
