@@ -1,5 +1,5 @@
 /** Answers "where is this volume's data?" for the scheduler's messages, the status, alerts and plans. Pure. */
-import { formatBytes, isCommandRun, type Change, type ClusterView } from '#libs/model';
+import { formatBytes, isCommandRun, type ClusterView } from '#libs/model';
 import { fixedVolumesOf } from '../task-data.js';
 import { lossOf } from './backup-doubts.js';
 import { backupRecords, latestOf, type BackupRecord, type KnownBackup } from './backup-records.js';
@@ -9,7 +9,7 @@ import { isPerNode } from './pins.js';
 import { replacementWarning } from './replaced-volumes.js';
 import { keptSnapshots } from './stack-snapshots.js';
 import { isCopyDamaged } from './standby-faults.js';
-import { completeStandbysOf, planStandbysKept, promotions, recordedLossOf } from './standbys.js';
+import { completeStandbysOf, promotions, recordedLossOf } from './standbys.js';
 import {
   homeOf,
   isSameNode,
@@ -187,14 +187,6 @@ export function isStandbyLastCopy(view: ClusterView, volume: string): boolean {
     isLostVolume(view, volume) ||
     dataNodesOf(view, volume).every((node) => (resolveNode(view, node)?.status.state ?? 'down') === 'down')
   );
-}
-
-/**
- * Include this in the transaction that ends a move, a restore or an import. The standby accepts a volume from any of
- * these, and would be overwritten by it.
- */
-export function planRescuedStandbys(view: ClusterView, volume: string): Change[] {
-  return isStandbyLastCopy(view, volume) ? planStandbysKept(view, volume) : [];
 }
 
 export function restoreCommand(volume: string, backup: KnownBackup, namesBackup: boolean): string {

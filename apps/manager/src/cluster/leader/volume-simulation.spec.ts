@@ -1,9 +1,9 @@
+import { expect } from 'chai';
 import { isJob, isTerminal, isWanted, type Mount, type Node, type ServiceSpec } from '#libs/model';
 import { isActiveMove, isHeldBy, referenceTo, volumeHomes, volumeMoves } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
-import { expect } from 'chai';
+import { relocate } from '../../data/transfers/commit.js';
 import { isTold } from '../sessions/assignment-items.js';
-import { relocate } from '../../data/volumes/move-rules.js';
 import { allCheckers } from './testing/checkers.js';
 import { SimulatedLoad } from './testing/simulated-load.js';
 import { Disks } from './testing/volume-checkers.js';

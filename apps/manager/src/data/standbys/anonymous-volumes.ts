@@ -1,16 +1,11 @@
 /** A handover takes the services' anonymous volumes along. They have no standby, so they are copied whole while the tasks are stopped. */
 import type { ClusterView, ReplicaVolume } from '#libs/model';
 import {
-  fixedVolumesOf,
-  isActiveMove,
   needsSeveralNodes,
   replicaNodes,
-  standbyOwners,
   usersOf,
   usesAnonymousVolumes,
-  volumeMoves,
   type NodeReference,
-  type VolumeMove,
 } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { VolumeGroup } from './volume-groups.js';
@@ -57,19 +52,4 @@ export async function sendAnonymousVolumes(
       await nodes.ask({ node: to, method: 'POST', path: `/${name}/replica-volume`, body, signal });
     }
   }
-}
-
-/** The services with a standby whose anonymous volumes this move takes along. Of several moves, the first by name does. */
-export function movedWith(
-  view: ClusterView,
-  { id: volume, from }: Readonly<VolumeMove>,
-): VolumeGroup['services'] {
-  if (!standbyOwners(view).has(volume)) return [];
-  return usersOf(view, [volume]).filter(({ id, spec }) => {
-    const moving = [...fixedVolumesOf(spec.TaskTemplate).keys()].filter((name) =>
-      isActiveMove(volumeMoves.rows(view).get(name)),
-    );
-    const replicas = replicaNodes.rows(view).startingWith(`${id}/`);
-    return moving.sort()[0] === volume && replicas.every(({ nodeId }) => nodeId === from.id);
-  });
 }

@@ -13,13 +13,17 @@ export class FailedStops {
     if (count > 1 && this.nowMs() - atMs < Math.min(waitMs.first * 5 ** (count - 2), waitMs.max)) throw error;
   }
 
-  /** Runs what follows the stop of the tasks. */
-  async attempt(standbyId: string, work: () => Promise<void>): Promise<void> {
+  /** A failure counts only if the tasks were stopped for it. */
+  async attempt(
+    standbyId: string,
+    work: () => Promise<unknown>,
+    hasStopped = (): boolean => true,
+  ): Promise<void> {
     const count = (this.#failures.get(standbyId)?.count ?? 0) + 1;
-    this.#failures.delete(standbyId);
     await work().catch((error: unknown) => {
-      this.#failures.set(standbyId, { count, atMs: this.nowMs(), error });
+      if (hasStopped()) this.#failures.set(standbyId, { count, atMs: this.nowMs(), error });
       throw error;
     });
+    this.#failures.delete(standbyId);
   }
 }

@@ -5,7 +5,6 @@ import {
   dataNodesOf,
   imageFaultsOf,
   leases,
-  planRescuedStandbys,
   promotions,
   referenceTo,
   replacedVolumesOf,
@@ -14,9 +13,9 @@ import {
   volumeDataOf,
   volumeHomes,
 } from '#libs/orchestrator';
+import { relocate } from '../transfers/commit.js';
 import { checkRestore } from '../volume-backups/restore-rules.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
-import { relocate } from '../volumes/move-rules.js';
 import { presentPromotable } from '../volumes/volumes.presenter.js';
 import { CopyAges } from './copy-ages.js';
 import { groupRule } from './group-rules.js';
@@ -26,6 +25,7 @@ import { standbyFindings } from './standby-findings.js';
 import { whyUnsuitable } from './standby-nodes.js';
 import { sharedStandbyRule } from './standby-rule.js';
 import { splitByCopy, standbyStates } from './standby-states.js';
+import { planRescuedStandbys } from './testing/commits.js';
 import { diskError } from './testing/faults.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -281,9 +281,7 @@ describe('what keeps the standby on n2 from taking over from n1', () => {
     const why = 'because the copy is from before the last restore, import, undo or move of volume uploads';
     const replace = () => {
       const node = { id: 'n1' as NodeId, hostname: 'n1' };
-      cluster.world.commit(
-        relocate(view(), { id: 'uploads', moveId: 'm', from: node, to: node, replace: true }),
-      );
+      cluster.world.commit(relocate(view(), { id: 'uploads', from: node, to: node }));
     };
 
     it('does, if the home is lost at once', async () => {

@@ -4,8 +4,8 @@ import { isWanted, leaseEnded, type Change, type NodeId, type ServiceSpec } from
 import { backupRecords, leases, lostVolumes, promotions, standbys, volumeLocks } from '#libs/orchestrator';
 import { acceptReports } from '../../cluster/sessions/status-writer.js';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
+import { relocate } from '../transfers/commit.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
-import { relocate } from '../volumes/move-rules.js';
 import { isRevoked } from './failover-rules.js';
 import { LeaseGrantor, offeredLeases } from './lease-grantor.js';
 import { planStandbys } from './plan-standbys.js';
@@ -190,8 +190,7 @@ describe('the automatic failover of a database on n1', () => {
       names.forEach((name) => cluster.world.commit(plan(name)));
     const remove = (table: 'nodes' | 'services', ...ids: string[]) =>
       cluster.world.commit(ids.map((id) => ({ op: 'delete', table, id }) as Change));
-    const restore = () =>
-      each((id) => relocate(view(), { id, moveId: 'm', from: from!, to: to!, replace: true }));
+    const restore = () => each((id) => relocate(view(), { id, from: from!, to: to! }));
     const plan = () =>
       cluster.world.commit(
         planStandbys({ view: view(), nowMs: cluster.world.nowMs, newId: cluster.world.newId }).changes,

@@ -26,7 +26,7 @@ const listOf = (missing: ReadonlyMap<string, string>): MissingImage[] =>
 
 /** Returns the images that the node lacks, or throws if it is silent. Meanwhile, `missing` has a reason for each one. */
 export async function pullImages(
-  { store, nodes }: Dependencies,
+  { store, nodes }: Omit<Dependencies, 'steadyClock'>,
   {
     services,
     node,

@@ -3,7 +3,7 @@ import { EnxameError, type ClusterView } from '#libs/model';
 import type { NodeReference, Standby, StandbyCopy } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { findLoss } from './lost-originals.js';
-import { timeInName } from './promotion-rules.js';
+import { timeInName } from './promotion-commit.js';
 import { sourceOf } from './volume-sources.js';
 
 interface Access {

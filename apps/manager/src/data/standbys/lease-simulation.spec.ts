@@ -1,9 +1,9 @@
+import { expect } from 'chai';
 import type { Change, ServiceId } from '#libs/model';
 import { leases, promotions, referenceTo, standbys } from '#libs/orchestrator';
 import { SeededRandom } from '#libs/sim';
-import { expect } from 'chai';
+import { relocate } from '../transfers/commit.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
-import { relocate } from '../volumes/move-rules.js';
 import { storePromotion } from './promotion-rules.js';
 import type { Machine } from './testing/lease-machines.js';
 import { LeaseWorld, maxLossMs, type Flaw, type Start } from './testing/lease-world.js';
@@ -99,7 +99,7 @@ function changeHome(world: LeaseWorld, random: SeededRandom): void {
       names.flatMap((id, index) =>
         isUse
           ? choose(view, id, to).filter(({ table }) => index === 0 || table !== standbys.name)
-          : relocate(view, { id, moveId: 'restore', from, to, replace: true }),
+          : relocate(view, { id, from, to }),
       ),
     );
     if (!isDone) world.fallback = home;

@@ -2,13 +2,11 @@
  * Asks a home whether it still has the volumes that a standby was copied from. Without a task, the cluster does not
  * notice that a volume is gone, and even a task accepts a new volume of the same name.
  */
-import { describeError, describeLoss, EnxameError, type ClusterView, type VolumeLoss } from '#libs/model';
+import { describeLoss, EnxameError, type ClusterView, type VolumeLoss } from '#libs/model';
 import {
   completeStandbysOf,
   dataNodesOf,
   isStandbyLastCopy,
-  planRescuedStandbys,
-  planStandbysKept,
   standbyFaultsOf,
   standbys,
   type NodeReference,
@@ -64,25 +62,22 @@ export async function findLoss(
   return undefined;
 }
 
-/**
- * Call it before a move, a restore or an import replaces the volume, which the standby then accepts. Returns the planner
- * for the transaction that records that. The copy is kept unless the home shows that it still has the original.
- */
-export async function prepareRescue(
+/** The standby accepts a volume from any transfer, so its copy is kept unless the home shows that it still has the original. */
+export async function mustKeepStandby(
   nodes: Pick<NodeVolumes, 'facts'>,
   view: ClusterView,
   volume: string,
   cancelled: AbortSignal,
-): Promise<typeof planRescuedStandbys> {
+): Promise<boolean> {
   const [home] = dataNodesOf(view, volume);
-  if (home === undefined || isStandbyLastCopy(view, volume)) return planStandbysKept;
+  if (home === undefined || isStandbyLastCopy(view, volume)) return true;
   // The original may be there, but damaged.
-  if (completeStandbysOf(view, volume).some((row) => standbyFaultsOf(row).homeDisk)) return planStandbysKept;
+  if (completeStandbysOf(view, volume).some((row) => standbyFaultsOf(row).homeDisk)) return true;
   const signal = AbortSignal.any([cancelled, AbortSignal.timeout(answerWaitMs)]);
-  const loss = await findLoss(nodes, home, originalsOf(view, [volume]), signal, {
-    wasUnreadable: true,
-  }).catch(describeError);
-  return loss === undefined ? planRescuedStandbys : planStandbysKept;
+  return findLoss(nodes, home, originalsOf(view, [volume]), signal, { wasUnreadable: true }).then(
+    Boolean,
+    () => true,
+  );
 }
 
 /** True if a volume is not the one that was copied, wherever it has come from. */

@@ -3,7 +3,7 @@ import type { ClusterView } from '#libs/model';
 import { promotions, resolveNode } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { confirmedLeaseOf } from './failover-rules.js';
-import type { Promoted } from './promotion-rules.js';
+import type { Promoted } from './promotion-commit.js';
 import { takesTasks } from './standby-nodes.js';
 
 /** The tasks are stopped meanwhile. */

@@ -3,12 +3,13 @@ import { isWanted, type Change, type NodeId, type ServiceId } from '#libs/model'
 import { handoverNoteOf, homeOf, promotions, standbys } from '#libs/orchestrator';
 import { World } from '../../cluster/leader/testing/world.js';
 import { Transaction } from '../../releases/deployments/transaction.js';
+import { relocate } from '../transfers/commit.js';
 import { planNewHome } from '../volumes/home-changes.js';
-import { relocate } from '../volumes/move-rules.js';
 import { planStandbys } from './plan-standbys.js';
-import { planPromoted, planPromotion, planRequest } from './promotion-rules.js';
+import { planPromotion, planRequest } from './promotion-rules.js';
 import { standbyFindings } from './standby-findings.js';
 import { whyCrowded, whyUnsuitable } from './standby-nodes.js';
+import { planTakeover } from './testing/commits.js';
 import { groupsIn } from './volume-groups.js';
 
 describe('a database whose volumes are connected to those of services without a label', () => {
@@ -52,11 +53,7 @@ describe('a database whose volumes are connected to those of services without a 
   }
 
   const move = (names: string[], from: string, to: string): void =>
-    commit(
-      names.flatMap((id) =>
-        relocate(world.view, { id, moveId: 'm', from: node(from), to: node(to), replace: false }),
-      ),
-    );
+    commit(names.flatMap((id) => relocate(world.view, { id, from: node(from), to: node(to) })));
 
   function kill(name: string): void {
     world.killNode(name as NodeId);
@@ -68,7 +65,7 @@ describe('a database whose volumes are connected to those of services without a 
     commit(planRequest(world.view, 'v', { acceptsLoss: true, isOldNodeOff: true }));
     const { from, to } = promotions.rows(world.view).get('copy')!;
     const rest = { ages: { timeOf: () => 0 }, remainingMs: () => 0, nowMs: world.nowMs };
-    commit(planPromoted(world.view, { standbyId: 'copy', nextStandbyId: 'next', from, to, ...rest }));
+    commit(planTakeover(world.view, { standbyId: 'copy', nextStandbyId: 'next', from, to, ...rest }));
   }
 
   beforeEach(() => {

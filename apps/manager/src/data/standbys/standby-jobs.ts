@@ -1,18 +1,12 @@
-/** Carries out the jobs of `plan-standbys.ts` on the nodes. The agent's `standby-routes.ts` describes a round. */
+/** Carries out the jobs of `plan-standbys.ts` on the nodes.  */
 import {
   describeLoss,
-  diskProblemOf,
   EnxameError,
-  errorCodeOf,
-  faultOf,
-  isBroken,
   isWanted,
   type Change,
   type ClusterStore,
   type CopyAge,
   type IdSource,
-  type RoundOffer,
-  type RoundResult,
   type TaskId,
 } from '#libs/model';
 import {
@@ -28,38 +22,33 @@ import {
   standbyFaultsOf,
   standbys,
   type Lease,
-  type NodeReference,
   type Obstacle,
   type Standby,
-  type StandbyCopy,
   type StandbyFaults,
 } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import type { Clock } from '../../timing/clock.js';
+import { failOver, handOver } from '../transfers/promotions.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
-import type { HeldLock, LockRequest, VolumeLocks } from '../volumes/volume-locks.js';
-import { disownAnonymousVolumes } from './anonymous-volumes.js';
+import type { VolumeLocks } from '../volumes/volume-locks.js';
 import { chooseNode } from './choose-node.js';
-import { latestBackupAtMs, type CopyAges } from './copy-ages.js';
+import type { CopyAges } from './copy-ages.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import { FailedStops } from './failed-stops.js';
-import { leaseToOutlast, planForecast } from './failover-rules.js';
-import { handOver, resumptionOf, type Round, type RoundKind } from './handover.js';
 import { lacksImage, OpenPulls, revisionsOf } from './image-pulls.js';
 import { planFailure } from './job-failures.js';
-import { keepDropped, keepIfLast } from './last-copies.js';
+import { keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
-import { findLoss, isAnyReplaced, lossError, originalsOf } from './lost-originals.js';
-import { sendNextLease } from './next-lease.js';
-import { stretchedIntervalMs, type Job } from './plan-standbys.js';
-import { planPromoted, type Promoted } from './promotion-rules.js';
+import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
+import type { Job } from './plan-standbys.js';
+import { rowOf, sendRound, type Round } from './rounds.js';
 import { findObstacle } from './start-obstacles.js';
-import { groupsIn, planRegrouped, usersOf, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, planRegrouped, type VolumeGroup } from './volume-groups.js';
 import { sourceOf } from './volume-sources.js';
 
 export interface JobDependencies {
   store: ClusterStore;
-  nodes: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf' | 'copy'>;
+  nodes: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf' | 'copy' | 'commit'>;
   locks: Pick<VolumeLocks, 'hold'>;
   /** True while a node may still send connections to this task, which is no longer wanted. */
   isLeaving(taskId: TaskId): boolean;
@@ -75,7 +64,6 @@ export interface JobDependencies {
 type JobOf<Kind> = Extract<Job, { kind: Kind }>;
 type NodeJob = Extract<Job, { from?: undefined; to: unknown }>;
 
-const pollMs = 50;
 const leaseCheckMs = 5_000;
 const endCheckMs = 500;
 const divergedCheckMs = 2_000;
@@ -85,12 +73,6 @@ const imageCheckMs = 3_600_000;
 const imageLookMs = 10_000;
 const imageRetryMs = 60_000;
 const silentRetryMs = 10_000;
-/**
- * Extra time for which the source node keeps the hashes of the data that it has sent, so that they survive a short
- * outage of the standby's node.
- */
-const keepMarginMs = 600_000;
-
 export class StandbyJobs {
   readonly #deps: JobDependencies;
   /** By standby: the revisions whose images were last pulled, and when to look again. */
@@ -158,9 +140,12 @@ export class StandbyJobs {
       case 'round':
         return this.#update(job, signal);
       case 'handover':
-        return this.#handOver(job, signal);
+        return handOver(this.#deps, job, this.#stops, signal);
       case 'failover':
-        return this.#failOver(job, signal);
+        // If the node does not answer, the clocks decide alone.
+        return this.#checkAge(job, signal)
+          .catch(() => undefined)
+          .then(() => failOver(this.#deps, job, signal));
       case 'take-over':
         return this.#takeOver(job, signal);
       case 'check-diverged':
@@ -186,7 +171,7 @@ export class StandbyJobs {
   async #update(job: Round, signal: AbortSignal): Promise<void> {
     const { clock, nodes, store } = this.#deps;
     if (job.dueAtMs <= clock.nowMs()) {
-      const copy = await this.#sendRound(job, 'usual', signal);
+      const copy = await sendRound(this.#deps, job, 'usual', signal);
       const all = [
         earlierRefusal(store.view(), job.group.volumes, job.to),
         await findObstacle(nodes, store.view(), job, signal).catch(
@@ -226,157 +211,11 @@ export class StandbyJobs {
     return last?.revisions === revisionsOf(group) && this.#deps.clock.nowMs() < last.untilMs;
   }
 
-  async #sendRound(job: Round, kind: RoundKind, signal: AbortSignal): Promise<StandbyCopy> {
-    const { store, nodes, clock, steadyClock, newId } = this.#deps;
-    const { standbyId, group, from, to } = job;
-    const [row, roundId, beganAtMs] = [this.#rowOf(job), newId(), steadyClock.nowMs()];
-    const [{ index }, originals] = [store.view(), originalsOf(store.view(), group.volumes)];
-    const backupAtMs = latestBackupAtMs(store.view(), group.volumes);
-    const refuseLoss = async (): Promise<void> => {
-      const loss = await findLoss(nodes, from, originals, signal);
-      if (loss !== undefined) throw lossError(loss);
-    };
-    const ask = <T>(node: NodeReference, step: string, body: object): Promise<T> =>
-      nodes.ask({
-        node,
-        method: 'POST',
-        path: `/${standbyId}/standby/${step}`,
-        body: { roundId, ...body },
-        signal,
-      });
-    const offer = await ask<RoundOffer>(from, 'offer', {
-      targetId: to.id,
-      volumes: group.volumes,
-      copiedVolumes: originals,
-      maxPauseMs: group.maxPauseMs,
-      keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
-      isLast: kind === 'last',
-    }).catch(async (error: unknown) => {
-      if (errorCodeOf(error) === 'not-found' || isBroken(diskProblemOf(error))) await refuseLoss();
-      throw error;
-    });
-    if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
-      await refuseLoss();
-    await keepDropped({ nodes, to, signal }, row, { from, sent: group.volumes });
-    const follows = kind === 'thorough' ? undefined : offer.follows;
-    const fetch = { ...offer, follows, sourceId: from.id, ...nodes.addressOf(from) };
-    const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch).catch(
-      (error: unknown) => {
-        // The standby's node passes on the home's errors, such as a full disk.
-        const fault = faultOf(error);
-        if (fault?.kind !== 'source') throw error;
-        if (offer.readOnlyVolume !== undefined && isBroken(fault.disk))
-          throw lossError({ volume: offer.readOnlyVolume, hostname: from.hostname, how: 'disk-failed' });
-        const advice =
-          fault.disk === 'full'
-            ? `. Free some space there, or run "enxame volume move ${group.volumes[0]} --to NODE", which needs none`
-            : isBroken(fault.disk)
-              ? `. If its disk has failed, switch it off and run "enxame volume promote ${group.volumes[0]}"`
-              : '';
-        const message = `cannot read from the source node ${from.hostname}: ${fault.reason}${advice}`;
-        throw new EnxameError(errorCodeOf(error), message, { fault });
-      },
-    );
-    // A round from a former home, or from the middle of a restore, must not replace the copy.
-    const source = sourceOf(store.view(), group.volumes);
-    if (source.state !== 'usable' || source.home.id !== from.id)
-      throw new EnxameError('conflict', 'reason' in source ? source.reason : 'the volumes have moved');
-    await ask(to, 'commit', {});
-    const durationMs = steadyClock.nowMs() - beganAtMs;
-    return {
-      atMs: Math.floor(clock.nowMs() - durationMs + takenAfterMs),
-      index,
-      ...(backupAtMs > clock.nowMs() && { stampedAtMs: backupAtMs }),
-      ...(kind !== 'last' && offer.readOnlyVolume !== undefined && { readOnlyVolume: offer.readOnlyVolume }),
-      volumes: Object.fromEntries(offer.volumes.map(({ name, createdAtMs }) => [name, createdAtMs])),
-      pauseMs,
-      durationMs: Math.round(durationMs),
-      sentBytes,
-    };
-  }
-
-  #handOver(job: Round, cancelled: AbortSignal): Promise<void> {
-    const { volumes } = job.group;
-    const resume = resumptionOf(this.#deps.store, job);
-    return this.#hold({ volumes, signal: cancelled, resume }, (lock) =>
-      handOver(
-        {
-          ...this.#deps,
-          stops: this.#stops,
-          row: () => this.#rowOf(job),
-          sendRound: (kind) => this.#sendRound(job, kind, lock.signal),
-          storeCopy: (copy) =>
-            this.#write(job, lock.signal, (row) => [patchFaults(row, clearedByRound, { copy })]),
-          killUsers: () => this.#killUsers(job, volumes, lock.signal),
-          promote: (lastRound) => this.#promote(job, lock, volumes, { lastRound }),
-        },
-        job,
-        lock,
-      ),
-    );
-  }
-
-  async #failOver(job: JobOf<'failover'>, cancelled: AbortSignal): Promise<void> {
-    const { store, isLeaving, sleep } = this.#deps;
-    const promotion = promotions.rows(store.view()).get(job.standbyId)!;
-    const [{ volumes }, lease] = [promotion, leaseToOutlast(store.view(), promotion)];
-    // If the node does not answer, the clocks decide alone.
-    await this.#checkAge(job, cancelled).catch(() => undefined);
-    if (lease !== undefined) await this.#outlast(job, lease, cancelled);
-    const hasEndpoint = (): boolean =>
-      usersOf(store.view(), volumes).some(({ id }) =>
-        store
-          .view()
-          .tasksOfService(id)
-          .some((task) => isLeaving(task.id)),
-      );
-    return this.#hold({ volumes, signal: cancelled }, async (lock) => {
-      // The copy would age during the tasks' grace period.
-      await lock.stopTasks([job.from, job.to], async () => {
-        if (promotion.isDataMissing) await this.#killUsers(job, volumes, lock.signal);
-      });
-      while (hasEndpoint()) await sleep(pollMs, lock.signal);
-      await disownAnonymousVolumes(this.#deps.nodes, store.view(), { volumes, to: job.to }, lock.signal);
-      await this.#promote(job, lock, volumes, { endedLeaseId: lease?.id });
-    });
-  }
-
-  async #killUsers(
-    { standbyId, from }: Round | JobOf<'failover'>,
-    volumes: readonly string[],
-    cancelled: AbortSignal,
-  ): Promise<void> {
-    const signal = AbortSignal.any([cancelled, AbortSignal.timeout(leaseCheckMs)]);
-    const call = { node: from, method: 'POST', path: `/${standbyId}/standby/kill`, signal };
-    await this.#deps.nodes.ask({ ...call, body: { volumes } }).catch(() => undefined);
-  }
-
   async #checkAge({ standbyId, to }: Pick<NodeJob, 'standbyId' | 'to'>, signal: AbortSignal): Promise<void> {
     const { nodes, ages, steadyClock } = this.#deps;
     const [path, askedAtMs] = [`/${standbyId}/standby/age`, steadyClock.nowMs()];
     const age = await nodes.ask<CopyAge>({ node: to, method: 'POST', path, signal });
     ages.measured(standbyId, { ...age, ageMs: age.ageMs + steadyClock.nowMs() - askedAtMs });
-  }
-
-  /** Waits until the old node has killed its writers. Both grantors check again as they promote. */
-  async #outlast(
-    { standbyId, to }: JobOf<'failover'>,
-    lease: Readonly<Lease>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { store, nodes, remainingMs, sleep, clock } = this.#deps;
-    const query = promotions.rows(store.view()).get(standbyId)?.isAutomatic ? '?automatic=1' : '';
-    for (;;) {
-      const path = `/${standbyId}/standby/revoke${query}`;
-      const waitMs = Math.max(
-        await nodes.ask<number>({ node: to, method: 'POST', path, signal }),
-        remainingMs(lease),
-      );
-      if (waitMs <= 0) return;
-      const forecast = planForecast(store.view(), lease.id, { nowMs: clock.nowMs(), waitMs });
-      if (forecast.length > 0) await store.propose(forecast).catch(() => undefined);
-      await sleep(Math.ceil(Math.min(waitMs, leaseCheckMs)), signal);
-    }
   }
 
   /** Deletes an abandoned lease if it has run out, or if its holder says that the tasks have stopped. */
@@ -402,46 +241,6 @@ export class StandbyJobs {
         if (isRunning && taskId !== undefined && (isByPath || !(task && isWanted(task)))) return false;
       }
     return true;
-  }
-
-  #hold(
-    request: Pick<LockRequest, 'volumes' | 'signal' | 'resume'>,
-    work: (lock: HeldLock) => Promise<void>,
-  ): Promise<void> {
-    return this.#deps.locks.hold({ ...request, operation: 'promotion', waitsForBackup: true }, work);
-  }
-
-  async #promote(
-    { standbyId, from, to }: Round | JobOf<'failover'>,
-    lock: HeldLock,
-    volumes: readonly string[],
-    { lastRound, endedLeaseId }: Pick<Promoted, 'lastRound' | 'endedLeaseId'>,
-  ): Promise<void> {
-    const { store, nodes, clock, ages, remainingMs, newId } = this.#deps;
-    // Check the source again, because the previous holder of the lock may have moved or restored the volumes.
-    const source = sourceOf(store.view(), volumes);
-    const isUsable =
-      source.state === 'usable' && !promotions.rows(store.view()).get(standbyId)?.isDataMissing;
-    if (source.home?.id !== from.id || (isUsable && lastRound === undefined))
-      throw new EnxameError(
-        'conflict',
-        `the state of the volumes on ${from.hostname} has changed. Try again`,
-      );
-    const path = `/${standbyId}/standby/promote`;
-    const body = { volumes, afterLease: endedLeaseId !== undefined };
-    await nodes.ask({ node: to, method: 'POST', path, body, signal: lock.signal });
-    const promoted = {
-      standbyId,
-      from,
-      to,
-      ...(lastRound && { lastRound }),
-      endedLeaseId,
-      nextStandbyId: newId(),
-    };
-    const nextLease = await sendNextLease(nodes, store.view(), promoted, newId());
-    await lock.finish(() =>
-      planPromoted(store.view(), { ...promoted, nextLease, ages, remainingMs, nowMs: clock.nowMs() }),
-    );
   }
 
   async #takeOver(job: NodeJob, signal: AbortSignal): Promise<void> {
@@ -525,10 +324,8 @@ export class StandbyJobs {
     await store.propose([promotions.patch(promotion, { diverged, isSetAside: true })]);
   }
 
-  #rowOf({ standbyId }: Job): Readonly<Standby> {
-    const row = standbys.rows(this.#deps.store.view()).get(standbyId);
-    if (row === undefined) throw new EnxameError('not-found', 'the standby no longer exists');
-    return row;
+  #rowOf(job: Job): Readonly<Standby> {
+    return rowOf(this.#deps.store.view(), job);
   }
 
   #write(job: Job, signal: AbortSignal, plan: (row: Readonly<Standby>) => Change[]): Promise<void> {

@@ -1,6 +1,6 @@
-import type { NodeId } from '#libs/model';
 import { expect } from 'chai';
-import { relocate } from '../volumes/move-rules.js';
+import type { NodeId } from '#libs/model';
+import { relocate } from '../transfers/commit.js';
 import { isCatchingUp, splitByCopy, standbyStates } from './standby-states.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
@@ -18,7 +18,7 @@ describe('a standby after a restore', () => {
       await cluster.runFor(30_000);
       expect(isBehind()).to.equal(false);
       const [node, restoredAtMs] = [{ id: 'n1' as NodeId, hostname: 'n1' }, world.nowMs];
-      world.commit(relocate(world.view, { id: 'uploads', moveId: 'm', from: node, to: node, replace: true }));
+      world.commit(relocate(world.view, { id: 'uploads', from: node, to: node }));
       expect(isBehind()).to.equal(true);
       while (isBehind() && world.nowMs < restoredAtMs + 30_000) await cluster.runFor(500);
       expect(isBehind()).to.equal(false);

@@ -1,10 +1,16 @@
 import { expect } from 'chai';
-import { EnxameError, type NodeId, type ServiceId, type ServiceSpec, type Task } from '#libs/model';
+import {
+  EnxameError,
+  type ClusterView,
+  type NodeId,
+  type ServiceId,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 import {
   backupRecords,
   heldServices,
   lostSecondsOf,
-  planRescuedStandbys,
   promotions,
   standbys,
   volumeDataOf,
@@ -13,14 +19,15 @@ import { backupTargets, targetId } from '#libs/restic';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
 import { isServing } from '../../traffic/gateway/gateway-endpoints.js';
 import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
+import { relocate } from '../transfers/commit.js';
 import { checkRestore } from '../volume-backups/restore-rules.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
-import { relocate } from '../volumes/move-rules.js';
-import { prepareRescue } from './lost-originals.js';
+import { mustKeepStandby } from './lost-originals.js';
 import { mayGoOn, planStandbys } from './plan-standbys.js';
 import { latestPromotionOf, planCancel, planPromotion, repeatWarnings } from './promotion-rules.js';
 import { standbyFindings } from './standby-findings.js';
 import { standbyRule } from './standby-rule.js';
+import { planRescuedStandbys } from './testing/commits.js';
 import { StandbyWorld } from './testing/standby-world.js';
 
 describe('the standby of a database on n1', () => {
@@ -228,7 +235,7 @@ describe('the standby of a database on n1', () => {
     let rounds = 0;
     cluster.disturb = (step) => step === 'after commit' && rounds++;
     const node = { id: 'n1' as NodeId, hostname: 'n1' };
-    cluster.commit(relocate(view(), { id: 'rows', moveId: 'restore', from: node, to: node, replace: true }));
+    cluster.commit(relocate(view(), { id: 'rows', from: node, to: node }));
     await cluster.runFor(600_000);
     expect(rounds).to.equal(1);
   });
@@ -405,7 +412,8 @@ describe('the standby of a database on n1', () => {
       async () => ({}),
       () => Promise.reject(new Error('silent')),
     ]) {
-      const plan = await prepareRescue({ facts } as never, view(), 'rows', new AbortController().signal);
+      const keeps = await mustKeepStandby({ facts } as never, view(), 'rows', new AbortController().signal);
+      const plan = (now: ClusterView, name: string) => planRescuedStandbys(now, name, keeps);
       kept.push(plan(view(), 'rows').length);
     }
     expect(kept).to.deep.equal([0, 1, 1, 1, 1]);
@@ -425,7 +433,7 @@ describe('the standby of a database on n1', () => {
     const warnings = checkRestore(view(), ['rows'], view().nodes.get('n3')!).join();
     expect(warnings).to.contain('will be kept as rows-standby-TIME').and.contain('Switch it off first');
     const [from, to] = ['n1', 'n3'].map((id) => ({ id: id as NodeId, hostname: id }));
-    const moved = relocate(view(), { id: 'rows', moveId: 'm', replace: true, from: from!, to: to! });
+    const moved = relocate(view(), { id: 'rows', from: from!, to: to! });
     cluster.world.commit([...moved, ...planRescuedStandbys(view(), 'rows')]);
     await cluster.runFor(60_000);
     expect([...cluster.machines.get('n2')!.volumes.keys()].join()).to.match(/^rows-standby-\d{14},/);

@@ -61,7 +61,7 @@ describe('a restore of two volumes', () => {
     undo?: RestorePlan,
   ): Promise<{ swapped: string[]; lost: string[]; error: string | undefined }> {
     const [nodes, clock] = [node as unknown as NodeVolumes, { nowMs: () => 0 }];
-    const locks = new VolumeLocks(store, nodes, newId, clock);
+    const locks = new VolumeLocks(store, newId);
     const runner = new OperationRunner(
       store,
       new NodeJobs(nodes, {} as SelfNode, store),

@@ -2,6 +2,8 @@
  * Executes backups, drills and restores on the leader. A node works on a job only while the leader's request is open,
  * so a job ends with the leader's term, and the new leader starts it again.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Inject, Injectable } from '@nestjs/common';
 import { untilAborted } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import {
@@ -14,60 +16,36 @@ import {
   type ClusterStore,
   type ClusterView,
 } from '#libs/model';
-import {
-  dataNodesOf,
-  isLostVolume,
-  lossIn,
-  referenceOf,
-  volumeLocks,
-  type Knowledge,
-  type NodeReference,
-} from '#libs/orchestrator';
-import { Inject, Injectable } from '@nestjs/common';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { dataNodesOf, referenceOf, volumeLocks, type Knowledge } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
+import type { Clock } from '../../timing/clock.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
 import { catchUpState, requestStateBackup } from '../backup/catch-up.js';
 import { repositoryNameOf, repositoryRecordOf } from '../backup/repository-records.js';
 import { fingerprintOf } from '../backup/state-schedule.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
-import type { Clock } from '../../timing/clock.js';
-import { LeaderLoop } from '../../timing/leader-loop.js';
-import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
-import { replacedNodeOf, VolumeLocks, type HeldLock, type Swap } from '../volumes/volume-locks.js';
+import { VolumeLocks, type HeldLock } from '../volumes/volume-locks.js';
 import { operationAhead } from '../volumes/volume-queue.js';
 import { refusal } from './backup-sources.js';
 import { afterInspection, afterListing, beforeBackup, type Listed } from './doubts.js';
 import { planDrillResult } from './drill-results.js';
 import { firstUsedAtMs } from './first-backup.js';
-import { NodeJobs, type Copy } from './node-jobs.js';
+import { NodeJobs } from './node-jobs.js';
+import { howToFinish, planEnd, planStart, startable, type Outcome } from './operation-rules.js';
+import { chooseNode } from './restore-rules.js';
+import { restoreVolumes } from './restore-volumes.js';
 import {
-  howToFinish,
-  planEnd,
-  planRefused,
-  planRestored,
-  planStart,
-  planSwap,
-  planUnconfirmed,
-  planUnswapped,
-  startable,
-  type Outcome,
-  type RestoreSource,
-} from './operation-rules.js';
-import { chooseNode, restorePlanAtStart } from './restore-rules.js';
-import { withRoomAdvice } from './room-advice.js';
-import {
-  changeRecord,
-  recordOf,
   activeOperations,
   backupOperations,
+  changeRecord,
   isActive,
+  recordOf,
   touchedBy,
   type BackupOperation,
-  type RestorePlan,
 } from './tables.js';
-import { listedOf, readTarget, storeListing } from './target-survey.js';
+import { readTarget, storeListing } from './target-survey.js';
 
 const retryMs = 1_000;
 /** How long a client can read the result of an operation. */
@@ -76,7 +54,7 @@ const errorLengthMax = 4_000;
 
 type Operation = Readonly<BackupOperation>;
 
-interface Run {
+export interface Run {
   signal: AbortSignal;
   /** Throws once the operation has been cancelled. */
   write(plan: (view: ClusterView, current: Operation) => Change[]): Promise<void>;
@@ -166,7 +144,13 @@ export class OperationRunner extends LeaderLoop {
       isQueued = true;
       await this.locks.hold(request, async (lock) => {
         isQueued = false;
-        if (restore !== undefined) await this.#restore(restore, lock, run);
+        if (restore !== undefined)
+          await restoreVolumes(
+            { store: this.store, jobs: this.jobs, nodes: this.nodes, clock: this.clock, log: this.log },
+            restore,
+            lock,
+            run,
+          );
         else if (kind === 'drill') await this.#drill(operation, lock, run);
         else await this.#backUp(operation, startedAtMs, lock, run);
       });
@@ -298,119 +282,5 @@ export class OperationRunner extends LeaderLoop {
       await insist((view, current) => planEnd(view, current, outcome, attempt));
     };
     return { signal, write, end };
-  }
-
-  /** No task is stopped until all volumes have been restored and verified. */
-  async #restore(requested: RestorePlan, lock: HeldLock, run: Run): Promise<void> {
-    const plan = restorePlanAtStart(this.store.view(), requested);
-    await run.write((view, current) => planStart(view, current, plan));
-    const { node, backups } = plan;
-    const volumes = backups.map(({ into }) => into);
-    try {
-      await this.#replaceable(node, volumes, lock.signal);
-      const staged: Swap[] = [];
-      const sources = new Map<string, RestoreSource>();
-      for (const backup of backups) {
-        const { into, fromVolume } = backup;
-        sources.set(backup.volume, await this.#examineSource(node, backup, lock.signal));
-        const receipt = await (fromVolume === undefined
-          ? this.jobs.stage(this.store.view(), node, backup, lock.signal)
-          : this.nodes.stageReplaced(node, into, fromVolume, lock.signal));
-        staged.push({ volume: into, node, ...receipt });
-      }
-      await run.end({ sources, replacedVolumes: await this.#swap(plan, staged, sources, lock, run) });
-    } catch (error) {
-      await this.jobs.discard(node, volumes);
-      throw await withRoomAdvice({ jobs: this.jobs, nodes: this.nodes }, this.store.view(), plan, error);
-    }
-  }
-
-  /** Finds out whether the data that a restore is about to bring is itself in doubt. */
-  async #examineSource(
-    node: NodeReference,
-    { volume, into, backup, fromVolume }: RestorePlan['backups'][number],
-    signal: AbortSignal,
-  ): Promise<RestoreSource> {
-    if (fromVolume !== undefined) return { copy: (await this.jobs.copiesOn(node, [fromVolume], signal))[0] };
-    const before = this.store.view();
-    // A copy under another name concerns the volume only if it is a dump that the user loads into a lost volume.
-    if (backup === undefined || (into !== volume && !isLostVolume(before, volume))) return {};
-    const listing = listedOf(before, await this.jobs.list(before, volume, node));
-    await storeListing(this.store, before, volume, listing, this.clock.nowMs());
-    const listed = listing.backups.find(({ id }) => id === backup.id);
-    return { loss: listed && lossIn(listed, listing, recordOf(this.store.view(), volume)) };
-  }
-
-  async #replaceable(node: NodeReference, volumes: string[], signal: AbortSignal): Promise<Copy[]> {
-    const copies = await this.jobs.copiesOn(node, volumes, signal);
-    for (const copy of copies) checkOnlyTasksUse(node, copy);
-    return copies;
-  }
-
-  /** Returns the new names of the replaced volumes. */
-  async #swap(
-    plan: RestorePlan,
-    staged: Swap[],
-    sources: Outcome['sources'],
-    lock: HeldLock,
-    { write }: Run,
-  ): Promise<string[]> {
-    const { node, backups } = plan;
-    const volumes = staged.map(({ volume }) => volume);
-    // A container may have begun to use a volume during the download.
-    await this.#replaceable(node, volumes, lock.signal);
-    // A stop can take minutes. Nothing is marked until the node has answered after it, so a failover can still follow.
-    await lock.stopTasks([...staged.map((swap) => replacedNodeOf(this.store.view(), swap)), node]);
-    const copies = await this.#replaceable(node, volumes, lock.signal);
-    const before = this.store.view();
-    await write(planSwap);
-    const replaced: (string | undefined)[] = [];
-    try {
-      for (const [index, swap] of staged.entries()) {
-        await write((view, current) => planUnconfirmed(view, current, swap.volume, this.clock.nowMs()));
-        replaced.push((await lock.swapIn(swap)).replacedVolume);
-        // Record each volume at once. Otherwise, if a later volume failed, an undo would take this one back to the data
-        // from before an earlier restore.
-        if (index < staged.length - 1)
-          await write((view) =>
-            planRestored(
-              view,
-              { restore: { ...plan, backups: [backups[index]!] } },
-              { sources, replacedVolumes: replaced.flatMap((name) => name ?? []) },
-              { target: requireTarget(view).address, nowMs: this.clock.nowMs() },
-            ),
-          );
-        const { fromVolume } = backups[index]!;
-        // The set-aside volume's files now belong to the restored volume. If this removal fails, the leftover takes no
-        // space, and can safely be removed later.
-        if (fromVolume !== undefined)
-          await this.nodes
-            .removeReplaced(node, fromVolume, lock.signal)
-            .catch((error: unknown) =>
-              this.log('warn', 'cannot remove a volume', { volume: fromVolume, error }),
-            );
-      }
-      return replaced.flatMap((name) => name ?? []);
-    } catch (error) {
-      // The swap may have succeeded although its response was lost. Once the staged copies are discarded, the node's
-      // answer is definitive.
-      await this.jobs.discard(node, volumes);
-      const failed = volumes[replaced.length]!;
-      const isUnchanged = await this.jobs.copiesOn(node, [failed], lock.signal).then(
-        ([now]) => now?.moveId === copies[replaced.length]?.moveId,
-        () => false,
-      );
-      const isUntouched = replaced.length === 0 && volumes.length > 1;
-      if (isUnchanged)
-        await write((view) => [
-          ...planRefused(view, before, failed),
-          ...(isUntouched ? planUnswapped(view, before, volumes) : []),
-        ]);
-      if (replaced.length > 0)
-        throw refusal(
-          `only ${volumes.slice(0, replaced.length).join(', ')} was restored: ${describeError(error)}`,
-        );
-      throw error;
-    }
   }
 }

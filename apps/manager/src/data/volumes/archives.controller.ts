@@ -1,4 +1,7 @@
 /** Imports and exports. The archive streams through this manager, and is stored nowhere on the way. */
+import type { ServerResponse } from 'node:http';
+import { finished, pipeline } from 'node:stream/promises';
+import { Controller, Get, HttpCode, Inject, Param, Post, Put, Query } from '@nestjs/common';
 import type { ApiRequest, ApiResponse } from '#libs/docker-api';
 import {
   describeError,
@@ -6,21 +9,22 @@ import {
   serviceLabels,
   settingsOf,
   stackLabel,
+  type Change,
   type ClusterStore,
+  type ClusterView,
 } from '#libs/model';
 import { servicesMounting, type NodeReference } from '#libs/orchestrator';
-import { Controller, Get, HttpCode, Inject, Param, Post, Put, Query } from '@nestjs/common';
-import type { ServerResponse } from 'node:http';
-import { finished, pipeline } from 'node:stream/promises';
-import { storeToken } from '../../api/edge/providers.js';
+import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { Caller, Operation, parseQuery, Permission, Raw, type Access } from '../../api/routing/index.js';
+import type { Clock } from '../../timing/clock.js';
+import { partOn, transfer, type StagedPart } from '../transfers/transfer.js';
+import { planReplaced } from '../volume-backups/replaced-data.js';
 import { ArchiveNodes, checkNotLeft } from './archive-nodes.js';
 import { ExportQueryDto, ImportPlanDto, ImportProgressDto, ImportQueryDto } from './archives.dto.js';
 import { recordedNodesOf } from './move-rules.js';
-import { planReplaced } from '../volume-backups/replaced-data.js';
 import { NodeVolumes } from './node-volumes.js';
 import { requireVolumeAccess } from './volume-access.js';
-import { VolumeLocks, type HeldLock, type Swap } from './volume-locks.js';
+import { VolumeLocks, type HeldLock } from './volume-locks.js';
 import { operationAhead } from './volume-queue.js';
 
 const keepAliveMs = 5_000;
@@ -32,6 +36,7 @@ export class ArchivesController {
     @Inject(ArchiveNodes) private readonly places: ArchiveNodes,
     @Inject(VolumeLocks) private readonly locks: VolumeLocks,
     @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+    @Inject(clockToken) private readonly clock: Clock,
   ) {}
 
   @Get(':name/import-plan')
@@ -164,21 +169,21 @@ export class ArchivesController {
     }: { name: string; node: NodeReference; query: ImportQueryDto; raw: ApiRequest['raw'] },
     lock: HeldLock,
   ): Promise<string | undefined> {
-    const digest = await this.nodes.ask<string>({
-      node,
-      method: 'PUT',
-      path: `/${name}/import`,
-      signal: lock.signal,
-      send: (call) => raw.pipe(call),
-    });
-    try {
+    const [{ nodes, clock }, view] = [this, () => this.store.view()];
+    const stage = async (): Promise<StagedPart[]> => {
+      const call = { node, method: 'PUT', path: `/${name}/import`, signal: lock.signal };
+      const digest = await nodes.ask<string>({ ...call, send: (upload) => raw.pipe(upload) });
       // A container may have begun to use the volume during the upload.
       await this.#checkImport(name, { ...query, node: node.id });
       const labels = query.stack === undefined ? undefined : { [stackLabel]: query.stack };
-      const alongside: Swap['alongside'] = (view, nowMs) => planReplaced(view, name, nowMs);
-      return (await lock.swapIn({ volume: name, node, digest, labels, alongside })).replacedVolume;
+      return [{ ...partOn(view(), name, node, lock), digest, labels }];
+    };
+    const record = (now: ClusterView): Change[] => planReplaced(now, name, clock.nowMs());
+    try {
+      const [part] = await transfer({ view, nodes, clock }, lock, { mode: 'import', stage, record });
+      return part!.replacedVolume;
     } catch (error) {
-      await this.nodes.discardCopy(node, name, new AbortController().signal).catch(() => undefined);
+      await nodes.discardCopy(node, name, new AbortController().signal).catch(() => undefined);
       throw error;
     }
   }

@@ -1,11 +1,11 @@
+import { expect } from 'chai';
 import { eventually } from '#libs/concurrency/testing';
 import type { ClusterStore, TransferFacts } from '#libs/model';
 import { isActiveMove, volumeMoves, type NodeReference } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { MemoryStore } from '../../api/testing/test-api.js';
 import { World } from '../../cluster/leader/testing/world.js';
+import { relocate } from '../transfers/commit.js';
 import { NoDirectWay } from './live-copy.js';
-import { relocate } from './move-rules.js';
 import type { NodeVolumes } from './node-volumes.js';
 import { VolumeLocks } from './volume-locks.js';
 import { VolumeMover } from './volume-mover.js';
@@ -63,13 +63,7 @@ describe('a move of a volume that services mount beside others', () => {
         };
       },
     } as unknown as NodeVolumes;
-    volumes = new VolumesService(
-      store,
-      nodes,
-      new VolumeLocks(store, nodes, world.newId, clock),
-      world.newId,
-      clock,
-    );
+    volumes = new VolumesService(store, nodes, new VolumeLocks(store, world.newId), world.newId, clock);
   });
 
   for (const [name, together] of [

@@ -1,3 +1,4 @@
+import { expect } from 'chai';
 import type { NodeId, ServiceId, TransferFacts } from '#libs/model';
 import {
   dataPlacementOf,
@@ -6,10 +7,10 @@ import {
   planVolumeLocations,
   volumeMoves,
 } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
+import { relocate } from '../transfers/commit.js';
 import { checkNotDisplaced } from './archive-nodes.js';
-import { checkTarget, checkVolumes, relocate, type MoveRequest } from './move-rules.js';
+import { checkTarget, checkVolumes, type MoveRequest } from './move-rules.js';
 import { planRemoval } from './removed-volumes.js';
 
 const node = (name: string) => ({ id: name as NodeId, hostname: name });

@@ -1,4 +1,4 @@
-/** Decides whether a volume can move, before any task is stopped for it, and what is stored when it has moved. Pure. */
+/** Decides whether a volume can move, before any task is stopped for it. Pure. */
 import {
   EnxameError,
   formatBytes,
@@ -18,19 +18,18 @@ import {
   fixedVolumesOf,
   homeOf,
   hostPathClaimsOf,
-  isNode,
-  isPerNode,
-  servicesMounting,
-  volumeHomes,
   isHeldBy,
   isMovedBy,
+  isNode,
+  isPerNode,
   locationId,
   locationsOfVolume,
-  volumeLocations,
-  urgentPromotionOf,
-  volumeMoves,
   referenceTo,
   resolveNode,
+  servicesMounting,
+  urgentPromotionOf,
+  volumeLocations,
+  volumeMoves,
   type NodeReference,
   type VolumeMove,
 } from '#libs/orchestrator';
@@ -193,18 +192,6 @@ function inUse(volume: string, hostname: string, { name, service, isByPath }: Vo
       ? `service ${service}, through a host path. Mount the volume by its name there, or stop that service first`
       : `container ${name}. Stop the container first`;
   return refuse(`volume ${volume} on node ${hostname} is in use by ${user}`);
-}
-
-/** Returns the changes that update the volume's home and locations after the move. */
-export function relocate(view: ClusterView, move: MoveRequest): Change[] {
-  const all = locationsOfVolume(view, move.id);
-  const changes = all
-    .filter((location) => isMovedBy(view, location, move))
-    .map((location) => volumeLocations.patch(location, { node: move.to, standIn: undefined }));
-  const home = homeOf(view, move.id);
-  if (home !== undefined && (!home.hasData || isNode(view, home.node, move.from.id)))
-    changes.push(volumeHomes.patch(home, { node: move.to, hasData: true }));
-  return all.length > 0 || home !== undefined ? changes : [firstLocation(move.id, move.to)];
 }
 
 /** Records the node of a volume that no service has used, so that the first one to mount it runs there. */

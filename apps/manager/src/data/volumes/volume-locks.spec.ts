@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { expect } from 'chai';
 import { eventually } from '#libs/concurrency/testing';
 import { describeError, type Change } from '#libs/model';
 import {
@@ -9,10 +11,8 @@ import {
   volumeMoves,
   type NodeReference,
 } from '#libs/orchestrator';
-import { expect } from 'chai';
-import { once } from 'node:events';
 import { countingIds, managerId, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
-import type { NodeVolumes } from './node-volumes.js';
+import { importData } from '../transfers/testing/import-data.js';
 import { AbandonedLocks, VolumeLocks, type HeldLock } from './volume-locks.js';
 
 describe('the lock of a volume', () => {
@@ -30,12 +30,7 @@ describe('the lock of a volume', () => {
 
   beforeEach(async () => {
     store = new MemoryStore(await smallCluster());
-    locks = new VolumeLocks(
-      store,
-      { commit: async () => null } as unknown as NodeVolumes,
-      countingIds(),
-      clock,
-    );
+    locks = new VolumeLocks(store, countingIds());
   });
 
   it('refuses a second operation, and is released after a failure', async () => {
@@ -131,7 +126,7 @@ describe('the lock of a volume', () => {
     const sweeper = new AbandonedLocks(store, clock, () => undefined);
     const outcome = hold(async (lock) => {
       await once(lock.signal, 'abort');
-      await lock.swapIn({ volume: 'data', node: first, digest: 'receipt' });
+      await importData(store, lock, first);
     });
     sweeper.start();
     await eventually('the expiry', 5_000, async () => {
@@ -147,15 +142,14 @@ describe('the lock of a volume', () => {
     const location = { volume: 'data', slot: 1, service: 'db', node: first, standIn: second };
     await store.propose([volumeLocations.put({ id: 'data/1/db', ...location })]);
     const outcome = await hold(async (lock) => {
-      await lock.swapIn({ volume: 'data', node: first, digest: 'receipt' });
+      await importData(store, lock, first);
       return volumeLocks.rows(store.view()).get('data')?.stopsTasksOn;
     });
     expect(outcome).to.equal([first.id, second.id].join());
   });
 
   it('records a swap on another node as a move, so that the former node blocks its copy', async () => {
-    const swapOn = (node: NodeReference) =>
-      hold((lock) => lock.swapIn({ volume: 'data', node, digest: 'receipt' }));
+    const swapOn = (node: NodeReference) => hold((lock) => importData(store, lock, node));
     for (const node of [first, second, first]) await swapOn(node);
     expect(locationsOfVolume(store.view(), 'data').map(({ node }) => node)).to.deep.equal([first]);
     expect(volumeMoves.rows(store.view()).get('data')).to.deep.include({

@@ -3,6 +3,8 @@
  * renewing their locks and their turns (places in the queue). The leader deletes those that are not renewed, so a crash
  * never leaves tasks stopped or the queue stuck.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Inject, Injectable } from '@nestjs/common';
 import type { Log } from '#libs/log';
 import {
   EnxameError,
@@ -11,27 +13,21 @@ import {
   type ClusterStore,
   type ClusterView,
   type IdSource,
+  type NodeId,
 } from '#libs/model';
 import {
   hasTasksToStop,
-  isReplacedInPlace,
-  leaseOn,
   locationsOfVolume,
   operationOn,
-  planFound,
   promotions,
-  standbyOwners,
   urgentPromotionOf,
   volumeLocks,
-  volumeMoves,
   volumeOperations,
   volumeTurns,
   type NodeReference,
   type VolumeLock,
   type VolumeOperation,
 } from '#libs/orchestrator';
-import { Inject, Injectable } from '@nestjs/common';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import {
   clockToken,
@@ -42,18 +38,13 @@ import {
 } from '../../api/edge/providers.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
-import { recordedNodesOf, relocate, storeMove } from './move-rules.js';
-import { disownAnonymousVolumes } from '../standbys/anonymous-volumes.js';
-import { prepareRescue } from '../standbys/lost-originals.js';
-import { NodeVolumes } from './node-volumes.js';
+import type { Part } from '../transfers/commit.js';
 import { lastPlace, operationAhead } from './volume-queue.js';
 
 const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
 /** A holder that has not made way for a failover by then was lost with the node. */
 const makesWayMs = 2_000;
-/** Longer than the time between two renewals of a lease. */
-const releaseWaitMs = 10_000;
 /** Enough for the nodes to connect to a new leader. */
 const resumeWaitMs = 5_000;
 const pollMs = 100;
@@ -70,34 +61,20 @@ export interface LockRequest {
   resume?: { key: string; isExpected(): boolean } | undefined;
 }
 
-export interface Swap {
-  volume: string;
-  node: NodeReference;
-  /** The digest that the node returned for its staged directory. */
-  digest: string;
-  /** Added to the labels of the volume that the node has. */
-  labels?: Record<string, string>;
-  /** More changes for the transaction that records the swap. */
-  alongside?: (view: ClusterView, nowMs: number) => Change[];
-}
-
 export interface HeldLock {
+  /** Differs from that of every other holder. */
+  id: string;
   /** Also aborts when the lock is lost, or must make way for a failover. */
   signal: AbortSignal;
   /** How far an earlier holder has got. */
   inherited: Pick<VolumeLock, 'stopsTasksOn' | 'spares' | 'lastRound'>;
   record(progress: Pick<VolumeLock, 'lastRound'>): Promise<void>;
   /**
-   * Stops the volume's tasks, makes the staged directory the volume, and records that the volume is on that node. Earlier files there
-   * are kept as `replacedVolume`. The tasks start again when the lock is released.
-   */
-  swapIn(swap: Swap): Promise<{ replacedVolume: string | undefined }>;
-  /**
-   * Stops the tasks of all locked volumes, on these nodes and their stand-ins, until the lock is released. Calls
-   * `meanwhile` again and again while it waits for them.
+   * Stops each volume's tasks on both nodes and on its stand-ins, until the lock is released. Calls `meanwhile` again and
+   * again while it waits for them.
    */
   stopTasks(
-    nodes: readonly NodeReference[],
+    parts: readonly Pick<Part, 'volume' | 'from' | 'to'>[],
     meanwhile?: () => Promise<void>,
     options?: Pick<VolumeLock, 'spares'>,
   ): Promise<void>;
@@ -105,13 +82,13 @@ export interface HeldLock {
   finish(plan: () => Change[]): Promise<void>;
 }
 
-/** The node whose copy of the volume a swap replaces. */
-export function replacedNodeOf(
+/** An unpinned task that left a dead node runs on an empty stand-in, and would keep writing there. */
+function nodesToStop(
   view: ClusterView,
-  { volume, node }: Pick<Swap, 'volume' | 'node'>,
-): NodeReference {
-  const recorded = recordedNodesOf(view, volume);
-  return recorded.find(({ id }) => id === node.id) ?? recorded[0] ?? node;
+  { volume, from, to }: Pick<Part, 'volume' | 'from' | 'to'>,
+): NodeId[] {
+  const standIns = locationsOfVolume(view, volume).flatMap(({ standIn }) => standIn?.id ?? []);
+  return [...new Set([from.id, to.id, ...standIns])];
 }
 
 function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
@@ -142,9 +119,8 @@ function promotionBefore(
 export class VolumeLocks {
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
-    @Inject(NodeVolumes) private readonly nodes: NodeVolumes,
+
     @Inject(idSourceToken) private readonly newId: IdSource,
-    @Inject(clockToken) private readonly clock: Clock,
   ) {}
 
   /** Runs `work` with the volumes locked. Unless the request waits, throws `conflict` if another operation is ahead. */
@@ -193,25 +169,31 @@ export class VolumeLocks {
       // Another manager may have started a move just before the rows were stored.
       const moved = volumes.find((name) => operationOn(this.store.view(), name) === 'move');
       if (moved !== undefined && operation !== 'move') throw busy({ volume: moved, operation: 'move' });
-      const write = (fields: HeldLock['inherited'], plan = (): Change[] => []): Promise<void> =>
+      const write = (
+        fieldsOf: (volume: string) => HeldLock['inherited'],
+        plan = (): Change[] => [],
+      ): Promise<void> =>
         proposeInSequence(this.store, () => {
           if (own().length < volumes.length)
             throw new EnxameError('conflict', 'the volumes are no longer locked');
-          return [...own().map((row) => volumeLocks.patch(row, fields)), ...plan()];
+          return [...own().map((row) => volumeLocks.patch(row, fieldsOf(row.id))), ...plan()];
         });
-      const stopTasks: HeldLock['stopTasks'] = async (nodes, meanwhile, { spares } = {}) => {
-        const locations = volumes.flatMap((name) => locationsOfVolume(this.store.view(), name));
-        const standIns = locations.flatMap(({ standIn }) => standIn ?? []);
-        const stopsTasksOn = [...new Set([...nodes, ...standIns].map(({ id }) => id))];
-        await write({ stopsTasksOn, spares });
-        while (volumes.some((name) => this.#hasTasksToStop(name, stopsTasksOn))) {
+      const stopTasks: HeldLock['stopTasks'] = async (parts, meanwhile, { spares } = {}) => {
+        const stops = new Map(parts.map((part) => [part.volume, nodesToStop(this.store.view(), part)]));
+        await write((volume) => (stops.has(volume) ? { stopsTasksOn: stops.get(volume), spares } : {}));
+        while ([...stops].some(([volume, nodeIds]) => this.#hasTasksToStop(volume, nodeIds))) {
           await meanwhile?.();
           await sleep(pollMs, undefined, { signal });
         }
       };
-      const swapIn = (swap: Swap): ReturnType<HeldLock['swapIn']> => this.#swapIn(swap, signal);
-      const finish: HeldLock['finish'] = (plan) => write({}, plan);
-      return await work({ signal, inherited: own()[0] ?? {}, record: write, swapIn, stopTasks, finish });
+      return await work({
+        id: holderId,
+        signal,
+        inherited: own()[0] ?? {},
+        record: (progress) => write(() => progress),
+        stopTasks,
+        finish: (plan) => write(() => ({}), plan),
+      });
     } catch (error) {
       throw lost.signal.aborted ? lost.signal.reason : error;
     } finally {
@@ -222,17 +204,6 @@ export class VolumeLocks {
         setTimeout(() => void release(), resumeWaitMs).unref();
       else await release();
     }
-  }
-
-  /** No failover can follow a swap, so a home that kept its lease would kill the new tasks for nothing if it were cut off. */
-  async #awaitRelease(volume: string, signal: AbortSignal): Promise<void> {
-    const isLeased = (): boolean => {
-      const view = this.store.view();
-      const holder = view.nodes.get(leaseOn(view, volume)?.holderId ?? '');
-      return holder?.status.state === 'ready' && isReplacedInPlace(view, volume, holder.id);
-    };
-    const untilMs = performance.now() + releaseWaitMs;
-    while (isLeased() && performance.now() < untilMs) await sleep(pollMs, undefined, { signal });
   }
 
   async #takeOver(volumes: readonly string[], key: string, holderId: string): Promise<boolean> {
@@ -285,61 +256,6 @@ export class VolumeLocks {
         ? volumeTurns.put({ id, volumes: [...volumes], operation, place: lastPlace(view), renewals: 0 })
         : volumeTurns.patch(turn, { renewals: turn.renewals + 1 }),
     ]);
-  }
-
-  async #swapIn(
-    { volume, node, digest, labels = {}, alongside }: Swap,
-    signal: AbortSignal,
-  ): ReturnType<HeldLock['swapIn']> {
-    const from = replacedNodeOf(this.store.view(), { volume, node });
-    const move = { id: volume, moveId: this.newId(), from, to: node, replace: true };
-    // An unpinned task that left a dead node runs on an empty stand-in, and would keep writing there.
-    const standIns = locationsOfVolume(this.store.view(), volume).flatMap(({ standIn }) => standIn?.id ?? []);
-    const stopsTasksOn = [...new Set([from.id, node.id, ...standIns])];
-    // Each write patches the lock, so it fails once the lock is lost.
-    const write = (plan: () => Change[]): Promise<void> =>
-      proposeInSequence(this.store, () => {
-        const lock = volumeLocks.rows(this.store.view()).get(volume);
-        if (lock?.holderId !== holderId)
-          throw new EnxameError('conflict', `volume ${volume} is no longer locked`);
-        return [volumeLocks.patch(lock, { stopsTasksOn }), ...plan()];
-      });
-    const planRescue = await prepareRescue(this.nodes, this.store.view(), volume, signal);
-    signal.throwIfAborted();
-    const { holderId } = volumeLocks.rows(this.store.view()).get(volume)!;
-    await write(() => {
-      // Delete the record of an earlier move away from this node, which would mark the new data as an old copy.
-      const last = volumeMoves.rows(this.store.view()).get(volume);
-      return last?.from.id === node.id ? [volumeMoves.delete(volume, last.version)] : [];
-    });
-    while (this.#hasTasksToStop(volume, stopsTasksOn)) await sleep(pollMs, undefined, { signal });
-    await this.#awaitRelease(volume, signal);
-    if (from.id !== node.id && standbyOwners(this.store.view()).has(volume))
-      await disownAnonymousVolumes(this.nodes, this.store.view(), { volumes: [volume], to: node }, signal);
-    signal.throwIfAborted();
-    // From here on, ignore the caller's signal: a disconnect must not keep the swap from being recorded.
-    const body = { moveId: move.moveId, digest, labels, keepsLabels: true };
-    const replacedVolume =
-      (await this.nodes.commit(node, volume, body, new AbortController().signal)) ?? undefined;
-    await write(() => {
-      const view = this.store.view();
-      // The record of a move makes the former node mark its copy as old, whenever that node comes back.
-      const done = {
-        ...move,
-        state: 'done',
-        copiedBytes: 0,
-        totalBytes: 0,
-        sourceCreatedByMs: this.clock.nowMs(),
-      } as const;
-      return [
-        ...relocate(view, move),
-        ...planFound(view, volume),
-        ...planRescue(view, volume),
-        ...(from.id === node.id ? [] : [storeMove(view, done)]),
-        ...(alongside?.(view, this.clock.nowMs()) ?? []),
-      ];
-    });
-    return { replacedVolume };
   }
 
   #hasTasksToStop(volume: string, nodeIds: NodeReference['id'][]): boolean {

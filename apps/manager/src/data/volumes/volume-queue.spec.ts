@@ -1,7 +1,8 @@
+import { expect } from 'chai';
 import { eventually } from '#libs/concurrency/testing';
 import { volumeLocations, volumeMoves, volumeTurns, type VolumeOperation } from '#libs/orchestrator';
-import { expect } from 'chai';
 import { countingIds, managerId, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
+import { importData } from '../transfers/testing/import-data.js';
 import { startable } from '../volume-backups/operation-rules.js';
 import { backupOperations } from '../volume-backups/tables.js';
 import { checkNotLeft } from './archive-nodes.js';
@@ -68,7 +69,7 @@ describe('the queue of operations on volumes', () => {
       facts: async () => ({ freeBytes, volume: { diskBytes: 10, isEmpty: true, users: [] } }),
     } as unknown as NodeVolumes;
     const newId = countingIds();
-    locks = new VolumeLocks(store, nodes, newId, clock);
+    locks = new VolumeLocks(store, newId);
     volumes = new VolumesService(store, nodes, locks, newId, clock);
     moves = new WaitingMoves(store, volumes, clock, () => undefined);
     moves.start();
@@ -141,7 +142,7 @@ describe('the queue of operations on volumes', () => {
     ]);
     const restore = await request('restore');
     expect(await volumes.move('data', { to: 'node-2' })).to.include({ from: 'node-1' });
-    await (await restore.lock()).swapIn({ volume: 'data', node, digest: 'receipt' });
+    await importData(store, await restore.lock(), node);
     expect(volumes.showMove('data')).to.include({ to: 'node-2', state: 'copying' });
     await restore.end();
     await until('the move', () => turns() === 0);

@@ -19,4 +19,6 @@ export interface DataRun {
   read(): Readonly<Deployment>;
   /** Stores the step's progress in one transaction. Throws once the deployment has been cancelled or the term has ended. */
   write(plan: (view: ClusterView, deployment: Readonly<Deployment>) => DataWrite): Promise<void>;
+  /** The changes of `write`, for another transaction. */
+  plan(plan: Parameters<DataRun['write']>[0]): Change[];
 }

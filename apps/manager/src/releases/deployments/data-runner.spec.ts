@@ -78,7 +78,7 @@ class FakeNodes {
     const key = `${node.hostname} ${name}`;
     await this.hook(`before ${name}`);
     if (!this.staged.has(key))
-      throw new EnxameError('conflict', `the new data for volume ${name} is no longer on the node`);
+      throw new EnxameError('conflict', `the new data for volume ${name} is no longer on the node`, { fault: { kind: 'staging-lost' } });
     expect(this.staged.get(key)).to.equal(body.digest);
     this.staged.delete(key);
     const old = this.volumes.get(key);
@@ -157,7 +157,7 @@ describe('the data of a deployment', () => {
 
   function startLeader(): void {
     const [fake, clock, log] = [nodes as unknown as NodeVolumes, { nowMs: () => ++nowMs }, () => undefined];
-    locks = new VolumeLocks(store, fake, newId, clock);
+    locks = new VolumeLocks(store, newId);
     loops = [
       new DataRunner(store, fake, locks, clock, newId, log),
       new SnapshotRemover(store, fake, clock, log),
@@ -300,12 +300,12 @@ describe('the data of a deployment', () => {
   it('names the node that has no room for a restore, and does not advise only to try again', async () => {
     await deploy();
     nodes.hook = (event) => {
-      if (event === 'clone node-2') throw new EnxameError('resource-exhausted', 'Free at least 1 MB');
+      if (event === 'clone node-2') throw new EnxameError('resource-exhausted', 'node node-2: Free at least 1 MB');
     };
     await startUndo();
     const { reason, notes } = await finish();
     expect([reason, notes.at(-1)]).to.deep.equal([
-      'cannot restore the snapshot: on node node-2: Free at least 1 MB',
+      'cannot restore the snapshot: node node-2: Free at least 1 MB',
       'Free that space, and then run: enxame stack undo shop --to 1 --with-data',
     ]);
   });

@@ -2,24 +2,17 @@
  * Carries out the data steps of deployments on the leader. A node works only while the leader's request is open, so a
  * new leader begins the step again, from what the deployment's row says.
  */
-import type { Log } from '#libs/log';
-import {
-  describeError,
-  errorCodeOf,
-  type Change,
-  type ClusterStore,
-  type ClusterView,
-  type IdSource,
-} from '#libs/model';
-import { keptSnapshots, operationOn, volumeLocks } from '#libs/orchestrator';
-import { Inject, Injectable } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Inject, Injectable } from '@nestjs/common';
+import type { Log } from '#libs/log';
+import { describeError, errorCodeOf, type ClusterStore, type ClusterView, type IdSource } from '#libs/model';
+import { keptSnapshots, operationOn, volumeLocks } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
-import type { Clock } from '../../timing/clock.js';
-import { LeaderLoop } from '../../timing/leader-loop.js';
 import { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock } from '../../data/volumes/volume-locks.js';
+import type { Clock } from '../../timing/clock.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
 import { changesIn } from './data-history.js';
 import { withRetries } from './data-retries.js';
 import type { DataRun, DataWrite } from './data-run.js';
@@ -161,15 +154,15 @@ export class DataRunner extends LeaderLoop {
   #runOf({ id }: Readonly<Deployment>, signal: AbortSignal): DataRun {
     const { store, nodes, clock, newId } = this;
     const read = (): Readonly<Deployment> => deployments.rows(store.view()).get(id)!;
-    const write: DataRun['write'] = (plan) =>
-      proposeInSequence(store, (): Change[] => {
-        signal.throwIfAborted();
-        const row = read();
-        if (!isDue(row)) throw new Error('the deployment was cancelled');
-        const { data, notes = [], changes = [] } = plan(store.view(), row);
-        const step: DataStep = { ...row.data!, ...data };
-        return [...changes, deployments.patch(row, { data: step, notes: [...row.notes, ...notes] })];
-      });
-    return { view: () => store.view(), nodes, clock, newId, read, write };
+    const plan: DataRun['plan'] = (progress) => {
+      signal.throwIfAborted();
+      const row = read();
+      if (!isDue(row)) throw new Error('the deployment was cancelled');
+      const { data, notes = [], changes = [] } = progress(store.view(), row);
+      const step: DataStep = { ...row.data!, ...data };
+      return [...changes, deployments.patch(row, { data: step, notes: [...row.notes, ...notes] })];
+    };
+    const write: DataRun['write'] = (progress) => proposeInSequence(store, () => plan(progress));
+    return { view: () => store.view(), nodes, clock, newId, read, write, plan };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Restores a snapshot for an undo. All volumes are staged while the services run, so most failures change nothing. Then
- * the services stop, and each volume is swapped in. Every swap is recorded before and after, and marks the volume, so a
+ * the services stop, and the transfer swaps the volumes in. Every swap is recorded before and after, and marks the volume, so a
  * new leader neither repeats one nor loses the name of the data that was set aside.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,6 +8,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { EnxameError, formatBytes, isTerminal, serviceLabels, type ClusterView } from '#libs/model';
 import { holdOn, planFound, stackSnapshots, type NodeReference, type SnapshotCopy } from '#libs/orchestrator';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
+import { changesNode, type Part } from '../../data/transfers/commit.js';
+import { partOn, transfer, type StagedPart, type Transfer } from '../../data/transfers/transfer.js';
 import { planReplaced } from '../../data/volume-backups/replaced-data.js';
 import { checkOnlyTasksUse } from '../../data/volumes/move-rules.js';
 import type { HeldLock } from '../../data/volumes/volume-locks.js';
@@ -24,7 +26,7 @@ const swapLabel = 'com.enxame.swap';
 const pollMs = 100;
 const cleanUpMsMax = 30_000;
 
-interface Part extends Record<'from' | 'to', NodeReference> {
+interface Place extends Record<'from' | 'to', NodeReference> {
   copy: SnapshotCopy;
 }
 
@@ -36,34 +38,45 @@ export async function restoreSnapshot(run: DataRun, lock: HeldLock): Promise<voi
   if (snapshot === undefined) throw refusal('it was removed');
   const parts = snapshot.copies
     .filter(({ volume }) => !volumeOf(run, volume).isRestored)
-    .map((copy): Part => ({ copy, ...placesOf(view(), copy) }));
-  const digests = new Map<Part, string>();
+    .map((copy): Place => ({ copy, ...placesOf(view(), copy) }));
+  const steps: Transfer = {
+    mode: 'undo',
+    async stage() {
+      await write(() => ({ data: { text: 'copying the snapshot' } }));
+      const staged: StagedPart[] = [];
+      for (const part of parts)
+        if (!(await settle(run, part, signal)))
+          staged.push({
+            ...partOn(view(), part.copy.volume, part.to, lock),
+            digest: await stage(run, part, signal),
+            labels: { [swapLabel]: run.newId() },
+          });
+      await requireReplaceable(run, staged, signal);
+      return staged;
+    },
+    async stop(staged) {
+      await write((now, deployment) => {
+        if (!deployment.data!.isStopping) requireNoJob(now, stack);
+        const stops = [...new Set([...deployment.data!.stops, ...lateWriters(now, stack)])];
+        const stopping = {
+          ...deployment.data!,
+          stops,
+          isStopping: true as const,
+          text: 'stopping the services',
+        };
+        return { data: stopping, changes: planHolds(now, { ...deployment, data: stopping }) };
+      });
+      while (hasTasksToStop(view(), run.read())) await sleep(pollMs, undefined, { signal });
+      // A container may have begun to use a volume, or a node may have failed, while the services stopped.
+      await requireReplaceable(run, staged, signal);
+      requireServices(view(), run.read());
+      await lock.stopTasks(staged);
+    },
+    beforeInstall: ({ volume, labels }) => change(run, volume, { swapId: labels![swapLabel] }),
+    record: (_view, swapped) => run.plan(planSwapped(swapped)),
+  };
   try {
-    await write(() => ({ data: { text: 'copying the snapshot' } }));
-    for (const part of parts)
-      if (!(await settle(run, part, signal))) digests.set(part, await stage(run, part, signal));
-    await requireReplaceable(run, [...digests.keys()], signal);
-    await write((now, deployment) => {
-      if (!deployment.data!.isStopping) requireNoJob(now, stack);
-      const stops = [...new Set([...deployment.data!.stops, ...lateWriters(now, stack)])];
-      const stopping = {
-        ...deployment.data!,
-        stops,
-        isStopping: true as const,
-        text: 'stopping the services',
-      };
-      return { data: stopping, changes: planHolds(now, { ...deployment, data: stopping }) };
-    });
-    while (hasTasksToStop(view(), run.read())) await sleep(pollMs, undefined, { signal });
-    // A container may have begun to use a volume, or a node may have failed, while the services stopped.
-    await requireReplaceable(run, [...digests.keys()], signal);
-    requireServices(view(), run.read());
-    for (const [{ copy, to: node }, digest] of digests) {
-      const [{ volume }, swapId] = [copy, run.newId()];
-      await change(run, volume, { swapId });
-      const { replacedVolume } = await lock.swapIn({ volume, node, digest, labels: { [swapLabel]: swapId } });
-      await recordSwap(run, volume, node, replacedVolume);
-    }
+    await transfer(run, lock, steps);
   } catch (error) {
     await cleanUp(run, parts);
     throw error;
@@ -86,7 +99,7 @@ const volumeOf = (run: DataRun, volume: string): DataVolume =>
   run.read().data!.volumes.find(({ name }) => name === volume)!;
 
 /** Returns the digest that the swap needs. */
-async function stage({ nodes }: DataRun, { copy, from, to }: Part, signal: AbortSignal): Promise<string> {
+async function stage({ nodes }: DataRun, { copy, from, to }: Place, signal: AbortSignal): Promise<string> {
   const { volume, name } = copy;
   const { volume: source } = await nodes.facts(from, name, signal);
   if (source === undefined) throw refusal(`node ${from.hostname} no longer has its volume ${name}`);
@@ -130,8 +143,7 @@ async function requireReplaceable(
   parts: readonly Part[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { copy, to } of parts)
-    checkOnlyTasksUse(to, (await nodes.facts(to, copy.volume, signal)).volume);
+  for (const { volume, to } of parts) checkOnlyTasksUse(to, (await nodes.facts(to, volume, signal)).volume);
 }
 
 /** A user who removes the stack no longer wants its data replaced. After the first swap, only finishing makes it whole. */
@@ -151,13 +163,15 @@ function hasTasksToStop(view: ClusterView, { data }: Readonly<Deployment>): bool
 }
 
 /** Asks the node about a swap whose answer was lost, and records the truth. Returns true if the volume is restored. */
-async function settle(run: DataRun, { copy: { volume }, to }: Part, signal: AbortSignal): Promise<boolean> {
+async function settle(run: DataRun, { copy: { volume }, to }: Place, signal: AbortSignal): Promise<boolean> {
   const { swapId, isRestored = false } = volumeOf(run, volume);
   if (swapId === undefined || isRestored) return isRestored;
   // Once the staged data is gone, no swap is under way, and the node's answer is final.
   await run.nodes.discardCopy(to, volume, signal);
   const { volume: found } = await run.nodes.facts(to, volume, signal);
-  if (found !== undefined && found.labels[swapLabel] !== swapId) {
+  // On another node than the volume's, only the commit counts.
+  const isElsewhere = changesNode(partOn(run.view(), volume, to, { id: swapId }));
+  if (isElsewhere || (found !== undefined && found.labels[swapLabel] !== swapId)) {
     await change(run, volume, { swapId: undefined });
     return false;
   }
@@ -171,11 +185,11 @@ async function settle(run: DataRun, { copy: { volume }, to }: Part, signal: Abor
     await change(run, volume, {
       replaced: replaced === undefined ? undefined : { name: replaced, node: to },
     });
-  else await recordSwap(run, volume, to, replaced);
+  else await run.write(planSwapped([{ volume, to, replacedVolume: replaced }]));
   return found !== undefined;
 }
 
-async function cleanUp(run: DataRun, parts: readonly Part[]): Promise<void> {
+async function cleanUp(run: DataRun, parts: readonly Place[]): Promise<void> {
   const signal = AbortSignal.timeout(cleanUpMsMax);
   // An empty write detects whether this leader's term has ended. If so, the staged data may be the new leader's.
   const isSuperseded = await run
@@ -201,23 +215,23 @@ function withVolume({ data }: Readonly<Deployment>, volume: string, fields: Part
   return { volumes, text: 'replacing the data' };
 }
 
-function recordSwap(
-  run: DataRun,
-  volume: string,
-  node: NodeReference,
-  name: string | undefined,
-): Promise<void> {
-  return run.write((view, deployment) => {
-    const replaced = name === undefined ? volumeOf(run, volume).replaced : { name, node };
-    const snapshot = stackSnapshots.rows(view).get(deployment.data!.snapshotId!);
-    const copies = snapshot?.copies.map((copy) => (copy.volume === volume ? { ...copy, replaced } : copy));
+const planSwapped =
+  (parts: readonly Pick<Part, 'volume' | 'to' | 'replacedVolume'>[]): Parameters<DataRun['write']>[0] =>
+  (view, { data }) => {
+    const volumes = data!.volumes.map((each) => {
+      const { to: node, replacedVolume: name } = parts.find(({ volume }) => volume === each.name) ?? {};
+      if (node === undefined) return each;
+      const replaced = name === undefined ? each.replaced : { name, node };
+      return { ...each, isRestored: true as const, replaced, text: `restored on ${node.hostname}` };
+    });
+    const snapshot = stackSnapshots.rows(view).get(data!.snapshotId!);
+    const copies = snapshot?.copies.map((copy) =>
+      parts.some(({ volume }) => volume === copy.volume)
+        ? { ...copy, replaced: volumes.find(({ name }) => name === copy.volume)!.replaced }
+        : copy,
+    );
     return {
-      data: withVolume(deployment, volume, {
-        isRestored: true,
-        replaced,
-        text: `restored on ${node.hostname}`,
-      }),
+      data: { volumes, text: 'replacing the data' },
       changes: snapshot ? [stackSnapshots.patch(snapshot, { copies })] : [],
     };
-  });
-}
+  };

@@ -18,10 +18,10 @@ import {
   homeOf,
   leases,
   planVolumeHomes,
-  volumeHomes,
   promotions,
   referenceTo,
   standbys,
+  volumeHomes,
   type StandbyCopy,
 } from '#libs/orchestrator';
 import type { SeededRandom } from '#libs/sim';
@@ -31,8 +31,9 @@ import { leaseToOutlast } from '../failover-rules.js';
 import { LeaseEndings, remainingMsOf, seemsStopped } from '../lease-endings.js';
 import { answerRenewal } from '../lease-renewals.js';
 import { planStandbys, type Job } from '../plan-standbys.js';
-import { planPromoted, type Promoted } from '../promotion-rules.js';
+import type { Promoted } from '../promotion-commit.js';
 import { candidatesOf } from '../standby-nodes.js';
+import { planTakeover } from './commits.js';
 import { Machine, Network, tickMs } from './lease-machines.js';
 
 /** Leaves out one wait, to show that the simulation notices. */
@@ -428,7 +429,7 @@ export class LeaseWorld {
     const { standbyId, from } = job;
     const isRebooting = this.view.nodes.get(from.id)!.status.stopping === 'reboot';
     this.commit(
-      planPromoted(this.view, {
+      planTakeover(this.view, {
         ...job,
         nextStandbyId: `id-${++this.#ids}`,
         ...how,

@@ -25,17 +25,16 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 import { World } from '../../../cluster/leader/testing/world.js';
-import type { NodeVolumes } from '../../volumes/node-volumes.js';
+import { resumeKeyOf } from '../../transfers/promotions.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
 import { CopyAges } from '../copy-ages.js';
 import { divergedVolumes } from '../diverged-items.js';
-import { resumeKeyOf } from '../handover.js';
 import { remainingMsOf } from '../lease-endings.js';
 import { answerRenewal } from '../lease-renewals.js';
 import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
 import { planRequest, type Consent } from '../promotion-rules.js';
 import { standbyFindings } from '../standby-findings.js';
-import { StandbyJobs } from '../standby-jobs.js';
+import { StandbyJobs, type JobDependencies } from '../standby-jobs.js';
 
 /** `writes` are times. */
 type Volumes = Map<string, { createdAtMs: number; writes: readonly number[]; promotedFrom?: string }>;
@@ -101,7 +100,8 @@ export class StandbyWorld {
         return { index: world.view.index };
       },
     };
-    const nodeCalls: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf' | 'copy'> = {
+    const nodeCalls: JobDependencies['nodes'] = {
+      commit: () => Promise.reject(new Error('a promotion stages nothing')),
       copy: () => Promise.reject(new Error('these services have no anonymous volumes')),
       addressOf: () => ({ host: '', port: 0 }),
       ask: ({ node, path, body, signal }) =>
@@ -122,7 +122,7 @@ export class StandbyWorld {
         }),
     };
     const [clock, newId] = [this.#clock, world.newId];
-    const locks = new VolumeLocks(store, nodeCalls as NodeVolumes, newId, clock);
+    const locks = new VolumeLocks(store, newId);
     this.#jobs = new StandbyJobs({
       store,
       nodes: nodeCalls,
@@ -269,6 +269,8 @@ export class StandbyWorld {
       else if (
         home !== undefined &&
         world.agents.isDead(home) &&
+        // The home may be lost between its answer and the write.
+        this.#running?.job.kind !== 'regroup' &&
         completeStandbysOf(before, 'rows').length > 0
       )
         expect(this.standby, 'the standby of a node that is down').to.not.equal(undefined);

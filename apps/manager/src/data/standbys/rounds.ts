@@ -1,0 +1,109 @@
+/** The leader's side of a round. The agent's `standby-routes.ts` describes the steps. */
+import {
+  diskProblemOf,
+  EnxameError,
+  errorCodeOf,
+  faultOf,
+  isBroken,
+  type ClusterView,
+  type RoundOffer,
+  type RoundResult,
+} from '#libs/model';
+import { standbys, type NodeReference, type Standby, type StandbyCopy } from '#libs/orchestrator';
+import { latestBackupAtMs } from './copy-ages.js';
+import { keepDropped } from './last-copies.js';
+import { findLoss, lossError, originalsOf } from './lost-originals.js';
+import { stretchedIntervalMs, type Job } from './plan-standbys.js';
+import type { JobDependencies } from './standby-jobs.js';
+import { sourceOf } from './volume-sources.js';
+
+export type Round = Extract<Job, { group: unknown; to: unknown }>;
+
+/** In a `thorough` round, both nodes read all files. The `last` one follows the stop of the tasks. */
+export type RoundKind = 'usual' | 'thorough' | 'last';
+
+/**
+ * Extra time for which the source node keeps the hashes of the data that it has sent, so that they survive a short
+ * outage of the standby's node.
+ */
+const keepMarginMs = 600_000;
+
+export function rowOf(view: ClusterView, { standbyId }: Job): Readonly<Standby> {
+  const row = standbys.rows(view).get(standbyId);
+  if (row === undefined) throw new EnxameError('not-found', 'the standby no longer exists');
+  return row;
+}
+
+export async function sendRound(
+  deps: JobDependencies,
+  job: Round,
+  kind: RoundKind,
+  signal: AbortSignal,
+): Promise<StandbyCopy> {
+  const { store, nodes, clock, steadyClock, newId } = deps;
+  const { standbyId, group, from, to } = job;
+  const [row, roundId, beganAtMs] = [rowOf(store.view(), job), newId(), steadyClock.nowMs()];
+  const [{ index }, originals] = [store.view(), originalsOf(store.view(), group.volumes)];
+  const backupAtMs = latestBackupAtMs(store.view(), group.volumes);
+  const refuseLoss = async (): Promise<void> => {
+    const loss = await findLoss(nodes, from, originals, signal);
+    if (loss !== undefined) throw lossError(loss);
+  };
+  const ask = <T>(node: NodeReference, step: string, body: object): Promise<T> =>
+    nodes.ask({
+      node,
+      method: 'POST',
+      path: `/${standbyId}/standby/${step}`,
+      body: { roundId, ...body },
+      signal,
+    });
+  const offer = await ask<RoundOffer>(from, 'offer', {
+    targetId: to.id,
+    volumes: group.volumes,
+    copiedVolumes: originals,
+    maxPauseMs: group.maxPauseMs,
+    keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
+    isLast: kind === 'last',
+  }).catch(async (error: unknown) => {
+    if (errorCodeOf(error) === 'not-found' || isBroken(diskProblemOf(error))) await refuseLoss();
+    throw error;
+  });
+  if (offer.volumes.some(({ name, createdAtMs }) => (originals[name] ?? createdAtMs) !== createdAtMs))
+    await refuseLoss();
+  await keepDropped({ nodes, to, signal }, row, { from, sent: group.volumes });
+  const follows = kind === 'thorough' ? undefined : offer.follows;
+  const fetch = { ...offer, follows, sourceId: from.id, ...nodes.addressOf(from) };
+  const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch).catch(
+    (error: unknown) => {
+      // The standby's node passes on the home's errors, such as a full disk.
+      const fault = faultOf(error);
+      if (fault?.kind !== 'source') throw error;
+      if (offer.readOnlyVolume !== undefined && isBroken(fault.disk))
+        throw lossError({ volume: offer.readOnlyVolume, hostname: from.hostname, how: 'disk-failed' });
+      const advice =
+        fault.disk === 'full'
+          ? `. Free some space there, or run "enxame volume move ${group.volumes[0]} --to NODE", which needs none`
+          : isBroken(fault.disk)
+            ? `. If its disk has failed, switch it off and run "enxame volume promote ${group.volumes[0]}"`
+            : '';
+      const message = `cannot read from the source node ${from.hostname}: ${fault.reason}${advice}`;
+      throw new EnxameError(errorCodeOf(error), message, { fault });
+    },
+  );
+  // A round from a former home, or from the middle of a restore, must not replace the copy.
+  const source = sourceOf(store.view(), group.volumes);
+  if (source.state !== 'usable' || source.home.id !== from.id)
+    throw new EnxameError('conflict', 'reason' in source ? source.reason : 'the volumes have moved');
+  await ask(to, 'commit', {});
+  const durationMs = steadyClock.nowMs() - beganAtMs;
+  return {
+    atMs: Math.floor(clock.nowMs() - durationMs + takenAfterMs),
+    index,
+    ...(backupAtMs > clock.nowMs() && { stampedAtMs: backupAtMs }),
+    ...(kind !== 'last' && offer.readOnlyVolume !== undefined && { readOnlyVolume: offer.readOnlyVolume }),
+    volumes: Object.fromEntries(offer.volumes.map(({ name, createdAtMs }) => [name, createdAtMs])),
+    pauseMs,
+    durationMs: Math.round(durationMs),
+    sentBytes,
+  };
+}
