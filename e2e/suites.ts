@@ -50,7 +50,6 @@ export const mainFiles = ['first-use', 'managers'];
  */
 export const releaseFiles = [
   'api-versions',
-  'automatic-failover',
   'beside-node',
   'build-sources',
   'buildkit',
@@ -60,6 +59,7 @@ export const releaseFiles = [
   'container-options',
   'dashboard',
   'example-shop',
+  'failover-upgrade',
   'generic-resources',
   'host-settings',
   'image-cleanup',
@@ -100,11 +100,6 @@ export const releaseFiles = [
  */
 export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   'api-versions': ['libs/docker-api/', 'apps/agent/src/engine/front-door/'],
-  'automatic-failover': [
-    'libs/leases/',
-    'apps/agent/src/engine/standbys/',
-    'apps/manager/src/data/standbys/',
-  ],
   'build-sources': ['apps/agent/src/engine/build/'],
   buildkit: ['apps/agent/src/engine/buildkit/'],
   certificates: ['libs/pki/', 'apps/manager/src/cluster/rotation/'],
@@ -153,6 +148,7 @@ export const ipv6Files = ['fuzz', 'local-networks', 'network-drivers', 'overlay-
 /** These files take more than a minute. They start first, so that none of them is the last one running. */
 export const longFiles = [
   'stock-server',
+  'automatic-failover',
   'readme',
   'up',
   'formats',
@@ -169,7 +165,7 @@ export const longFiles = [
   'package',
   'backup-faults',
   'standbys',
-  'automatic-failover',
+  'failover-upgrade',
   'example-shop',
   'data-churn',
   'snapshots',

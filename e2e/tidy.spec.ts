@@ -72,6 +72,55 @@ describe('tidiness', () => {
     expect(found).to.deep.equal([]);
   });
 
+  it('branches on the words of a message only in the listed files', () => {
+    const ofOtherPrograms = [
+      'apps/agent/src/engine/build/run-step.ts',
+      'apps/agent/src/engine/volume-backups/single-backup-routes.ts',
+      'apps/agent/src/engine/volumes/tree-archive.ts',
+      'apps/agent/src/self-test/suspects.ts',
+      'apps/cli/src/machines/remove.ts',
+      'apps/cli/src/ssh.ts',
+      'libs/acme/src/lego.ts',
+      'libs/compose/src/load/yaml-documents.ts',
+      'libs/files/src/path-kind.ts',
+      'libs/images/src/content/decompress.ts',
+      'libs/images/src/layers/unpack-program.ts',
+      'libs/model/src/errors.ts',
+      'libs/restic/src/damage.ts',
+      'libs/rpc/src/errors.ts',
+      'libs/telemetry/src/redis-telemetry.ts',
+    ];
+    const ofEarlierReleases = [
+      'apps/manager/src/migrations/stored-kinds.ts',
+      'libs/api-client/src/client.ts',
+      'libs/model/src/assignment.ts',
+      'libs/model/src/released-faults.ts',
+    ];
+    // These read our own words where Docker's API has no other field, or only to word advice. This list may only shrink.
+    const ofOurOwn = [
+      'apps/cli/src/stacks/watch.ts',
+      'apps/cli/src/status/read-facts.ts',
+      'apps/manager/src/problems/events/describe-rollback.ts',
+      'apps/manager/src/problems/why/task-cause.ts',
+      'apps/manager/src/traffic/gateway/replacement.ts',
+      'libs/model/src/task-failure.ts',
+      'libs/orchestrator/src/task-predicates.ts',
+      'libs/status/src/findings/local-node.ts',
+      'libs/status/src/findings/nodes.ts',
+    ];
+    const names = '(error|message|reason|warning|obstacle|refusal|note|what|cause|Error|Err)';
+    const reading = new RegExp(
+      `\\b${names}\\)?[!?]?\\.(includes|startsWith|endsWith|match|matchAll)\\(|\\.(test|exec)\\((String\\(error|describeError\\(|[a-z.]*\\b(error|message|reason|warning|refusal)\\b)`,
+    );
+    const found = sources.filter(
+      (file) =>
+        /^(apps|libs)\/.*\.ts$/.test(file) &&
+        !/\.spec\.|\/testing\/|^libs\/sim\//.test(file) &&
+        reading.test(read(file)),
+    );
+    expect(found).to.have.members([...ofOtherPrograms, ...ofEarlierReleases, ...ofOurOwn]);
+  });
+
   it('has no class with a vague name such as Helper or Util', () => {
     const better: Record<string, RegExp> = {
       'name the thing it does': /\bclass \w*(?:Helper|Util|Misc)\b/,

@@ -5,16 +5,19 @@ import { machineLoad, spread, summarize } from './figures.js';
 
 const intervalSeconds = 10;
 const aimSeconds = 45;
+const lostAimSeconds = 10;
 
-/** Fails on a gap in the rows, an unreported loss or two writers. ENXAME_FAILOVERS sets the number of rounds. */
+/** Fails on a gap in the rows, an unreported loss or two writers. ENXAME_FAILOVERS sets the number of rounds, and ENXAME_FAULT allows only one kind. */
 export async function benchFailover(isQuick: boolean): Promise<void> {
   const rounds = Number(process.env.ENXAME_FAILOVERS ?? (isQuick ? faults.length : 30));
   const database = new FailoverCluster('bench-failover', 18_549);
   const outcomes: Outcome[] = [];
+  const cuts: Outcome[] = [];
   try {
     await database.start(`${intervalSeconds}s`);
     for (let round = 0; round < rounds; round++) {
-      const fault = faults[round % faults.length]!;
+      const fault =
+        faults.find((each) => each === process.env.ENXAME_FAULT) ?? faults[round % faults.length]!;
       // Every fifth round loses the leader, so that each kind of fault does in turn.
       if (round % 5 === 1) await database.makeHomeLead();
       // The faults come at different ages of the copy.
@@ -23,6 +26,7 @@ export async function benchFailover(isQuick: boolean): Promise<void> {
       const outcome = await database.failOver(fault);
       const { resumedAfterMs, lostRows, lostMs, reportedSeconds } = outcome;
       outcomes.push(outcome);
+      if (fault === 'cut') cuts.push(outcome);
       console.log(
         `${round + 1}. ${fault} ${role}: writes resume after ${(resumedAfterMs / 1_000).toFixed(1)} s; ${lostRows} rows of ${(lostMs / 1_000).toFixed(1)} s are lost, and at most ${reportedSeconds} s are reported`,
       );
@@ -39,4 +43,12 @@ export async function benchFailover(isQuick: boolean): Promise<void> {
   console.log(
     `  writes resume after, in s: ${spread(summary)}; aim: under ${aimSeconds}${summary.median < aimSeconds ? '' : ' (not met)'}`,
   );
+  if (cuts.length === 0) return;
+  const [lost, late] = (['lostMs', 'acknowledgedMs'] as const).map((key) =>
+    summarize(cuts.map((cut) => cut[key] / 1_000)),
+  );
+  console.log(
+    `  after a cut, writes are lost for, in s: ${spread(lost!)}; aim: under ${lostAimSeconds}${lost!.median < lostAimSeconds ? '' : ' (not met)'}`,
+  );
+  console.log(`  of those, acknowledged after the cut: ${spread(late!)}`);
 }

@@ -262,7 +262,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     await shows('notes will restart on them');
     await press('Restore');
     await shows(/^Restored$/);
-    await shows('docker volume rm notes_data');
+    await shows('enxame volume rm notes_data');
     await press('Close');
     await press('Copies: notes_data');
     await shows(/In use: notes_data on node-\d \(\d/, dialog());

@@ -73,6 +73,19 @@ describe('a database with an automatic failover', function () {
     expect((await database.database()).Pid).to.equal(pid);
   });
 
+  it('acknowledges nothing while its node is cut off, and goes on afterwards', async () => {
+    const [{ Pid: pid }, { acknowledged }] = [await database.database(), database.writer];
+    database.cutOff(database.home);
+    await eventually(
+      'two seconds without a row',
+      leaseMs / 2,
+      () => Date.now() - acknowledged.at(-1)!.atMs > 2_000,
+    );
+    database.repair();
+    await database.untilProtected();
+    expect((await database.database()).Pid).to.equal(pid);
+  });
+
   it('is killed on a node whose agent hangs, before it starts on the standby', async () => {
     const old = database.home;
     const onOld = (line: string) => cluster.docker(line.split(' '), { node: old });

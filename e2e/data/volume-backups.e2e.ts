@@ -253,7 +253,7 @@ describe('backups of a volume', function () {
 
     it('names the original data when a restore is repeated, and goes back to it', async () => {
       const restore = `volume restore notes --id ${goodId} --yes`;
-      const original = /docker volume rm (\S+)/.exec(await db.enxame(restore))![1]!;
+      const original = /enxame volume rm (\S+)/.exec(await db.enxame(restore))![1]!;
       expect((await db.tryEnxame(restore)).stderr).to.contain(original);
       expect(
         await db.refused('volume restore notes --undo --to notes-replaced-20200101000000000 --yes'),

@@ -193,10 +193,17 @@ describe('a database on a local volume', function () {
   });
 
   it('forgets the location of a volume that was removed', async () => {
+    await expectFailure('enxame volume rm --yes shop_data --node machine-2', 'service shop_db mounts it');
     await sh('docker stack rm shop');
     const locations = 'curl -sS --unix-socket /run/enxame/docker.sock http://node/enxame/v1/volume-locations';
     expect(await sh(locations)).to.contain('shop_data');
-    await cluster.machine(2).until('docker volume rm shop_data', 60_000);
+    await expectFailure(
+      'enxame volume rm --yes shop_data',
+      'several nodes (machine-2, machine-3) have a volume named',
+    );
+    await expectFailure('enxame volume rm shop_data --node machine-2', 'add --yes');
+    expect(await sh('enxame volume rm --yes shop_data --node machine-2')).to.contain('It has no backup');
+    await cluster.machine(3).until('docker volume rm shop_data', 60_000);
     await until(`${locations} | grep -F '"locations":[]'`);
   });
 });

@@ -19,6 +19,8 @@ export interface Outcome {
   /** From the first lost row to the last. */
   lostMs: number;
   reportedSeconds: number;
+  /** From the fault to the last row that the old node acknowledged. */
+  acknowledgedMs: number;
 }
 
 export class FailoverCluster {
@@ -142,7 +144,7 @@ export class FailoverCluster {
     const [{ Pid: pid }, oldHost] = [await this.database(), cluster.addressOf(home)];
     const daemons = [cluster.agentPid(home), cluster.managerPid(home)];
     const faultAtMs = Date.now();
-    if (fault !== 'freeze') this.#cutOff(home);
+    if (fault !== 'freeze') this.cutOff(home);
     // A killed agent would be restarted at once, so it dies only when the machine is to come back.
     if (fault !== 'cut') this.freeze(daemons, fault === 'kill' ? 'SIGKILL' : 'SIGCONT');
     if (fault === 'kill') process.kill(pid, 'SIGKILL');
@@ -176,6 +178,7 @@ export class FailoverCluster {
       lostRows: lost.length,
       lostMs: lost.length === 0 ? 0 : lost.at(-1)!.atMs - lost[0]!.atMs,
       reportedSeconds: lostSeconds,
+      acknowledgedMs: Math.max(0, lastOld.atMs - faultAtMs),
     };
   }
 
@@ -196,7 +199,7 @@ export class FailoverCluster {
   }
 
   /** The database's clients still reach the node. */
-  #cutOff(node: number): void {
+  cutOff(node: number): void {
     this.#filter(node, {
       input: `iifname eth0 tcp dport ${this.#port} accept; iifname eth0 drop;`,
       output: `oifname eth0 tcp sport ${this.#port} accept; oifname eth0 drop;`,

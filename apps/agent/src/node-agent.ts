@@ -2,29 +2,32 @@
  * Assembles a node's agent: the engine that serves the Docker API, and the cluster member while the node is in a
  * cluster. Construct, then `start()`, then `stop()`.
  */
-import { engineVersion } from '#libs/configuration';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { engineVersion, routedAddress } from '#libs/configuration';
 import type { Route } from '#libs/docker-api';
 import type { ProcessFaults } from '#libs/faults';
 import type { ImageStore } from '#libs/images';
+import { longLeaseMs } from '#libs/leases';
+import type { Log } from '#libs/log';
 import {
-  type MachineStop,
-  type NodeConfig,
-  type SwarmCounts,
   joinHostPort,
   sharedBy,
   stackDeployReportKind,
   trafficReportKind,
+  type MachineStop,
+  type NodeConfig,
+  type SwarmCounts,
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import { nameRuntimes, type ContainerRuntime, type NodePlugins, type VolumeStore } from '#libs/runtime';
 import type { Telemetry } from '#libs/telemetry';
-import { routedAddress } from '#libs/configuration';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { NodeEvents } from './engine/events/node-events.js';
-import { createFrontDoor, socketOfContainers, type FrontDoor } from './engine/front-door/index.js';
+import { channelRoute, wakeRoute } from './commands/command-routes.js';
+import { RunningCommands } from './commands/running-commands.js';
 import { createEngine, type Engine } from './engine/engine.js';
 import { existingContainer } from './engine/events/container-lookup.js';
+import { NodeEvents } from './engine/events/node-events.js';
+import { createFrontDoor, socketOfContainers, type FrontDoor } from './engine/front-door/index.js';
 import { attachmentRoutes } from './engine/networks/attachment-routes.js';
 import { predefinedNetworkIds } from './engine/networks/network-ids.js';
 import { networkRoutes } from './engine/networks/network-routes.js';
@@ -32,34 +35,31 @@ import { LeaseKeeper } from './engine/standbys/lease-keeper.js';
 import { handOverBeforeLeaving } from './engine/standbys/leave-handover.js';
 import { runDirectoryWarnings } from './engine/standbys/node-faults.js';
 import { engineIdOf } from './engine/system/engine-id.js';
-import { Gateway } from './gateway/gateway.js';
 import type { GatewayFolder } from './gateway/gateway-folder.js';
-import type { Log } from '#libs/log';
+import { Gateway } from './gateway/gateway.js';
+import type { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { EngineMetrics, GatewayMetrics, MetricsServer, renderMetrics } from './metrics/index.js';
 import { ClusterAccess } from './node/cluster-access.js';
-import { callManager } from './node/manager-socket.js';
+import { ContainerHealth } from './node/container-health.js';
+import { LinkCheck } from './node/link-check.js';
 import type { ManagerProcess } from './node/manager-process.js';
+import { callManager } from './node/manager-socket.js';
+import { hasAddress, ownInterfaces } from './node/own-interfaces.js';
 import { relayRoute } from './node/relay.js';
 import { followChanges } from './node/reload.js';
-import { hasAddress, ownInterfaces } from './node/own-interfaces.js';
+import { shutdownRoute, stopAllContainers, stopPlainUsersOf } from './node/shutdown.js';
 import { selfTestRoutes } from './self-test/self-test-routes.js';
 import { SelfTest } from './self-test/self-test.js';
-import { LinkCheck } from './node/link-check.js';
-import type { DatagramRelay } from './log-drivers/datagram-relay.js';
-import { ContainerHealth } from './node/container-health.js';
-import { shutdownRoute, stopAllContainers, stopPlainUsersOf } from './node/shutdown.js';
-import { TaskRecords } from './tasks/task-records.js';
 import { FollowedCluster } from './session/followed-cluster.js';
+import { KnownManagers } from './session/known-managers.js';
 import { leaderRoute } from './session/leader-route.js';
 import { ClusterMember } from './swarm/cluster-member.js';
-import { KnownManagers } from './session/known-managers.js';
 import { ManagerApi } from './swarm/manager-api.js';
 import { memberConfig, type SwarmState } from './swarm/swarm-file.js';
 import { Swarm } from './swarm/swarm.js';
 import { clearWorkload, idleProgram } from './swarm/workload.js';
+import { TaskRecords } from './tasks/task-records.js';
 import { TrafficCounter } from './traffic/traffic-counter.js';
-import { channelRoute, wakeRoute } from './commands/command-routes.js';
-import { RunningCommands } from './commands/running-commands.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
@@ -143,6 +143,15 @@ export class NodeAgent {
       stateDir: config.stateDir,
       fences: runtime.fences,
       cluster: this.#cluster,
+      freeze: (names, work) =>
+        runtime.freezeWriters(
+          { directories: names.map((name) => options.volumes.sourceOf(name)), maxPauseMs: 2 * longLeaseMs },
+          work,
+        ),
+      managers: () => {
+        const { managers, nodeId } = this.#swarm.status();
+        return managers.flatMap((each) => (each.nodeId === nodeId ? [] : each.address));
+      },
       reportDisk: (hasFailed) => this.#gateway.setAway(hasFailed),
       log,
     });

@@ -33,7 +33,9 @@ export type Fault =
   | { kind: 'late-writer'; what: string }
   /** The cluster has removed this node, and standbys have replaced these volumes of it. */
   | { kind: 'node-removed'; replacedVolumes: string[] }
-
+  | { kind: 'repository-damaged'; location: string }
+  /** An archive is larger than the space for it. */
+  | { kind: 'too-large' }
   /** A drill has shown that the backup itself is at fault. */
   | { kind: 'bad-backup' };
 
@@ -49,7 +51,12 @@ const problemOfErrno: Readonly<Record<number, DiskProblem>> = {
 /** The fault of the error, or of the nearest cause that has one. */
 export function faultOf(error: unknown): Fault | undefined {
   if (!(error instanceof Error)) return undefined;
-  const { fault, errno = 0, code, syscall } = error as NodeJS.ErrnoException & { fault?: Fault };
+  const {
+    fault,
+    errno = 0,
+    code,
+    syscall,
+  } = error as { fault?: Fault; errno?: number; code?: string; syscall?: string };
   // A recursive `mkdir` reports a read-only disk as ENOENT.
   const problem = code === 'ENOENT' && syscall === 'mkdir' ? 'read-only' : problemOfErrno[-errno];
   return fault ?? (problem ? { kind: 'disk', problem } : faultOf(error.cause));

@@ -231,6 +231,8 @@ export interface ScaleDecision {
   from: number;
   to: number;
   reason: string;
+  /** Absent if it followed the load. */
+  cause?: 'user' | 'range';
 }
 
 export interface Service extends ObjectMeta {

@@ -18,6 +18,8 @@ const phrases: readonly (readonly [string, Fault])[] = [
   ['the standby has been promoted already', { kind: 'copy-promoted' }],
   ['the home has announced a reboot', { kind: 'reboot-awaited' }],
   ['is no longer on the node', { kind: 'staging-lost' }],
+  [' on the restored files', { kind: 'bad-backup' }],
+  [' does not contain ', { kind: 'bad-backup' }],
   ['cannot reach', { kind: 'unreachable' }],
   ['is not mounted', { kind: 'disk', problem: 'unmounted' }],
 ];

@@ -80,6 +80,8 @@ export interface Rollout {
   undoes?: string;
   /** Why a rollback was started. */
   cause?: string;
+  /** Set if a user asked for this rollback with an undo, or with `docker service rollback`. */
+  request?: 'undo' | 'rollback';
   /**
    * Overrides a rollback's order: start-first if both versions update that way and the spec names no order for rollbacks,
    * and stop-first if only the version that it leaves declares its data exclusive. The latter holds for an update too.

@@ -23,7 +23,9 @@ export class ResticError extends EnxameError {
   constructor(kind: ResticFailure, location: string, detail = '') {
     // Avoid the code `unavailable`, because clients would conclude that the manager is down.
     const code = kind === 'damaged' ? 'data-damaged' : 'failed-precondition';
-    super(code, `${summaries[kind]} ${location}${detail && `: ${detail}`}`);
+    super(code, `${summaries[kind]} ${location}${detail && `: ${detail}`}`, {
+      fault: kind === 'damaged' ? { kind: 'repository-damaged', location } : undefined,
+    });
     this.kind = kind;
   }
 }

@@ -2,15 +2,17 @@
  * The node-local part of the Docker API: containers, images and volumes. It provides HTTP routes, and methods for the
  * rest of the agent.
  */
+import { join } from 'node:path';
 import type { Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
-import { type LeaseTerms } from '#libs/leases';
+import type { LeaseTerms } from '#libs/leases';
+import type { Log } from '#libs/log';
 import {
   defaultBuildCacheLimits,
   type ContainerId,
+  type FaultDomains,
   type ImageId,
   type NodeConfig,
-  type FaultDomains,
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import {
@@ -21,13 +23,13 @@ import {
   type NodePlugins,
   type VolumeStore,
 } from '#libs/runtime';
-import type { Log } from '#libs/log';
-import { join } from 'node:path';
-import type { LocalContainers } from './front-door/cluster-forward.js';
-import { createContainerEngine, type ContainerEngine } from './containers/index.js';
-import type { Notify } from './events/notices.js';
-import type { NodeDefaults } from './containers/request/node-defaults.js';
-import type { EnginePlaces } from './containers/request/docker-paths.js';
+import type { DatagramRelay } from '../log-drivers/datagram-relay.js';
+import { LogForwarder } from '../log-drivers/log-forwarder.js';
+import { LogHistory } from '../log-history/log-history.js';
+import { logSearchRoute } from '../log-history/search-route.js';
+import type { ClusterAccess } from '../node/cluster-access.js';
+import type { NodeCounts } from '../node/node-status.js';
+import { Drills } from '../tasks/drills.js';
 import {
   buildRoutes,
   CacheFolders,
@@ -36,38 +38,37 @@ import {
   removeInterruptedSteps,
 } from './build/index.js';
 import { buildkitRoutes } from './buildkit/index.js';
+import { createContainerEngine, type ContainerEngine } from './containers/index.js';
+import type { EnginePlaces } from './containers/request/docker-paths.js';
+import type { NodeDefaults } from './containers/request/node-defaults.js';
+import type { Notify } from './events/notices.js';
+import type { LocalContainers } from './front-door/cluster-forward.js';
 import { bytesOverThreshold, defaultThreshold, ImageCleanup, usedPercentOf } from './images/image-cleanup.js';
-import { OldBuilds } from './images/old-builds.js';
 import { distributionRoutes, imageRoutes, loginRoute } from './images/index.js';
-import type { DatagramRelay } from '../log-drivers/datagram-relay.js';
-import { LogForwarder } from '../log-drivers/log-forwarder.js';
-import { LogHistory } from '../log-history/log-history.js';
-import { logSearchRoute } from '../log-history/search-route.js';
+import { OldBuilds } from './images/old-builds.js';
 import { ClusterNetworks } from './networks/cluster-networks.js';
 import { ContainerNetworks } from './networks/container-networks.js';
 import { LocalNetworks } from './networks/local-networks.js';
 import { NetworkConfigs } from './networks/network-configs.js';
-import { NetworkMaker } from './networks/network-maker.js';
 import { watchNetworkUse, type PredefinedIds } from './networks/network-events.js';
+import { NetworkMaker } from './networks/network-maker.js';
 import { pluginRoutes, Plugins, ServicePlugins } from './plugins/index.js';
-import { Drills } from '../tasks/drills.js';
-import { Snapshots } from './volumes/snapshots.js';
-import { dfRoute } from './usage/df-route.js';
-import type { ClusterAccess } from '../node/cluster-access.js';
-import type { NodeCounts } from '../node/node-status.js';
-import { singleBackupRoutes } from './volume-backups/single-backup-routes.js';
-import { undoRoutes } from './volumes/undo-routes.js';
-import { backupRoutes } from './volume-backups/backup-routes.js';
-import { archiveRoutes } from './volumes/archive-routes.js';
-import { cloneRoutes } from './volumes/clone-routes.js';
 import { mountCheck } from './standbys/mount-check.js';
 import { startCheck } from './standbys/node-faults.js';
 import { replicaRoutes } from './standbys/replica-routes.js';
 import { standbyRoutes } from './standbys/standby-routes.js';
 import { StandbySource } from './standbys/standby-source.js';
 import { StandbyStore } from './standbys/standby-store.js';
+import { dfRoute } from './usage/df-route.js';
+import { backupRoutes } from './volume-backups/backup-routes.js';
+import { singleBackupRoutes } from './volume-backups/single-backup-routes.js';
+import { archiveRoutes } from './volumes/archive-routes.js';
+import { cloneRoutes } from './volumes/clone-routes.js';
 import { liveMoveRoutes } from './volumes/live-move-routes.js';
+import { Snapshots } from './volumes/snapshots.js';
 import { transferRoutes } from './volumes/transfer-routes.js';
+import { undoRoutes } from './volumes/undo-routes.js';
+import { removalRoute } from './volumes/volume-routes.js';
 import { VolumeStaging } from './volumes/volume-staging.js';
 
 export interface EngineOptions extends EnginePlaces {
@@ -299,6 +300,12 @@ export function createEngine(options: EngineOptions): Engine {
         network: options.network,
       }),
       ...singleBackupRoutes(),
+      removalRoute({
+        volumes,
+        runtime,
+        notify: (notice) => options.notify(notice),
+        removeContainer: (id) => containers.remove(id),
+      }),
       ...undoRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({
         lowerWeight: (pid) =>

@@ -110,6 +110,7 @@ export class Drills {
       throw new EnxameError(
         'failed-precondition',
         `the backup of volume ${volume} does not contain ${subpath}`,
+        { fault: { kind: 'bad-backup' } },
       );
     return this.#directoryOf(volume) + path.slice(root.length);
   }
@@ -149,6 +150,7 @@ export class Drills {
     throw new EnxameError(
       'failed-precondition',
       `${request.serviceName} ${failure} on the restored files. It ran without ${lacking}, and its output is in the agent's log`,
+      { fault: { kind: 'bad-backup' } },
     );
   }
 

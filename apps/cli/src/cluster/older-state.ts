@@ -36,6 +36,8 @@ const tablesOfWork = [
   'volume-backups/operation',
   'alerts/message',
 ] as const;
+export const scheduledJobsNote =
+  'Scheduled jobs continue at their next time. Runs since the backup are not repeated; to make one up, use: enxame cron run SERVICE';
 const unknownOutcome = 'the cluster was restored from a backup that does not show how this ended';
 
 export interface Adjustment {
@@ -120,10 +122,7 @@ export function planOlderState(
       changes.push(cronRuns.patch(run, { state: 'failed', reason: unknownOutcome }));
   const starts = [...cronStarts.rows(view).all()];
   for (const start of starts) changes.push(cronStarts.patch(start, { sinceMs: nowMs }));
-  if (starts.length > 0)
-    notes.push(
-      'Scheduled jobs continue at their next time. Runs since the backup are not repeated; to make one up, use: enxame cron run SERVICE',
-    );
+  if (starts.length > 0) notes.push(scheduledJobsNote);
 
   for (const { id, isSession } of tokensIn(view))
     if (isSession || revokeTokens) changes.push({ op: 'delete', table: tokenTable, id });

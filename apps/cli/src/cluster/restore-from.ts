@@ -3,6 +3,9 @@
  * and the cluster makes no backups, until the images and volumes are restored. Running the command again resumes an
  * interrupted or incomplete restore.
  */
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import type { ApiClient } from '#libs/api-client';
 import { forEachLimited } from '#libs/concurrency';
 import { replaceDurablySync, takeLock } from '#libs/files';
@@ -21,7 +24,7 @@ import {
   type NodeConfig,
 } from '#libs/model';
 import { parseLimitMs, servicesMounting } from '#libs/orchestrator';
-import { findRunningManager, findNodeAt } from '#libs/pki';
+import { findNodeAt, findRunningManager } from '#libs/pki';
 import {
   backupTargets,
   sharingConnections,
@@ -31,9 +34,6 @@ import {
   type StateSnapshot,
   type Target,
 } from '#libs/restic';
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
-import { join, resolve } from 'node:path';
 import { apiClient } from '../api.js';
 import { UserError } from '../user-error.js';
 import { ageOf, readSecretFile } from './backup-target.js';
@@ -41,6 +41,7 @@ import { setLeftoversAside } from './leftover-volumes.js';
 import { planLoss } from './lost-machines.js';
 import { isOnNetwork } from './network-paths.js';
 import { nodeOfState, readJson } from './node-of-state.js';
+import { scheduledJobsNote } from './older-state.js';
 import { planRehearsal } from './rehearsal.js';
 import {
   isStillLost,
@@ -62,6 +63,7 @@ import {
   type RestoreOptions,
 } from './restore.js';
 import { findRestoredNode, startNode } from './restored-node.js';
+import { findSurvivingLosses, planDoubts } from './surviving-losses.js';
 import {
   chooseState,
   copyNotes,
@@ -71,7 +73,6 @@ import {
   readChosenState,
   type TargetBackups,
 } from './target-backups.js';
-import { findSurvivingLosses, planDoubts } from './surviving-losses.js';
 import { drillTarget } from './target-drill.js';
 import { outcomeOf, type VolumeFacts, type VolumeProgress } from './volume-outcome.js';
 
@@ -237,7 +238,7 @@ async function begin(
       ...copyNotes(snapshot, backup.cluster),
       ...leftovers,
       ...notes,
-      ...older.notes.filter((note) => !rehearsal || !note.startsWith('Scheduled jobs')),
+      ...older.notes.filter((note) => !rehearsal || note !== scheduledJobsNote),
       ...harmless.notes,
     ],
     obstacles,

@@ -5,10 +5,11 @@ import type { CliCommand } from './command.js';
 import { addVolumeBackupCommands } from './volume-backups.js';
 import { lazy } from './lazy.js';
 
+const { removeVolumes } = lazy(() => import('../volumes/remove-volumes.js'));
 const { exportVolume, importVolume } = lazy(() => import('../volumes/archives.js'));
 
 export function addVolumeCommands(program: CliCommand): void {
-  const volume = program.command('volume').description('List, back up, restore and move volumes');
+  const volume = program.command('volume').description('List, back up, restore, move and remove volumes');
 
   volume
     .command('ls')
@@ -76,6 +77,16 @@ export function addVolumeCommands(program: CliCommand): void {
     .example('enxame volume export shop_db -o shop_db.tar')
     .action(exportVolume);
 
+  volume
+    .command('rm')
+    .description(
+      'Remove volumes, or copies that Enxame has kept, from whichever node has them. Says what is lost, and asks',
+    )
+    .argument('<volume...>', 'Volumes to remove')
+    .option('--node <node>', 'Node to remove them from, if several nodes have a volume of that name')
+    .option('-y, --yes', 'Do not ask for confirmation', false)
+    .example('enxame volume rm shop_db-replaced-20260102030405')
+    .action(removeVolumes);
   volume
     .command('use')
     .description("Make all tasks use one node's copy of a pinned volume. No data is copied or deleted")

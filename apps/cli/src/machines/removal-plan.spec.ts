@@ -105,7 +105,7 @@ describe('the services that a removal leaves behind', () => {
   it('stop it if they start by themselves and would lack a node or their image', () => {
     const { problems, warnings } = servicesLeftBy(
       { name: 'm2', isDrained: true },
-      [idle, brief],
+      { warnings: [idle, brief], outages: [idle] },
       [
         { service: 'nightly', image: 'app:1', startsItself: true },
         { service: 'migration', image: 'app:1', startsItself: false },
@@ -118,7 +118,9 @@ describe('the services that a removal leaves behind', () => {
   });
 
   it('are only named if the node does not run', () => {
-    expect(servicesLeftBy({ name: 'm2', isDrained: false }, [idle, brief], [])).to.deep.equal({
+    expect(
+      servicesLeftBy({ name: 'm2', isDrained: false }, { warnings: [idle, brief], outages: [idle] }, []),
+    ).to.deep.equal({
       problems: [],
       warnings: [idle],
     });

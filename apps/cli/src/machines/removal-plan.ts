@@ -182,17 +182,16 @@ export function volumesLostBy(
 }
 
 /**
- * Sorts what the removal does to services into reasons to stop and warnings. `drainWarnings` come from the manager's
- * plan of a drain. A node that does not run is not drained, and keeping it would help no service.
+ * Sorts what the removal does to services into reasons to stop and warnings. `drain` is the manager's plan
+ * of a drain. A node that does not run is not drained, and keeping it would help no service.
  */
 export function servicesLeftBy(
   { name, isDrained }: { name: string; isDrained: boolean },
-  drainWarnings: readonly string[],
+  drain: { warnings: readonly string[]; outages?: readonly string[]; volumesLeft?: readonly string[] },
   lastImages: readonly LastImage[],
 ): { problems: string[]; warnings: string[] } {
-  const isOutage = (warning: string): boolean =>
-    / (goes down and stays down|can no longer start): /.test(warning);
-  const outages = drainWarnings.filter(isOutage);
+  // A manager of the previous release does not tell its warnings apart, so any may be an outage.
+  const [outages, volumesLeft] = [[...(drain.outages ?? drain.warnings)], drain.volumesLeft ?? []];
   if (!isDrained) return { problems: [], warnings: outages };
   const advice = `Let these services run on another node than ${name}, or remove them, first`;
   const lost = ({ service, image }: LastImage): string =>
@@ -204,7 +203,7 @@ export function servicesLeftBy(
     ],
     warnings: [
       // `dataLeftOn` names the volumes.
-      ...drainWarnings.filter((warning) => !isOutage(warning) && !warning.includes(' the data in volume ')),
+      ...drain.warnings.filter((warning) => ![...outages, ...volumesLeft].includes(warning)),
       ...lastImages.filter(({ startsItself }) => !startsItself).map(lost),
     ],
   };

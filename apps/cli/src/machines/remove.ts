@@ -105,7 +105,7 @@ async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Pro
   const isDrained = steps.some((step) => step.do === 'drain');
   const plan = await ask<ActionPlan>(manager, `nodes/${nodeId}/plan`, { availability: 'drain' });
   const last = isDrained ? await ask<LastImageList>(manager, `nodes/${nodeId}/last-images`) : undefined;
-  const { problems, warnings } = servicesLeftBy({ name, isDrained }, plan.warnings, last?.images ?? []);
+  const { problems, warnings } = servicesLeftBy({ name, isDrained }, plan, last?.images ?? []);
   if (problems.length > 0) throw refusal(problems);
   // The plan does not know the services that an earlier drain, or the node's failure, has stopped.
   const at = machineAt(manager.host);

@@ -45,7 +45,7 @@ export async function importVolume(
   );
   console.log(`Imported ${source === '-' ? 'the archive' : source} into volume ${name} on ${filled}.`);
   if (replaced !== undefined)
-    console.log(`The old files are kept. To remove them, run on ${filled}: docker volume rm ${replaced}`);
+    console.log(`The old files are kept. To remove them: enxame volume rm ${replaced}`);
   await awaitStandbys(client, [name]);
 }
 

@@ -232,7 +232,7 @@ export async function restoreVolumes(
   if (as === undefined) await untilServicesRun(client, operation, undo);
   for (const name of operation.replacedVolumes)
     console.log(
-      `The previous data is kept. Once you have checked the new data, you can remove it on ${operation.node ?? node}: docker volume rm ${name}`,
+      `The previous data is kept. Once you have checked the new data, you can remove it: enxame volume rm ${name}`,
     );
   if (operation.undoCommand) console.log(`To go back to the previous data: ${operation.undoCommand}`);
   if (as === undefined) await awaitStandbys(client, volumes);

@@ -97,7 +97,7 @@ export async function moveVolumes(
       console.log(`The volume that was already on ${move.to} has been renamed to ${move.replacedVolume}.`);
     // A standby's handover is recorded as a move without bytes, and turns its source into the next standby.
     if (hasMoved && move.totalBytes > 0)
-      console.log(`The source volume is kept. To remove it, run on ${move.from}: docker volume rm ${name}`);
+      console.log(`The source volume is kept. To remove it: enxame volume rm ${name} --node ${move.from}`);
   }
   for (const name of all) await untilStarted(client, name);
   await awaitStandbys(client, [...all]);

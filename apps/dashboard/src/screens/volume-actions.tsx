@@ -272,7 +272,7 @@ function Progress({ started, node }: { started: Operation; node?: string }) {
           {isSteady && ` To remove it later, run on ${operation.node ?? node}:`}
         </p>
       )}
-      {isSteady && replacedVolumes.map((name) => <Command key={name} text={`docker volume rm ${name}`} />)}
+      {isSteady && replacedVolumes.map((name) => <Command key={name} text={`enxame volume rm ${name}`} />)}
     </div>
   );
 }

@@ -4,4 +4,14 @@ import { Field } from './routing/index.js';
 export class ActionPlanDto {
   @Field(['string'], { description: 'What would happen, as sentences' }) effects!: string[];
   @Field(['string']) warnings!: string[];
+  @Field(['string'], {
+    optional: true,
+    description: 'For a node: the warnings about services that will not run',
+  })
+  outages?: string[];
+  @Field(['string'], {
+    optional: true,
+    description: 'For a node: the warnings about volumes that stay behind',
+  })
+  volumesLeft?: string[];
 }

@@ -6,11 +6,13 @@ import { errorCodeOf, type Change, type ClusterStore, type ClusterView } from '#
 import { addDeploymentFacts } from './deployment-facts.js';
 import { addRolloutRecords } from './rollout-records.js';
 import { addServiceOwners } from './service-owners.js';
+import { addStoredKinds } from './stored-kinds.js';
 
 const migrations: readonly ((view: ClusterView) => Change[])[] = [
   addRolloutRecords,
   addServiceOwners,
   addDeploymentFacts,
+  addStoredKinds,
 ];
 
 /** A service's row can be large, and a transaction has a size limit. */

@@ -1,4 +1,3 @@
-import { rollbackAction, undoAction } from '#libs/orchestrator';
 import { expect } from 'chai';
 import { running, type Cluster, type Events, type Options } from './testing/listening-cluster.js';
 
@@ -127,7 +126,7 @@ describe('every change of a port', () => {
 });
 
 describe('going back from a version that works', () => {
-  for (const action of [undoAction, rollbackAction])
+  for (const action of ['undo', 'rollback'] as const)
     for (const order of ['start-first', undefined] as const)
       it(`keeps requests from a version that fails its check, when ${action} ${order ?? 'stop-first'}`, async () => {
         const cluster = await running('both', { replicas: 3, order, check: '/', hurries: true });

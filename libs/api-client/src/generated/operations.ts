@@ -12,6 +12,10 @@ export interface ActionPlan {
   /** What would happen, as sentences */
   effects: Array<string>;
   warnings: Array<string>;
+  /** For a node: the warnings about services that will not run */
+  outages?: Array<string>;
+  /** For a node: the warnings about volumes that stay behind */
+  volumesLeft?: Array<string>;
 }
 
 export interface AddAlertDestination {
@@ -1087,6 +1091,16 @@ export interface Removal {
   first?: boolean;
 }
 
+export interface RemovalPlan {
+  /** The host name of the node that has the volume */
+  node: string;
+  /** What the data is. `current` unless Enxame has set it aside */
+  role: 'current' | 'stand-in' | 'moved' | 'replaced' | 'snapshot' | 'diverged';
+  sizeBytes: number;
+  /** The newest good backup of this name, which stays */
+  backup?: Restorable;
+}
+
 export interface RemoveBackups {
   /** Default: the cluster's state and images */
   volume?: string;
@@ -1794,6 +1808,10 @@ export interface UpdatePlan {
   /** What would happen, as sentences */
   effects: Array<string>;
   warnings: Array<string>;
+  /** For a node: the warnings about services that will not run */
+  outages?: Array<string>;
+  /** For a node: the warnings about volumes that stay behind */
+  volumesLeft?: Array<string>;
   differences: Array<SpecDifference>;
 }
 
@@ -3132,6 +3150,32 @@ export interface Operations {
     };
     response: Promotion;
   };
+  /** Check the removal of a volume, and show what it would lose */
+  planVolumeRemoval: {
+    request: {
+      params: {
+        name: string;
+      };
+      query?: {
+        /** Required if several nodes have a volume of this name */
+        node?: string;
+      };
+    };
+    response: RemovalPlan;
+  };
+  /** Remove a volume, or a copy that Enxame has kept, with its data. A volume in use is refused */
+  removeVolume: {
+    request: {
+      params: {
+        name: string;
+      };
+      query?: {
+        /** Required if several nodes have a volume of this name */
+        node?: string;
+      };
+    };
+    response: void;
+  };
   /** List the volumes on all nodes */
   listVolumes: {
     request: object;
@@ -3263,6 +3307,8 @@ export const routes = {
   cancelVolumePromotion: ['DELETE', '/enxame/v1/volumes/{name}/promotion'],
   getVolumePromotion: ['GET', '/enxame/v1/volumes/{name}/promotion'],
   promoteVolume: ['POST', '/enxame/v1/volumes/{name}/promotion'],
+  planVolumeRemoval: ['GET', '/enxame/v1/volumes/{name}/removal-plan'],
+  removeVolume: ['DELETE', '/enxame/v1/volumes/{name}'],
   listVolumes: ['GET', '/enxame/v1/volumes'],
   whoami: ['GET', '/enxame/v1/whoami'],
 } as const;

@@ -107,7 +107,8 @@ export function failure(what: string, { exitCode, signal, message }: Run): Enxam
       : exitCode === exitNoSpace
         ? 'resource-exhausted'
         : 'internal';
-  return new EnxameError(code, `${what}: ${words}`);
+  const fault = message.includes('exceeds the size limit') ? ({ kind: 'too-large' } as const) : undefined;
+  return new EnxameError(code, `${what}: ${words}`, { fault });
 }
 
 /**

@@ -57,8 +57,13 @@ export class RunHistory {
     return this.#add({ ...occasion, state: 'skipped', reason });
   }
 
-  end(run: Readonly<CronRun>, state: CronRun['state'], reason?: string): Readonly<CronRun> {
-    const fields = reason === undefined ? { state } : { state, reason };
+  end(
+    run: Readonly<CronRun>,
+    state: CronRun['state'],
+    reason?: string,
+    more: Pick<CronRun, 'isCancelled'> = {},
+  ): Readonly<CronRun> {
+    const fields = { state, ...(reason !== undefined && { reason }), ...more };
     // A run that ends in the pass that started it is not stored yet, so its pending `put` is replaced. A patch would
     // fail its version check, and that would fail the leader's whole pass.
     const putAt = this.changes.findIndex((change) => change.op === 'put' && change.object.id === run.id);

@@ -23,6 +23,8 @@ export interface CronRun extends ObjectMeta {
    */
   state: (typeof runStates)[number];
   reason?: string;
+  /** A user has ended it, so it is no failure of the service. */
+  isCancelled?: true;
   /** The size of a replicated service's run, fixed when the run began. */
   size: { MaxConcurrent: number; TotalCompletions: number };
 }

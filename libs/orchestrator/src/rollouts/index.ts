@@ -31,7 +31,7 @@ export {
   type Failure,
 } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
-export { isRescue, rollbackAction, undoAction, undoesProven } from './record.js';
+export { isRescue, undoesProven } from './record.js';
 export { restoredSpec, withNewFields, withNewGuards } from './restored-spec.js';
 export { rolloutRule, rolloutSettings } from './settings.js';
 export {

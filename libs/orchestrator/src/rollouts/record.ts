@@ -53,25 +53,19 @@ export function isProven({ revisionId, stableRevisionId }: Readonly<Service>): b
   return revisionId === stableRevisionId;
 }
 
-/** The verb with which the `cause` of an undo begins. */
-export const undoAction = 'undone';
-/** The same for `docker service rollback`. */
-export const rollbackAction = 'rolled back';
-
 /**
  * True while a user's undo or rollback leaves a version that is proven and has not failed since. The earlier version may
  * no longer work, as on a migrated schema, so this is an update rather than a rescue.
  */
 export function leavesProven({ rollouts = [], revisionId, stableRevisionId }: Readonly<Service>): boolean {
-  const { kind, cause = '', from } = rollouts.at(-1) ?? {};
-  const isRequested = cause.startsWith(undoAction) || cause.startsWith(rollbackAction);
-  if (kind !== 'rollback' || !isRequested || revisionId === stableRevisionId) return false;
+  const { kind, request, from } = rollouts.at(-1) ?? {};
+  if (kind !== 'rollback' || request === undefined || revisionId === stableRevisionId) return false;
   return from?.revisionId === stableRevisionId && rollouts.at(-2)?.state !== 'failed';
 }
 
 /** As `leavesProven`, but not for `docker service rollback`, which keeps Swarm's pace and failure action. */
 export function undoesProven(service: Readonly<Service>): boolean {
-  return leavesProven(service) && latestRollout(service).cause!.startsWith(undoAction);
+  return leavesProven(service) && latestRollout(service).request === 'undo';
 }
 
 /** True if the latest rollout leaves a version that is not known to work. It must arrive, so its tasks are not held back. */

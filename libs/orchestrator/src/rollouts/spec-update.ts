@@ -42,7 +42,7 @@ export interface SpecChange {
   author: string;
   atMs: number;
   /** Set if the change is a rollback. */
-  rollback?: Failure & { isAutomatic: boolean };
+  rollback?: Failure & Pick<Rollout, 'request'> & { isAutomatic: boolean };
 }
 
 export interface RolloutWrite {
@@ -145,7 +145,7 @@ function recordFields(
     const to = moves ? (held ? latest.to : from) : start.to;
     return appended(service, { ...start, kind: 'retry', from: latest.from, to });
   }
-  const { reason, failedTask, code, isAutomatic } = rollback;
+  const { reason, failedTask, code, request, isAutomatic } = rollback;
   const replacing: Partial<Rollout> = {
     stage: 'replacing',
     replacingSinceMs: atMs,
@@ -159,6 +159,7 @@ function recordFields(
       ...start,
       kind: 'rollback',
       cause: reason,
+      ...(request && { request }),
       failedTask,
       undoes: latest.id,
       ...(isAutomatic && latest.isDeployed && { isDeployed: true }),

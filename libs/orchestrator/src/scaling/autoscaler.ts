@@ -13,6 +13,7 @@ import {
   type Change,
   type ClusterView,
   type NodeId,
+  type ScaleDecision,
   type Service,
   type ServiceId,
   type ServiceSpec,
@@ -24,7 +25,7 @@ import {
 import { usesEarlierPorts } from '../rollouts/lookup.js';
 import { retriesFailure } from '../rollouts/record.js';
 import { awaitsPorts, isRolloutActive } from '../rollouts/status.js';
-import { rangeChanged, withDecision } from './replica-count.js';
+import { withDecision } from './replica-count.js';
 import { ServiceScaler, type Verdict } from './service-scaler.js';
 import { scaleSettingsOf, type ScaleSettings } from './settings.js';
 import type { Tasks } from './task-metrics.js';
@@ -63,7 +64,7 @@ export class Autoscaler {
       this.#scaled.get(service.id)?.scaler.noteActivity(nowMs);
       if (held === 0 || wantedReplicas(service) !== 0) return [];
       const reason = held === 1 ? 'a request is waiting' : `${held} requests are waiting`;
-      return [scaleTo(service, 1, reason, nowMs)];
+      return [scaleTo(service, { to: 1, reason, atMs: nowMs })];
     });
   }
 
@@ -74,7 +75,7 @@ export class Autoscaler {
       if (service === undefined || scaleRangeOf(service.spec) === undefined) return [];
       this.#scaled.get(service.id)?.scaler.noteActivity(nowMs);
       return state === 'waiting' && wantedReplicas(service) === 0
-        ? [scaleTo(service, 1, 'a container is calling the service', nowMs)]
+        ? [scaleTo(service, { to: 1, reason: 'a container is calling the service', atMs: nowMs })]
         : [];
     });
   }
@@ -114,16 +115,16 @@ export class Autoscaler {
       });
       scaled.verdict = verdict;
       if (verdict.replicas !== replicas)
-        changes.push(scaleTo(service, verdict.replicas, verdict.reason, nowMs));
+        changes.push(scaleTo(service, { to: verdict.replicas, reason: verdict.reason, atMs: nowMs }));
       // Store the count that the range has clamped. Otherwise the old count would come back when the range grows again.
       else if (last !== undefined && last.to !== replicas)
         changes.push(
-          scaleTo(
-            service,
-            replicas,
-            `${rangeChanged} to ${serviceLabels.scale.range.textIn(service.spec)}`,
-            nowMs,
-          ),
+          scaleTo(service, {
+            to: replicas,
+            reason: `the replica range changed to ${serviceLabels.scale.range.textIn(service.spec)}`,
+            cause: 'range',
+            atMs: nowMs,
+          }),
         );
     }
     return changes;
@@ -161,8 +162,8 @@ export class Autoscaler {
   }
 }
 
-function scaleTo(service: Readonly<Service>, to: number, reason: string, atMs: number): Change {
-  const fields = { scaleDecisions: withDecision(service, { to, reason, atMs }) };
+function scaleTo(service: Readonly<Service>, decision: Omit<ScaleDecision, 'from'>): Change {
+  const fields = { scaleDecisions: withDecision(service, decision) };
   return { op: 'patch', table: 'services', id: service.id, fields, ifVersion: service.version };
 }
 

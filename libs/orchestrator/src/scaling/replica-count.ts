@@ -16,11 +16,10 @@ import { isDeepStrictEqual } from 'node:util';
 
 const decisionsMax = 10;
 const byHand = 'set by hand';
-export const rangeChanged = 'the replica range changed';
 
 /** False if a user chose the current count, in the spec or by scaling. */
 export function isScaledAutomatically({ scaleDecisions }: Readonly<Service>): boolean {
-  return scaleDecisions?.at(-1)?.reason.startsWith(byHand) === false;
+  return Boolean(scaleDecisions?.length) && scaleDecisions!.at(-1)!.cause !== 'user';
 }
 
 export function withDecision(
@@ -38,7 +37,7 @@ export function withDecision(
  */
 export function restoredCount(service: Readonly<Service>, restored: ServiceSpec, nowMs: number): Change[] {
   const [range, last] = [scaleRangeOf(restored), service.scaleDecisions?.at(-1)];
-  if (range === undefined || !last?.reason.startsWith(rangeChanged)) return [];
+  if (range === undefined || last?.cause !== 'range') return [];
   const to = withinRange(range, last.from);
   if (to <= last.to) return [];
   const scaleDecisions = withDecision(service, { to, reason: 'the replica range was restored', atMs: nowMs });
@@ -91,7 +90,7 @@ export function splitUpdate(
       ? byHand
       : `${byHand} to ${count}, which is outside the replica range ${range.min}..${range.max}`;
   const change = patch(
-    isRequest ? withDecision(service, { to, reason, atMs: nowMs }) : service.scaleDecisions,
+    isRequest ? withDecision(service, { to, reason, cause: 'user', atMs: nowMs }) : service.scaleDecisions,
   );
   const rest = withReplicas(sent, declared);
   const isSame = isDeepStrictEqual(shownServiceSpec(rest), shownServiceSpec(service.spec));

@@ -17,12 +17,14 @@ import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasEnded, isAssigned } from '../task-predicates.js';
 import { abandonedLeaseOf } from './abandoned-leases.js';
 import { anonymousVolumesNodeOf } from './anonymous-volumes.js';
+import { dumpersElsewhere } from './dump-volume.js';
 import { isHandingOver } from './handovers.js';
 import { behindVolume, hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
 import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
 import { holdOn } from './stack-snapshots.js';
+import { rejoinAdvice, standbyAdvice } from './standby-advice.js';
 import { standbyOwners } from './standby-groups.js';
 import { hasStandbyOrLease, leaseOn, standbys, urgentPromotionOf } from './standbys.js';
 import {
@@ -40,8 +42,6 @@ import {
 } from './tables.js';
 import { hasUsedHome, localVolumesOf, moveHolding, nodeOf, type TaskVolume } from './task-volumes.js';
 import { movedNodeOf } from './unproven-moves.js';
-import { dumpersElsewhere } from './dump-volume.js';
-import { standbyAdvice } from './standby-advice.js';
 import { describeBackup, nodeOfKeptCopy, volumeDataOf, type VolumeData } from './volume-data.js';
 import { servicesMounting } from './volume-users.js';
 
@@ -316,8 +316,9 @@ function howToDoWithoutNode(view: ClusterView, { kind, name }: Pick<Tie, 'kind' 
     return 'Bring the node back, or start without the data: add the constraint node.hostname==NODE';
   const promote = standbyAdvice(view, name, 'Bring the node back, or promote the standby');
   if (promote !== undefined) return promote;
+  const rejoin = rejoinAdvice(view, name);
   const { backup, downStandby, copies } = volumeDataOf(view, name);
-  const bringBack = `Bring the node back${downStandby ? ` (or ${downStandby.hostname}, which has its standby)` : ''}`;
+  const bringBack = `${rejoin ? `${rejoin}. Otherwise bring` : 'Bring'} the node back${downStandby ? ` (or ${downStandby.hostname}, which has its standby)` : ''}`;
   if (backup?.laterDumper) return `${bringBack}, or choose. ${filesOrDump(name, backup)}`;
   const [diverged] = copies
     .filter(({ role, isReachable }) => role === 'diverged' && isReachable)

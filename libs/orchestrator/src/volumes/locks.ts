@@ -24,6 +24,7 @@ export const volumeOperations = {
   snapshot: 'copied for a deployment',
   undo: 'restored',
   promotion: 'promoted',
+  removal: 'removed',
 } as const;
 
 export type VolumeOperation = keyof typeof volumeOperations;

@@ -8,7 +8,6 @@ import {
   type Service,
   type VolumeLoss,
 } from '#libs/model';
-import type { Standby } from './standbys.js';
 
 /** `error` is only shown. */
 interface Noted {
@@ -48,12 +47,21 @@ export interface MissingImage {
   error: string;
 }
 
+/** The part of a standby's row that has its faults. */
+export interface FaultFields {
+  /** Read both with the functions below. */
+  faults?: StandbyFaults | undefined;
+  missingImages?: MissingImage[] | undefined;
+  /** What the previous release stores instead of those two. */
+  failure?:
+    | { atMs: number; error: string; code?: ErrorCode; isFull?: true; startsNothing?: true }
+    | undefined;
+  imageError?: string | undefined;
+}
+
 const none: StandbyFaults = {};
 
-export function standbyFaultsOf({
-  faults = none,
-  failure,
-}: Pick<Standby, 'faults' | 'failure'>): StandbyFaults {
+export function standbyFaultsOf({ faults = none, failure }: FaultFields): StandbyFaults {
   if (failure === undefined) return faults;
   const { atMs, error, code, isFull, startsNothing } = failure;
   const fault = releasedFaultIn(error);
@@ -93,33 +101,33 @@ export const clearedByRound: StandbyFaults = {
   attempt: undefined,
 };
 
-export function worstFaultOf(row: Pick<Standby, 'faults' | 'failure'> | undefined): Noted | undefined {
+export function worstFaultOf(row: FaultFields | undefined): Noted | undefined {
   const { loss, damage, disk, link, homeDisk, place, attempt, obstacle } = row ? standbyFaultsOf(row) : none;
   return loss ?? damage ?? disk ?? link ?? homeDisk ?? place ?? attempt ?? obstacle;
 }
 
 /** When a fault was last found. Undefined if there is none. */
-export function failedAtMsOf(row: Readonly<Standby>): number | undefined {
+export function failedAtMsOf(row: FaultFields): number | undefined {
   const times = Object.values(standbyFaultsOf(row)).flatMap((fault: Noted | undefined) => fault?.atMs ?? []);
   return times.length === 0 ? undefined : Math.max(...times);
 }
 
-export const isCopyDamaged = (row: Readonly<Standby>): boolean => standbyFaultsOf(row).damage !== undefined;
+export const isCopyDamaged = (row: FaultFields): boolean => standbyFaultsOf(row).damage !== undefined;
 
 /** The obstacle that would keep even a failover from working. */
-export function mainObstacleOf(row: Readonly<Standby>): Obstacle | undefined {
+export function mainObstacleOf(row: FaultFields): Obstacle | undefined {
   const { obstacle } = standbyFaultsOf(row);
   return obstacle?.sparesMainServices ? undefined : obstacle;
 }
 
 export const imageOf = ({ spec }: Readonly<Service>): string => spec.TaskTemplate.ContainerSpec?.Image ?? '';
 
-export const imageFaultsOf = ({ missingImages = [], imageError }: Readonly<Standby>): MissingImage[] =>
+export const imageFaultsOf = ({ missingImages = [], imageError }: FaultFields): MissingImage[] =>
   imageError === undefined ? missingImages : [{ error: imageError }];
 
 /** Only images that the services use now count, because no pull corrects the record while the home is down. */
 export function missingImagesOf(
-  row: Readonly<Standby>,
+  row: FaultFields,
   services: readonly Readonly<Service>[],
 ): { what: string; error: string }[] {
   return imageFaultsOf(row)

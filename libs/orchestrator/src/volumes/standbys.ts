@@ -3,13 +3,12 @@ import {
   FeatureTable,
   type Change,
   type ClusterView,
-  type ErrorCode,
   type Fault,
   type NodeId,
   type ObjectMeta,
   type VolumeLoss,
 } from '#libs/model';
-import { standbyFaultsOf, type MissingImage, type StandbyFaults } from './standby-faults.js';
+import { standbyFaultsOf, type FaultFields, type StandbyFaults } from './standby-faults.js';
 import { isNode, type NodeReference } from './tables.js';
 
 export interface StandbyCopy {
@@ -25,14 +24,14 @@ export interface StandbyCopy {
   volumes: Record<string, number>;
   /** A volume whose own disk on the home had turned read-only. */
   readOnlyVolume?: string;
-  /** These three describe the round that made the copy. */
+  /** These three describe the round that made the copy. No bytes were sent if it was only confirmed as unchanged. */
   pauseMs: number;
   durationMs: number;
   sentBytes: number;
 }
 
 /** One copy, on one node, of the volumes that share a home. A copy on another node is another row. */
-export interface Standby extends ObjectMeta {
+export interface Standby extends ObjectMeta, FaultFields {
   /** Also names the copy's directory. */
   id: string;
   volumes: string[];
@@ -47,14 +46,6 @@ export interface Standby extends ObjectMeta {
    * copy.
    */
   handedOver?: StandbyCopy | undefined;
-  /** Read both with the functions of `standby-faults.ts`. */
-  faults?: StandbyFaults | undefined;
-  missingImages?: MissingImage[] | undefined;
-  /** What the previous release stores instead of those two. */
-  failure?:
-    | { atMs: number; error: string; code?: ErrorCode; isFull?: true; startsNothing?: true }
-    | undefined;
-  imageError?: string | undefined;
   /** The row stays until the node has deleted the copy. */
   isDiscarded?: true | undefined;
   /** The copy may be the only one, so the node makes ordinary volumes of it instead of deleting it. */

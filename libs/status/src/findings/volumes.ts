@@ -14,15 +14,14 @@ export function displacedVolumes({
     if (standIn === undefined || !services.some(({ name }) => name === service)) return [];
     const task = `${service}.${slot}`;
     if (!isDisplaced) {
-      const other = nodes.find(({ name }) => name === standIn);
-      if (other === undefined) return [];
+      if (!nodes.some(({ name }) => name === standIn)) return [];
       return [
         about(
           'stray-data',
           { type: 'volume', name: volume },
           advice(
             `Task ${task} ran on ${standIn} for a while. The data it wrote during that time is in volume ${volume} on ${standIn}, not on ${node}.`,
-            onNode(other, `docker volume rm ${volume}   # if you do not need that data`),
+            `enxame volume rm ${volume} --node ${standIn}   # if you do not need that data`,
           ),
           task,
         ),

@@ -1,14 +1,15 @@
 /** Renews this node's leases with the leader and with the nodes of the standbys. It does nothing on a node without leases. */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Turns } from '#libs/concurrency';
 import { send } from '#libs/http';
 import { LeaseHolder, leaseMs, renewEveryMs, type LeaseTerms } from '#libs/leases';
 import type { Log } from '#libs/log';
-import { volumeCopies, type HandoverItem, type MachineStop } from '#libs/model';
+import { splitHostPort, volumeCopies, type HandoverItem, type MachineStop } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import { connectToSource } from '../volumes/live-move-routes.js';
+import { CutOffPause, isAnyReachable, type PauseDependencies } from './cut-off-pause.js';
 import { HandoverWait } from './handover-wait.js';
 import { readLeases, writeLeases } from './lease-file.js';
 import { faultOfDisk } from './node-faults.js';
@@ -17,6 +18,10 @@ interface KeeperOptions {
   stateDir: string;
   fences: ContainerRuntime['fences'];
   cluster: ClusterAccess;
+  /** Freezes the writers of the volumes during `work`. */
+  freeze?: PauseDependencies['freeze'];
+  /** The addresses of the other managers. */
+  managers?(): string[];
   /** Called before each renewal, with whether there is a `diskFault`. */
   reportDisk?(hasFailed: boolean): void;
   log: Log;
@@ -39,6 +44,7 @@ export class LeaseKeeper {
   /** What is under way, and what has failed since it last succeeded. */
   readonly #busy = new Set<string>();
   readonly #failing = new Set<string>();
+  readonly #pause: CutOffPause;
   #holder!: LeaseHolder;
   #isOffered = false;
   #expected: HandoverItem[] = [];
@@ -57,6 +63,16 @@ export class LeaseKeeper {
 
   constructor(options: KeeperOptions) {
     this.#options = options;
+    const { fences, freeze = (_volumes, work) => work(), managers = () => [], log } = options;
+    this.#pause = new CutOffPause({
+      leases: () => this.#holder.leases,
+      leftMs: (volume) => (fences.get(volume) ?? Infinity) - fences.nowMs(),
+      reachesAnyPeer: ({ witness: { host, port } }) =>
+        isAnyReachable([{ host, port }, ...managers().map((each) => splitHostPort(each))]),
+      freeze,
+      sleep: (ms) => sleep(ms, undefined, { ref: false }),
+      log,
+    });
   }
 
   /** Call it before any container can start. */
@@ -70,6 +86,7 @@ export class LeaseKeeper {
   /** The deadlines stay. */
   stop(): void {
     this.#isStopped = true;
+    this.#pause.stop();
     clearTimeout(this.#timer);
   }
 
@@ -113,6 +130,7 @@ export class LeaseKeeper {
     if (!this.#isLapsing) this.#renewIn(renewEveryMs);
     this.#attempt('write to the disk', () => this.#checkDisk());
     if (this.diskFault !== undefined) return;
+    for (const lease of holder.leases) this.#pause.asked(lease);
     this.#attempt('renew the leases with the leader', () => this.#askLeader());
     for (const lease of holder.leases)
       this.#attempt(`renew the lease of volume ${lease.volumes[0]} with its standby`, () =>
@@ -162,6 +180,7 @@ export class LeaseKeeper {
   /** Tells the standbys' nodes with every renewal from now on, because there may be no leader to tell. */
   announceStop(reason: MachineStop): void {
     this.#machineStop = reason;
+    this.#pause.stop();
     this.renewNow();
   }
 
@@ -250,6 +269,7 @@ export class LeaseKeeper {
         const answer = await cluster.session?.renewLeases(renewal);
         if (answer === undefined) throw new Error('no leader has answered');
         this.#renewalsOwed--;
+        for (const { id } of answer.granted) this.#pause.renewed(id);
         mustConfirm = this.#holder.leaderAnswered(answer, renewal, sentAtMs);
         if (!this.#holder.isSaved)
           this.#attempt('save the leases', () => this.#save().then(() => this.renewNow()));
@@ -274,8 +294,10 @@ export class LeaseKeeper {
       const path = `${volumeCopies}/${standbyId}/lease${this.#machineStop ? stopQueries[this.#machineStop] : ''}`;
       const signal = AbortSignal.timeout(witnessWaitMs);
       const { statusCode } = (await send({ connection, method: 'POST', path, signal })).resume();
+      if (statusCode === 409) this.#pause.refused(id);
       if (statusCode !== 204) throw new Error(`the standby's node answered with status ${statusCode}`);
       this.#holder.witnessGranted(id, sentAtMs);
+      this.#pause.renewed(id);
     } finally {
       connection.destroy();
     }

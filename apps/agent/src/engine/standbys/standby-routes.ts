@@ -1,7 +1,8 @@
 /**
  * The engine port's routes for standby copies of volumes. Each round of changes has three steps. The leader gets a
  * ticket from the source node (`offer`). It hands the ticket to the standby's node (`fetch`), which reads the changes
- * directly from the source. It then tells the standby's node to `commit` them.
+ * directly from the source. It then tells the standby's node to `commit` them. If the source says that the
+ * volumes are `unchanged`, the leader only has the standby's node `confirm` its copy.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -57,6 +58,15 @@ class RoundFetchDto extends FetchDto {
   @IsString() roundId!: string;
   @IsOptional() @IsString() follows?: string;
   @IsArray() volumes!: CopiedVolume[];
+}
+
+class UnchangedDto {
+  @IsObject() copiedVolumes!: Record<string, number>;
+  @IsInt() keepMs!: number;
+}
+
+class ConfirmDto extends RoundDto {
+  @IsInt() ageMs!: number;
 }
 
 class PromoteDto {
@@ -124,6 +134,14 @@ export function standbyRoutes({
     slowRoute('POST', '/:name/standby/commit', async (id, request) => {
       await store.commit(id, validateBody(RoundDto, await request.json()).roundId);
       return null;
+    }),
+    slowRoute('POST', '/:name/standby/unchanged', async (id, request) => {
+      const { copiedVolumes, keepMs } = validateBody(UnchangedDto, await request.json());
+      return source.unchangedSince(id, copiedVolumes, keepMs);
+    }),
+    slowRoute('POST', '/:name/standby/confirm', async (id, request) => {
+      const { roundId, ageMs } = validateBody(ConfirmDto, await request.json());
+      return store.confirm(id, roundId, ageMs);
     }),
     slowRoute('POST', '/:name/standby/promote', async (id, request) => {
       const { volumes, afterLease = false } = validateBody(PromoteDto, await request.json());

@@ -65,6 +65,8 @@ interface Sender {
 }
 
 const ticketLifeMs = 3_600_000;
+/** For larger volumes, a round costs little more than the look. */
+const lookMsMax = 1_000;
 const tmpfsMagic = 0x01021994;
 
 export class StandbySource {
@@ -136,6 +138,35 @@ export class StandbySource {
     };
     this.#offers.set(standbyId, { ...request, ...offer, names, offeredAtMs: performance.now() });
     return offer;
+  }
+
+  /** The ID of the last round, if nothing has changed since. It pauses nothing. Anything unusual is left to a round. */
+  async unchangedSince(
+    standbyId: string,
+    originals: Record<string, number>,
+    keepMs: number,
+  ): Promise<string | null> {
+    const sender = this.#senders.get(standbyId);
+    const roundId = sender?.lastRoundId;
+    if (
+      sender === undefined ||
+      roundId === undefined ||
+      sender.names.join() !== Object.keys(originals).sort().join()
+    )
+      return null;
+    await this.#deps.volumes.noticeLateDisk();
+    for (const volume of sender.names.map((name) => this.#volumeOf(name, false))) {
+      await requireAnswers(volume.source);
+      const isAsCopied = volume.createdAtMs === originals[volume.name] && !(await lacksItsData(volume));
+      if (!isAsCopied || (await diskFaultOf(volume)) || (await sealedAtMs(volume)) !== undefined) return null;
+    }
+    if (sender.lastRoundId !== roundId || !(await sender.follower.isUnchanged(lookMsMax))) return null;
+    clearTimeout(sender.expiry);
+    sender.expiry = setTimeout(
+      () => this.#senders.get(standbyId) === sender && this.forget(standbyId),
+      keepMs,
+    ).unref();
+    return roundId;
   }
 
   /** Throws unless the round was offered to this node. Returns the function that sends it. A ticket works once. */

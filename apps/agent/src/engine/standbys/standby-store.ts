@@ -4,60 +4,46 @@
  * Once a standby has a complete copy, it always has one. A round is first stored as a journal, and changes nothing
  * until it is committed. A committed journal is applied again after a crash, before the copy is used for anything.
  */
-import { spawn } from 'node:child_process';
-import { createReadStream, createWriteStream, existsSync } from 'node:fs';
-import { lstat, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { createWriteStream, existsSync } from 'node:fs';
+import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { PassThrough, type Readable } from 'node:stream';
-import { text } from 'node:stream/consumers';
+import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Turns } from '#libs/concurrency';
-import { isMissing, makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
-import { defaultUnpackProgram } from '#libs/images';
+import { makeFolderSync, replaceDurably, syncFolder } from '#libs/files';
 import { Grants, leaseMs, renewEveryMs, Witness } from '#libs/leases';
 import {
   damagedCopy,
-  describeError,
   diskProblemOf,
   EnxameError,
-  formatBytes,
   isBroken,
   type CopiedVolume,
   type CopyAge,
-  type DiskProblem,
   type MachineStop,
 } from '#libs/model';
-import {
-  mountedPaths,
-  sealedAtMs,
-  type ContainerRuntime,
-  type LocalVolume,
-  type VolumeStore,
-} from '#libs/runtime';
+import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { spareBytes } from '../volumes/disk-space.js';
 import { requireIdle } from '../volumes/transfer-routes.js';
-import { finished, syncTree } from '../volumes/tree-archive.js';
+import { syncTree } from '../volumes/tree-archive.js';
 import { removeVolumeTree } from '../volumes/volume-tree.js';
-import { hasChangedSince, isHeldOpen } from './held-volumes.js';
 import { RoundCounts } from './round-counts.js';
-
-interface State {
-  /** Absent until the first round is complete. */
-  volumes?: CopiedVolume[];
-  /** The last round applied to the copy. Cleared when the source cannot continue from that round. */
-  roundId?: string | undefined;
-  /** When that round began, by this node's clock. */
-  copiedAtMs?: number;
-  /** See `RoundCounts`. A stored copy may lack it until its next round. */
-  count?: number;
-  /** Set while a committed journal may not have been fully applied to the copy. */
-  hasJournal?: true | undefined;
-  /** What the copy looked like after its last round. The source knows only what it has sent, not what is still here. */
-  outline?: string | undefined;
-  /** Set once the promotion of the copy to real volumes has begun. */
-  isPromoted?: true;
-}
+import {
+  apply,
+  describeCopy,
+  diskRefusal,
+  isDamaged,
+  makeReusable,
+  noSpace,
+  ofData,
+  outlineOf,
+  readState,
+  requireVolumesMount,
+  settle,
+  withinSpace,
+  writeState,
+  type State,
+} from './standby-folder.js';
 
 export interface IncomingRound<Result> {
   roundId: string;
@@ -75,8 +61,6 @@ interface Dependencies {
   volumes: VolumeStore;
   runtime: Pick<ContainerRuntime, 'list'>;
 }
-
-const spaceCheckBytes = 8 << 20;
 
 export class StandbyStore {
   readonly #deps: Dependencies;
@@ -130,7 +114,7 @@ export class StandbyStore {
       if (!goesOn) await writeState(folder, { ...state, roundId: undefined });
       const hasJournal = state.volumes !== undefined;
       const beganAtMs = performance.now();
-      const description = goesOn ? undefined : describe(folder, signal);
+      const description = goesOn ? undefined : describeCopy(folder, signal);
       try {
         const { input, verdict } = await open(description, signal);
         const counted = { bytes: 0 };
@@ -186,6 +170,24 @@ export class StandbyStore {
     });
   }
 
+  /** Notes that the source still had the data of this round `ageMs` ago. False if the copy is of another round. */
+  async confirm(id: string, roundId: string, ageMs: number): Promise<boolean> {
+    const [folder, beganAtMs, atMs] = [this.#folderOf(id), performance.now() - ageMs, Date.now() - ageMs];
+    const state = await readState(folder);
+    if (
+      state.roundId !== roundId ||
+      state.hasJournal ||
+      state.isPromoted ||
+      (await this.#isOutdated(id, state))
+    )
+      return false;
+    // If a power cut loses this, the copy only seems older.
+    await writeFile(join(folder, 'confirmed'), `${roundId} ${atMs}`);
+    this.#witness.resume(id);
+    this.#copiedAtMs.set(id, beganAtMs);
+    return true;
+  }
+
   async #writeCounted(id: string, state: State): Promise<void> {
     const count = (await this.#counts.of(id)) + 1;
     await writeState(this.#folderOf(id), { ...state, count });
@@ -219,9 +221,15 @@ export class StandbyStore {
   async ageOf(id: string): Promise<CopyAge> {
     const atMs = this.#copiedAtMs.get(id);
     if (atMs !== undefined) return { ageMs: Math.ceil(performance.now() - atMs), isCounted: true };
-    const { copiedAtMs = Date.now(), volumes = [] } = await readState(this.#folderOf(id));
+    const { copiedAtMs = Date.now(), volumes = [], roundId } = await readState(this.#folderOf(id));
+    const [confirmed, confirmedAtMs] = (
+      await readFile(join(this.#folderOf(id), 'confirmed'), 'utf8').catch(() => '')
+    ).split(' ');
     // A time in the future is from a wrong clock. All that is known then is that the copy is no older than its volumes.
-    const times = [copiedAtMs, ...volumes.map(({ createdAtMs }) => createdAtMs)];
+    const times = [
+      (confirmed === roundId && Number(confirmedAtMs)) || copiedAtMs,
+      ...volumes.map(({ createdAtMs }) => createdAtMs),
+    ];
     const nowMs = Date.now();
     return { ageMs: nowMs - (times.find((each) => each <= nowMs) ?? 0), isCounted: false };
   }
@@ -408,142 +416,4 @@ export class StandbyStore {
     if (!/^[\w-]{1,64}$/.test(id)) throw new EnxameError('invalid-argument', 'invalid ID of a standby');
     return join(this.#deps.volumes.scratchOf('standbys'), id);
   }
-}
-
-function lateWriter(deed: string): EnxameError {
-  const what = `a program or mount of the host ${deed}`;
-  return new EnxameError('conflict', what, { fault: { kind: 'late-writer', what } });
-}
-
-/** Rounds overwrite a standby and may delete it, which must never reach a user's other file system. */
-async function makeReusable({ name, source }: LocalVolume): Promise<void> {
-  // An earlier attempt has moved it.
-  if (!existsSync(source)) return;
-  const path = await realpath(source);
-  const hasMount = [...(await mountedPaths())].some((each) => `${each}/`.startsWith(`${path}/`));
-  const isElsewhere = hasMount || (await lstat(source)).isSymbolicLink();
-  if (!isElsewhere && (await isHeldOpen(path))) throw lateWriter(`still uses volume ${name}`);
-  const sinceMs = await sealedAtMs({ name, source });
-  if (sinceMs !== undefined && (await hasChangedSince(path, sinceMs)))
-    throw lateWriter(`may have changed volume ${name} after the last round`);
-  if (isElsewhere)
-    throw new EnxameError('conflict', `${source} is a link, or has a file system mounted in it`);
-  const program = spawn(defaultUnpackProgram(), ['unlock', source], { env: {} });
-  program.stdout.resume();
-  await finished(program, new AbortController().signal);
-}
-
-async function readState(folder: string): Promise<State> {
-  try {
-    return JSON.parse(await readFile(join(folder, 'state.json'), 'utf8')) as State;
-  } catch (error) {
-    if (isMissing(error)) return {};
-    throw error;
-  }
-}
-
-const writeState = (folder: string, state: State): Promise<void> =>
-  replaceDurably(join(folder, 'state.json'), JSON.stringify(state));
-
-/** Applies a committed journal, and deletes any other. */
-async function settle(folder: string, { isFirstTry = false } = {}): Promise<State> {
-  const { hasJournal, ...state } = await readState(folder);
-  const journal = join(folder, 'journal');
-  if (hasJournal) {
-    await apply(folder, createReadStream(journal), new AbortController().signal).catch((error: unknown) => {
-      throw diskRefusal(
-        diskProblemOf(error) ?? 'unusable',
-        `cannot apply the last changes to the copy: ${describeError(error)}`,
-      );
-    });
-    state.outline = await outlineOf(folder);
-    // No outline covers the time since a crash, so the next round must compare the files.
-    if (!isFirstTry) state.roundId = undefined;
-    await writeState(folder, state);
-  }
-  await rm(journal, { force: true });
-  return state;
-}
-
-async function outlineOf(folder: string): Promise<string> {
-  const program = spawn(defaultUnpackProgram(), ['outline', folder], { env: {} });
-  const outline = text(program.stdout);
-  // A failure also closes the output, and only the program's own message tells the leader of a failed disk.
-  outline.catch(() => undefined);
-  await finished(program, new AbortController().signal);
-  return outline;
-}
-
-/** A stored copy may have no outline until its next round. */
-const isDamaged = async (folder: string, outline: string | undefined): Promise<boolean> =>
-  outline !== undefined && !(await outlineOf(folder)).startsWith(outline);
-
-/** The numbered links matter only to a round that continues from the last one. */
-const ofData = (outline: string | undefined): string | undefined => outline?.split(' ')[0];
-
-async function apply(folder: string, round: AsyncIterable<Buffer>, signal: AbortSignal): Promise<void> {
-  const program = spawn(defaultUnpackProgram(), ['apply', folder], { env: {} });
-  program.stdout.resume();
-  const ended = finished(program, signal);
-  let readError: unknown;
-  async function* watched(): AsyncGenerator<Buffer> {
-    try {
-      yield* round;
-    } catch (error) {
-      readError = error;
-    }
-  }
-  // If the program exits early, its own message says why.
-  const fed = pipeline(watched(), program.stdin).catch(() => undefined);
-  await ended.catch((error: unknown) => Promise.reject(readError ?? error));
-  await fed;
-}
-
-/** Streams the copy's file names and hashes for the source. The stream ends only if that list is complete. */
-function describe(folder: string, signal: AbortSignal): Readable {
-  const program = spawn(defaultUnpackProgram(), ['describe', folder], { env: {} });
-  const description = program.stdout.pipe(new PassThrough(), { end: false });
-  description.on('error', () => undefined);
-  finished(program, signal).then(
-    () => description.end(),
-    (error: Error) => description.destroy(error),
-  );
-  return description;
-}
-
-async function* withinSpace(
-  folder: string,
-  input: Readable,
-  counted: { bytes: number },
-): AsyncGenerator<Buffer> {
-  let checkAtBytes = 0;
-  for await (const chunk of input as AsyncIterable<Buffer>) {
-    if (counted.bytes >= checkAtBytes) {
-      if ((await spareBytes(folder)) < spaceCheckBytes) throw noSpace(counted.bytes + spaceCheckBytes);
-      checkAtBytes += spaceCheckBytes;
-    }
-    counted.bytes += chunk.length;
-    yield chunk;
-  }
-}
-
-/** It makes the leader choose another node. */
-const diskRefusal = (problem: DiskProblem, message: string): EnxameError =>
-  new EnxameError('resource-exhausted', message, { fault: { kind: 'disk', problem } });
-
-const noSpace = (bytes: number): EnxameError =>
-  diskRefusal('full', `not enough disk space for ${formatBytes(bytes)} or more of changes`);
-
-/** A promotion renames the copy, which works only within one mount.  */
-async function requireVolumesMount(standbys: string): Promise<void> {
-  const mounted = [...(await mountedPaths())].sort((a, b) => b.length - a.length);
-  const placeOf = async (directory: string): Promise<string> => {
-    const path = `${await realpath(directory)}/`;
-    return `${(await stat(path)).dev} ${mounted.find((each) => path.startsWith(`${each}/`))}`;
-  };
-  if ((await placeOf(standbys)) !== (await placeOf(dirname(standbys))))
-    throw diskRefusal(
-      'unusable',
-      `a copy in ${standbys} cannot be promoted, because that is on another mount. Stop Enxame there, and move it to the disk of ${dirname(standbys)} with "cp -a"`,
-    );
 }

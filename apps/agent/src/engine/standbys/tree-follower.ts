@@ -1,12 +1,13 @@
 /** Drives the C program that sends the changes of volumes to their standby. See libs/images/native/transfer.h. */
-import { defaultUnpackProgram } from '#libs/images';
-import { EnxameError } from '#libs/model';
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { defaultUnpackProgram } from '#libs/images';
+import { EnxameError } from '#libs/model';
 import { finished } from '../volumes/tree-archive.js';
+import { ChangeScan } from './change-scan.js';
 
 export interface FollowerOptions {
   volumes: readonly { name: string; source: string }[];
@@ -24,6 +25,11 @@ export class TreeFollower {
   /** Both count from the program's start. */
   #producedBytes = 0;
   #sentBytes = 0;
+  /** The passes that were asked for, and those that have ended. */
+  #asked = 0;
+  #ended = 0;
+  /** The output so far of a pass that `isUnchanged` has begun. That is then the first pass of the next round. */
+  #begun: Buffer[] | undefined;
 
   constructor({ volumes, scratch, reserveBytes }: FollowerOptions) {
     const trees = volumes.flatMap(({ name, source }) => [name, source]);
@@ -40,6 +46,7 @@ export class TreeFollower {
     this.#failure.catch(() => this.close());
     createInterface({ input: child.stdio[3] as Readable }).on('line', (line) => {
       this.#producedBytes = Number(line);
+      this.#ended++;
       this.#events.emit('pass');
     });
     child.stdout.pause().on('data', (chunk: Buffer) => {
@@ -64,7 +71,10 @@ export class TreeFollower {
 
   /** Calls `run` and pipes the data of its passes to `output`, without ending it. The last pass must be `frozen`. */
   async round<T>(output: Writable, run: () => Promise<T>): Promise<{ result: T; sentBytes: number }> {
-    const sentBefore = this.#sentBytes;
+    const begun = this.#begun ?? [];
+    this.#begun = undefined;
+    const sentBefore = begun.reduce((bytes, { length }) => bytes - length, this.#sentBytes);
+    for (const chunk of begun) output.write(chunk);
     this.#child.stdout.pipe(output, { end: false });
     try {
       const result = await run();
@@ -78,9 +88,41 @@ export class TreeFollower {
   /** A frozen pass resolves as soon as the volumes have been read, however slow the network is. */
   async pass(writers: 'live' | 'frozen', signal?: AbortSignal): Promise<{ workMs: number }> {
     const startMs = performance.now();
-    this.#child.stdin.write(writers.charAt(0));
-    await this.#next('pass', signal);
+    if (writers === 'frozen' || this.#asked === this.#ended) this.#ask(writers);
+    while (this.#ended < this.#asked) await this.#next('pass', signal);
     return { workMs: performance.now() - startMs };
+  }
+
+  /**
+   * True if a live pass finds nothing to send within the time. The standby's copy then equals the volumes as they were
+   * when this was called, because the pass compares times of change, which cannot be set back.
+   */
+  async isUnchanged(waitMs: number): Promise<boolean> {
+    if (this.#begun !== undefined) return false;
+    const [begun, scan, { stdout }] = [(this.#begun = [] as Buffer[]), new ChangeScan(), this.#child];
+    const read = (chunk: Buffer): void => {
+      begun.push(chunk);
+      scan.add(chunk);
+      if (scan.hasChange) stdout.pause();
+    };
+    const signal = AbortSignal.timeout(waitMs);
+    stdout.on('data', read).resume();
+    this.#ask('live');
+    try {
+      while (!scan.hasChange && !scan.hasEnded) await this.#next('sent', signal);
+      while (!scan.hasChange && this.#ended < this.#asked) await this.#next('pass', signal);
+    } catch {
+      return false;
+    } finally {
+      stdout.pause().off('data', read);
+    }
+    if (!scan.hasChange) this.#begun = undefined;
+    return !scan.hasChange;
+  }
+
+  #ask(writers: 'live' | 'frozen'): void {
+    this.#asked++;
+    this.#child.stdin.write(writers.charAt(0));
   }
 
   close(): void {

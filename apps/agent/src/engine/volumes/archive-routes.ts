@@ -1,11 +1,11 @@
 /** The node's part in `enxame volume import` and `enxame volume export`. */
-import { validateBody, type Route } from '#libs/docker-api';
-import { writeVolume } from '#libs/images';
-import { describeError, EnxameError, formatBytes, nodeVolumes } from '#libs/model';
-import { IsInt } from 'class-validator';
 import { chmod, chown, rename, rmdir, stat } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { dirname, join } from 'node:path';
+import { IsInt } from 'class-validator';
+import { validateBody, type Route } from '#libs/docker-api';
+import { writeVolume } from '#libs/images';
+import { EnxameError, faultOf, formatBytes, nodeVolumes } from '#libs/model';
 import { spareBytes } from './disk-space.js';
 import { slowRoute } from './slow-route.js';
 import type { Snapshots } from './snapshots.js';
@@ -67,7 +67,7 @@ export async function unpackImport(
   const folder = dirname(directory);
   const bytesMax = await spareBytes(folder);
   const hasRoot = await writeVolume(folder, input, bytesMax).catch((error: unknown) => {
-    if (!describeError(error).includes('exceeds the size limit')) throw error;
+    if (faultOf(error)?.kind !== 'too-large') throw error;
     throw new EnxameError(
       'resource-exhausted',
       `not enough disk space: there is room for ${formatBytes(bytesMax)}`,

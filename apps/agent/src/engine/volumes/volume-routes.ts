@@ -1,4 +1,6 @@
 /** `/volumes`. */
+import { randomBytes } from 'node:crypto';
+import { IsObject, IsOptional, IsString } from 'class-validator';
 import {
   anyValue,
   labelsMatch,
@@ -10,14 +12,14 @@ import {
   type Filters,
   type Route,
 } from '#libs/docker-api';
-import { keptCopySuffix, EnxameError, isEnxameError, type ContainerId } from '#libs/model';
+import { EnxameError, isEnxameError, keptCopySuffix, type ContainerId } from '#libs/model';
 import { needsVolume, type ContainerRuntime, type LocalVolume, type VolumeStore } from '#libs/runtime';
-import { IsObject, IsOptional, IsString } from 'class-validator';
-import { randomBytes } from 'node:crypto';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 import type { Notify } from '../events/notices.js';
 import { flagOf } from '../images/index.js';
 import { refuseDeparted } from './old-copy.js';
+import { slowRoute } from './slow-route.js';
+import { requireIdle } from './transfer-routes.js';
 import { presentVolume, volumeLabels } from './volume-view.js';
 
 export class VolumeCreateDto {
@@ -123,6 +125,16 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
     },
   ];
 }
+
+/** For `enxame volume rm`. The manager has checked that no service needs the volume. */
+export const removalRoute = (deps: VolumeRouteDependencies): Route =>
+  slowRoute('DELETE', '/:name', async (name) => {
+    const volume = requireIdle(deps, name);
+    await removeEndedTasks(deps, name);
+    await deps.volumes.remove(name);
+    notice(deps, 'destroy', volume);
+    return null;
+  });
 
 /**
  * Removes the exited task containers that use the volume. They remain as history after a move, and would prevent

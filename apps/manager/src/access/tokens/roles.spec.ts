@@ -76,7 +76,10 @@ describe('roles', function () {
           // An admin's request for a private route is passed to the agent, so the manager does not refuse it.
           const needed = roles.indexOf(permission.role === 'local' ? 'admin' : permission.role);
           const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || permission.scoped);
-          const line = `${method} ${path.replace(':name+', 'shop_web').replace('/stacks/:stack/', '/stacks/shop/').replace('/volumes/:name/', '/volumes/shop_data/')}`;
+          const line = `${method} ${path
+            .replace(':name+', 'shop_web')
+            .replace('/stacks/:stack/', '/stacks/shop/')
+            .replace(/\/v1\/volumes\/:name\b/, '/v1/volumes/shop_data')}`;
           const status = await statusOf(token, line);
           expect(status === 403, `${line}: ${status}`).to.equal(!isAllowed);
           expect(status, line).to.not.equal(401);

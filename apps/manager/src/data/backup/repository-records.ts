@@ -1,12 +1,5 @@
 /** Reads and writes the cluster's records of the repositories at its backup target, and reports their problems. */
-import {
-  describeError,
-  errorCodeOf,
-  type Change,
-  type ClusterStore,
-  type ClusterView,
-  type Draft,
-} from '#libs/model';
+import { faultOf, type Change, type ClusterStore, type ClusterView, type Draft } from '#libs/model';
 import { servicesMounting } from '#libs/orchestrator';
 import { clusterRepository, repositoryRecords, stateBackupOf, type RepositoryRecord } from '#libs/restic';
 import { about, advice, problem, type Found, type Identified } from '#libs/status';
@@ -77,7 +70,8 @@ export async function noteFailedRead(
 ): Promise<void> {
   const name = repositoryNameOf(volume);
   // Check that the error names this repository, because a drill also reads other repositories and an image.
-  if (errorCodeOf(error) !== 'data-damaged' || !describeError(error).includes(`/${name}:`)) return;
+  const fault = faultOf(error);
+  if (fault?.kind !== 'repository-damaged' || !fault.location.endsWith(`/${name}`)) return;
   const { damage, lostBackups = [] } = repositoryRecordOf(store.view(), name) ?? {};
   if (damage !== undefined || lostBackups.some((start) => backupId.startsWith(start))) return;
   // The caller reports the failed read, which matters more than a failure to record it.

@@ -6,7 +6,8 @@ import { earlierRefusal } from './failed-arrivals.js';
 import type { Job } from './plan-standbys.js';
 import { candidatesOf } from './standby-nodes.js';
 import { firstObstacle } from './start-obstacles.js';
-import { mainServicesOf, overlap } from './volume-groups.js';
+import { mainServicesOf } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 
 const candidatesAskedMax = 8;
 const refusalsShownMax = 3;

@@ -20,7 +20,7 @@ interface Dependencies {
   steadyClock: Clock;
 }
 
-const everyMs = 15_000;
+const everyMs = 30_000;
 const answerMs = 120_000;
 /** A check lists all files, and should take a hundredth of the time at most. */
 const restFactor = 100;
@@ -58,6 +58,7 @@ export class CopyChecker {
           method: 'POST',
           path: `/${row.id}/standby/${step}`,
           body,
+          isRoutine: true,
           signal: AbortSignal.timeout(answerMs),
         })
         .catch(() => undefined);
@@ -69,8 +70,7 @@ export class CopyChecker {
     due.atMs =
       nowMs + Math.max(everyMs, isWhole && obstacle === undefined ? restFactor * (nowMs - beganAtMs) : 0);
     const now = standbys.rows(store.view()).get(row.id);
-    // A round may have repaired the copy meanwhile.
-    if (now === undefined || now.isDiscarded || now.copy?.index !== row.copy!.index) return;
+    if (now === undefined || now.isDiscarded) return;
     const [{ damage, disk }, changed]: [StandbyFaults, StandbyFaults] = [standbyFaultsOf(now), {}];
     if (isWhole === (damage !== undefined))
       changed.damage = isWhole ? undefined : { atMs: clock.nowMs(), error: damagedCopy().message };

@@ -28,7 +28,8 @@ import {
   type Promotion,
 } from '#libs/orchestrator';
 import { obstacleOn, sparingMainServices } from './start-obstacles.js';
-import { groupsIn, labelledServices, mainServicesOf, overlap, usersOf } from './volume-groups.js';
+import { groupsIn, labelledServices, mainServicesOf, usersOf } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 
 const trialMs = 3_600_000;
 const failuresMin = 2;

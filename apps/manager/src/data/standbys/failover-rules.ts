@@ -37,16 +37,8 @@ import { planAbandoned } from './lease-endings.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { fallbackOf } from './stalled-updates.js';
 import { diskProblems, isCutOff, takesTasks, whyCrowded } from './standby-nodes.js';
-import {
-  forbidsFailover,
-  groupsIn,
-  localVolumeNames,
-  mainServicesOf,
-  nodeIdsOf,
-  overlap,
-  usersOf,
-  type VolumeGroup,
-} from './volume-groups.js';
+import { forbidsFailover, groupsIn, mainServicesOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { localVolumeNames, nodeIdsOf, overlap } from './volume-sets.js';
 import { isRebooting, isUp, sourceOf } from './volume-sources.js';
 
 export const managersMin = 3;

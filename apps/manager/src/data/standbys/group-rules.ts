@@ -27,7 +27,8 @@ import {
   volumeHomes,
 } from '#libs/orchestrator';
 import { asks, groupWith } from './standby-rule.js';
-import { forbidsFailover, groupsIn, overlap } from './volume-groups.js';
+import { forbidsFailover, groupsIn } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 import { sourceOf } from './volume-sources.js';
 
 const refusal = (message: string): EnxameError => new EnxameError('failed-precondition', message);

@@ -15,7 +15,8 @@ import type { ItemKind } from '../../cluster/sessions/item-kinds.js';
 import { ageOf } from './copy-ages.js';
 import { confirmedLeaseOf, failoverMs } from './failover-rules.js';
 import { isSwitchedOffWithFailover, stretchedIntervalMs } from './plan-standbys.js';
-import { groupsIn, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, mainServicesOf, type VolumeGroup } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 
 /** A manager may take the quorum with it, and the services would then get no traffic on their new home. */
 function isArriving(view: ClusterView, promotion: Readonly<Promotion>): boolean {

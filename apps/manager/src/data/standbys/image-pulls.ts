@@ -57,7 +57,13 @@ export async function lacksImage(
   { services }: VolumeGroup,
   node: NodeReference,
 ): Promise<boolean> {
-  const call = { node, method: 'POST', path: '/standby/has-image', signal: AbortSignal.timeout(answerMs) };
+  const call = {
+    node,
+    method: 'POST',
+    path: '/standby/has-image',
+    isRoutine: true,
+    signal: AbortSignal.timeout(answerMs),
+  };
   for (const image of new Set(services.map(imageOf)))
     if ((await nodes.ask<boolean>({ ...call, body: { image } }).catch(() => true)) === false) return true;
   return false;

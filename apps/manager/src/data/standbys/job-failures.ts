@@ -11,7 +11,7 @@ import {
 } from '#libs/orchestrator';
 import { NodeError } from '../volumes/node-volumes.js';
 import type { Job } from './plan-standbys.js';
-import { overlap } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 
 export function planFailure(
   view: ClusterView,

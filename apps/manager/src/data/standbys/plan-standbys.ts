@@ -57,12 +57,11 @@ import {
   groupsIn,
   isGrowing,
   mainServicesOf,
-  overlap,
   planRegrouped,
-  storedSetsIn,
   wantedSetsIn,
   type VolumeGroup,
 } from './volume-groups.js';
+import { overlap, storedSetsIn } from './volume-sets.js';
 import { isUp, sourceOf } from './volume-sources.js';
 
 /** Work on the nodes, for one standby. The ID of an `end-lease` job is the lease's, and that of a `regroup` job names the group. */
@@ -116,6 +115,10 @@ export function nextRoundAtMs(row: Readonly<Standby>, group: VolumeGroup, nowMs:
   if (failedAtMs !== undefined) return after(failedAtMs, Math.max(retryMs, restMs));
   if (copy === undefined) return 0;
   const isComplete = group.volumes.every((name) => Object.hasOwn(copy.volumes, name));
+  // All idle standbys with one interval are due together.
+  const periodMs = 0.9 * group.intervalMs;
+  if (isComplete && copy.sentBytes === 0 && periodMs > 0)
+    return after(copy.atMs, periodMs - (copy.atMs % periodMs));
   const waitMs = isComplete ? Math.max(group.intervalMs - copy.durationMs, group.intervalMs / 2) : 0;
   return after(copy.atMs, Math.max(waitMs, restMs + copy.pauseMs));
 }

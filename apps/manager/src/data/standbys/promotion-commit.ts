@@ -16,7 +16,7 @@ import { planReplaced } from '../volume-backups/replaced-data.js';
 import { CopyAges } from './copy-ages.js';
 import { leaseToOutlast, whyNotAutomatic, whyNotWithoutData } from './failover-rules.js';
 import { corruptionWarning } from './promotion-rules.js';
-import { overlap } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 
 export const timeInName = (atMs: number): string =>
   new Date(atMs).toISOString().replace(/\D/g, '').slice(0, 14);

@@ -39,7 +39,8 @@ import { fallbackOf } from './stalled-updates.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
-import { groupsIn, isFinished, mainServicesOf, overlap, usersOf, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, isFinished, mainServicesOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 import { isRebooting, isUp, sourceOf, type Source } from './volume-sources.js';
 
 export type PromotionRequest = Pick<

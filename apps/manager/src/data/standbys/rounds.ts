@@ -9,12 +9,19 @@ import {
   type RoundOffer,
   type RoundResult,
 } from '#libs/model';
-import { standbys, type NodeReference, type Standby, type StandbyCopy } from '#libs/orchestrator';
+import {
+  standbys,
+  worstFaultOf,
+  type NodeReference,
+  type Standby,
+  type StandbyCopy,
+} from '#libs/orchestrator';
 import { latestBackupAtMs } from './copy-ages.js';
+import type { JobDependencies } from './job-dependencies.js';
 import { keepDropped } from './last-copies.js';
 import { findLoss, lossError, originalsOf } from './lost-originals.js';
 import { stretchedIntervalMs, type Job } from './plan-standbys.js';
-import type { JobDependencies } from './standby-jobs.js';
+import type { VolumeGroup } from './volume-groups.js';
 import { sourceOf } from './volume-sources.js';
 
 export type Round = Extract<Job, { group: unknown; to: unknown }>;
@@ -27,6 +34,9 @@ export type RoundKind = 'usual' | 'thorough' | 'last';
  * outage of the standby's node.
  */
 const keepMarginMs = 600_000;
+
+const keepMsOf = (row: Readonly<Standby>, group: VolumeGroup): number =>
+  Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs;
 
 export function rowOf(view: ClusterView, { standbyId }: Job): Readonly<Standby> {
   const row = standbys.rows(view).get(standbyId);
@@ -62,7 +72,7 @@ export async function sendRound(
     volumes: group.volumes,
     copiedVolumes: originals,
     maxPauseMs: group.maxPauseMs,
-    keepMs: Math.ceil(2 * stretchedIntervalMs(row, group)) + keepMarginMs,
+    keepMs: keepMsOf(row, group),
     isLast: kind === 'last',
   }).catch(async (error: unknown) => {
     if (errorCodeOf(error) === 'not-found' || isBroken(diskProblemOf(error))) await refuseLoss();
@@ -105,5 +115,44 @@ export async function sendRound(
     pauseMs,
     durationMs: Math.round(durationMs),
     sentBytes,
+  };
+}
+
+/** A round that sends more was not mere upkeep of an idle volume's directories. */
+const idleBytesMax = 1e6;
+const lookMsMax = 3_000;
+
+/** The standby's copy with a new time, if the volumes have not changed. Undefined if a round must tell. */
+export async function confirmUnchanged(
+  { store, nodes, clock, steadyClock }: JobDependencies,
+  job: Round,
+  cancelled: AbortSignal,
+): Promise<StandbyCopy | undefined> {
+  const [{ standbyId, group, from, to }, view] = [job, store.view()];
+  const [row, beganAtMs, atMs] = [rowOf(view, job), steadyClock.nowMs(), Math.floor(clock.nowMs())];
+  const { volumes = {}, sentBytes = Infinity } = row.copy ?? {};
+  const isPlain = !worstFaultOf(row) && latestBackupAtMs(view, group.volumes) <= atMs;
+  if (!isPlain || sentBytes > idleBytesMax || Object.keys(volumes).sort().join() !== group.volumes.join())
+    return undefined;
+  const signal = AbortSignal.any([cancelled, AbortSignal.timeout(lookMsMax)]);
+  const ask = <T>(node: NodeReference, step: string, body: object): Promise<T | null> =>
+    nodes
+      .ask<T>({ node, method: 'POST', path: `/${standbyId}/standby/${step}`, body, signal, isRoutine: true })
+      .catch(() => null);
+  const roundId = await ask<string | null>(from, 'unchanged', {
+    copiedVolumes: volumes,
+    keepMs: keepMsOf(row, group),
+  });
+  const source = sourceOf(store.view(), group.volumes);
+  if (roundId === null || source.state !== 'usable' || source.home.id !== from.id) return undefined;
+  const ageMs = Math.ceil(steadyClock.nowMs() - beganAtMs);
+  if (!(await ask<boolean>(to, 'confirm', { roundId, ageMs }))) return undefined;
+  return {
+    atMs,
+    index: view.index,
+    volumes,
+    pauseMs: 0,
+    durationMs: Math.round(steadyClock.nowMs() - beganAtMs),
+    sentBytes: 0,
   };
 }

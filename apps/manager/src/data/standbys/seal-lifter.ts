@@ -5,7 +5,7 @@
 import { errorCodeOf, type ClusterView } from '#libs/model';
 import { promotions, type Promotion } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
-import { overlap } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 import { isUp, sourceOf } from './volume-sources.js';
 
 const answerMs = 5_000;

@@ -9,7 +9,8 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 import { isInactive } from './standby-nodes.js';
-import { localVolumeNames, type VolumeGroup } from './volume-groups.js';
+import type { VolumeGroup } from './volume-groups.js';
+import { localVolumeNames } from './volume-sets.js';
 import { isUp } from './volume-sources.js';
 
 /** The data that the service uses. It is not the home's if the service had a copy before the volume was pinned. */

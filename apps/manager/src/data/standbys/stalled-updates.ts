@@ -17,7 +17,7 @@ import {
   type Standby,
 } from '#libs/orchestrator';
 import { whyOneCannotRun } from './node-fit.js';
-import { localVolumeNames, nodeIdsOf, overlap, storedSetsIn } from './volume-groups.js';
+import { localVolumeNames, nodeIdsOf, overlap, storedSetsIn } from './volume-sets.js';
 
 const homesOf = (view: ClusterView, service: Readonly<Service>): string[] =>
   nodeIdsOf(view, localVolumeNames(view, service));

@@ -21,7 +21,7 @@ import {
   worstFaultOf,
   type Standby,
 } from '#libs/orchestrator';
-import { about, advice, onNode, problem, takingOver, type Found, type Identified } from '#libs/status';
+import { about, advice, problem, takingOver, type Found, type Identified } from '#libs/status';
 import { ageOf } from './copy-ages.js';
 import { failoverMs, managersMin } from './failover-rules.js';
 import { pathMountsOf } from './group-rules.js';
@@ -32,16 +32,8 @@ import { isInactive, takesTasks } from './standby-nodes.js';
 import { maxLossLabel, standbyStates, whyTooRare, type StandbyState } from './standby-states.js';
 import { activation, whyStranded } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
-import {
-  groupsIn,
-  isFinished,
-  localVolumeNames,
-  mainServicesOf,
-  nodeIdsOf,
-  overlap,
-  volumesUsedBy,
-  type VolumeGroup,
-} from './volume-groups.js';
+import { groupsIn, isFinished, mainServicesOf, volumesUsedBy, type VolumeGroup } from './volume-groups.js';
+import { localVolumeNames, nodeIdsOf, overlap } from './volume-sets.js';
 import { isUp } from './volume-sources.js';
 
 export function standbyFindings(view: ClusterView, nowMs: number): Identified[] {
@@ -276,7 +268,7 @@ function divergedFindings(view: ClusterView): Identified[] {
       const found = advice(
         `Volume ${keptAs} on ${from.hostname} has the data from before the standby of ${name} was promoted, with the writes that were lost.`,
         `enxame volume export ${keptAs} -o ${keptAs}.tar --node ${node.description.hostname}`,
-        onNode(node.status, `docker volume rm ${keptAs}   # if you do not need that data`),
+        `enxame volume rm ${keptAs}   # if you do not need that data`,
       );
       const service = usersOf(view, [name])[0]?.spec.Name;
       return about('diverged', { type: 'volume', name }, { ...found, service }, keptAs);

@@ -1,14 +1,5 @@
 /** Carries out the jobs of `plan-standbys.ts` on the nodes.  */
-import {
-  describeLoss,
-  EnxameError,
-  isWanted,
-  type Change,
-  type ClusterStore,
-  type CopyAge,
-  type IdSource,
-  type TaskId,
-} from '#libs/model';
+import { describeLoss, EnxameError, isWanted, type Change, type CopyAge } from '#libs/model';
 import {
   abandonedVolumesOf,
   canonical,
@@ -27,39 +18,21 @@ import {
   type StandbyFaults,
 } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
-import type { Clock } from '../../timing/clock.js';
 import { failOver, handOver } from '../transfers/promotions.js';
-import type { NodeVolumes } from '../volumes/node-volumes.js';
-import type { VolumeLocks } from '../volumes/volume-locks.js';
 import { chooseNode } from './choose-node.js';
-import type { CopyAges } from './copy-ages.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import { FailedStops } from './failed-stops.js';
 import { lacksImage, OpenPulls, revisionsOf } from './image-pulls.js';
+import type { JobDependencies } from './job-dependencies.js';
 import { planFailure } from './job-failures.js';
 import { keepIfLast } from './last-copies.js';
 import { LeaseEndings, seemsStopped } from './lease-endings.js';
 import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
 import type { Job } from './plan-standbys.js';
-import { rowOf, sendRound, type Round } from './rounds.js';
+import { confirmUnchanged, rowOf, sendRound, type Round } from './rounds.js';
 import { findObstacle } from './start-obstacles.js';
 import { groupsIn, planRegrouped, type VolumeGroup } from './volume-groups.js';
 import { sourceOf } from './volume-sources.js';
-
-export interface JobDependencies {
-  store: ClusterStore;
-  nodes: Pick<NodeVolumes, 'ask' | 'facts' | 'addressOf' | 'copy' | 'commit'>;
-  locks: Pick<VolumeLocks, 'hold'>;
-  /** True while a node may still send connections to this task, which is no longer wanted. */
-  isLeaving(taskId: TaskId): boolean;
-  /** How long the lease may still last by the leader's grants. */
-  remainingMs(lease: Readonly<Lease>): number;
-  sleep(ms: number, signal: AbortSignal): Promise<void>;
-  clock: Clock;
-  steadyClock: Clock;
-  ages: Pick<CopyAges, 'timeOf' | 'measured' | 'isMeasured'>;
-  newId: IdSource;
-}
 
 type JobOf<Kind> = Extract<Job, { kind: Kind }>;
 type NodeJob = Extract<Job, { from?: undefined; to: unknown }>;
@@ -70,13 +43,18 @@ const divergedCheckMs = 2_000;
 const regroupRetryMs = 2_000;
 /** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
 const imageCheckMs = 3_600_000;
-const imageLookMs = 10_000;
+const imageLookMs = 30_000;
 const imageRetryMs = 60_000;
 const silentRetryMs = 10_000;
+const idleCheckMs = 60_000;
+const gatherMs = 500;
 export class StandbyJobs {
   readonly #deps: JobDependencies;
   /** By standby: the revisions whose images were last pulled, and when to look again. */
   readonly #pulls = new Map<string, { revisions: string; untilMs: number; seenAtMs?: number }>();
+  /** By standby: when its node was last checked for obstacles, and for which versions of the services. */
+  readonly #checks = new Map<string, { services: string; atMs: number }>();
+  #gathering: { plans: (() => Change[])[]; written: Promise<void> } | undefined;
   readonly #openPulls: OpenPulls;
   readonly #endings = new LeaseEndings();
   readonly #stops = new FailedStops(() => this.#deps.steadyClock.nowMs());
@@ -169,18 +147,8 @@ export class StandbyJobs {
   }
 
   async #update(job: Round, signal: AbortSignal): Promise<void> {
-    const { clock, nodes, store } = this.#deps;
-    if (job.dueAtMs <= clock.nowMs()) {
-      const copy = await sendRound(this.#deps, job, 'usual', signal);
-      const all = [
-        earlierRefusal(store.view(), job.group.volumes, job.to),
-        await findObstacle(nodes, store.view(), job, signal).catch(
-          () => standbyFaultsOf(this.#rowOf(job)).obstacle,
-        ),
-      ].filter((each) => each !== undefined);
-      const obstacle = this.#noted(all.find((each) => !each.sparesMainServices) ?? all[0]);
-      await this.#write(job, signal, (row) => [patchFaults(row, { ...clearedByRound, obstacle }, { copy })]);
-    }
+    const { clock, nodes } = this.#deps;
+    if (job.dueAtMs <= clock.nowMs()) await this.#refresh(job, signal);
     if (this.#hasPulled(job)) return;
     const outcome = await this.#openPulls.join(job, signal);
     if (outcome === undefined) return;
@@ -200,6 +168,51 @@ export class StandbyJobs {
       seenAtMs: this.#deps.steadyClock.nowMs(),
       untilMs: clock.nowMs() + (isSilent ? silentRetryMs : isMissing ? imageRetryMs : imageCheckMs),
     });
+  }
+
+  async #refresh(job: Round, signal: AbortSignal): Promise<void> {
+    const { nodes, store, steadyClock } = this.#deps;
+    const confirmed = await confirmUnchanged(this.#deps, job, signal);
+    const copy = confirmed ?? (await sendRound(this.#deps, job, 'usual', signal));
+    // An idle standby's node is checked when its services change, and otherwise only now and then.
+    const [last, services] = [
+      this.#checks.get(job.standbyId),
+      job.group.services.map(({ version }) => version).join(),
+    ];
+    const isChecked =
+      confirmed && last?.services === services && steadyClock.nowMs() < last.atMs + idleCheckMs;
+    if (!isChecked) this.#checks.set(job.standbyId, { services, atMs: steadyClock.nowMs() });
+    const all = [
+      earlierRefusal(store.view(), job.group.volumes, job.to),
+      isChecked
+        ? undefined
+        : await findObstacle(nodes, store.view(), job, signal).catch(
+            () => standbyFaultsOf(this.#rowOf(job)).obstacle,
+          ),
+    ].filter((each) => each !== undefined);
+    const obstacle = this.#noted(all.find((each) => !each.sparesMainServices) ?? all[0]);
+    // A confirmation has not looked at the copy, so it clears no fault that a check has found meanwhile.
+    const plan = (row: Readonly<Standby>): Change[] => [
+      patchFaults(row, { ...(!confirmed && clearedByRound), obstacle }, { copy }),
+    ];
+    await (confirmed ? this.#writeTogether(job, signal, plan) : this.#write(job, signal, plan));
+  }
+
+  /** Idle standbys are due at the same moments, and share one entry of the log. */
+  #writeTogether(job: Job, signal: AbortSignal, plan: (row: Readonly<Standby>) => Change[]): Promise<void> {
+    const { store, sleep } = this.#deps;
+    if (this.#gathering === undefined) {
+      const plans: (() => Change[])[] = [];
+      const written = sleep(gatherMs, new AbortController().signal)
+        .finally(() => (this.#gathering = undefined))
+        .then(() => proposeInSequence(store, () => plans.flatMap((each) => each())));
+      this.#gathering = { plans, written };
+    }
+    this.#gathering.plans.push(() => {
+      const row = standbys.rows(store.view()).get(job.standbyId);
+      return signal.aborted || row === undefined ? [] : plan(row);
+    });
+    return this.#gathering.written;
   }
 
   #noted(obstacle: Obstacle | undefined): StandbyFaults['obstacle'] {
@@ -274,6 +287,7 @@ export class StandbyJobs {
     // Tell the source node too. Otherwise it would keep its hashes of the sent data until they expire.
     if (source.state === 'usable') await nodes.ask({ ...call, node: source.home }).catch(() => undefined);
     this.#pulls.delete(job.standbyId);
+    this.#checks.delete(job.standbyId);
     this.#openPulls.delete(job.standbyId);
     await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
   }

@@ -12,7 +12,8 @@ import {
 } from '#libs/orchestrator';
 import { NodeLoads } from '#libs/scheduler';
 import { whyOneCannotRun } from './node-fit.js';
-import { groupsIn, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, mainServicesOf, type VolumeGroup } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 import { isUp } from './volume-sources.js';
 
 /** A node that reboots is back within this time, and then needs only the changes. */

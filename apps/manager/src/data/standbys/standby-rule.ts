@@ -20,7 +20,8 @@ import {
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, slowFailoverMs } from './failover-rules.js';
 import { graceMsOf, hasWritableMount } from './stop-order.js';
-import { labelledServices, localVolumeNames, usersOf } from './volume-groups.js';
+import { labelledServices, usersOf } from './volume-groups.js';
+import { localVolumeNames } from './volume-sets.js';
 
 const label = serviceLabels.standby.intervalMs;
 /** Longer than a failover takes. */

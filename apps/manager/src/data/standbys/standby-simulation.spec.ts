@@ -41,6 +41,7 @@ async function simulate(seed: number): Promise<number> {
     () => (cluster.kill(cluster.home), promote()),
   ];
   cluster.isSuccessorQuick = seed % 2 === 0;
+  if (seed % 3 === 0) cluster.sentBytes = 1;
   cluster.deploy();
   world.runFor(5_000);
   cluster.commit([]);

@@ -20,7 +20,8 @@ import { taskWithoutData } from './failed-disks.js';
 import { chooseSuccessor, confirmedLeaseOf, failoverMs, isTooLong, judgeFailover } from './failover-rules.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
 import { whyStranded } from './stranded-standbys.js';
-import { groupsIn, mainServicesOf, overlap, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, mainServicesOf, type VolumeGroup } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 import { sourceOf, type Source } from './volume-sources.js';
 
 /** `needed`: the home is down or has lost the data. */

@@ -45,7 +45,8 @@ import {
   StandbyListDto,
   type StandbyDto,
 } from './standbys.dto.js';
-import { overlap, usersOf } from './volume-groups.js';
+import { usersOf } from './volume-groups.js';
+import { overlap } from './volume-sets.js';
 import { isUp, sourceOf } from './volume-sources.js';
 
 const answerWaitMs = 10_000;

@@ -26,8 +26,8 @@ import {
   standbys,
   usersOf,
 } from '#libs/orchestrator';
-import { sharedVolumesOf } from '../volume-backups/backup-sources.js';
 import { protectedVersionOf } from './stalled-updates.js';
+import { localVolumeNames, nodeIdsOf, overlap, storedSetsIn } from './volume-sets.js';
 
 export { labelledServices, usersOf };
 
@@ -49,11 +49,6 @@ export interface VolumeGroup {
 
 export const forbidsFailover = (spec: ServiceSpec): boolean =>
   serviceLabels.standby.failover.isSetOn(spec) && settingsOf(spec).standby.failover === 'manual';
-
-export function localVolumeNames(view: ClusterView, service: Readonly<Service>): string[] {
-  const shared = sharedVolumesOf(view, service);
-  return [...fixedVolumesOf(service.spec.TaskTemplate).keys()].filter((name) => !shared.includes(name));
-}
 
 /** True for a job, or a service used as one, that has ended and will not run again by itself. */
 export function isFinished(view: ClusterView, service: Readonly<Service>): boolean {
@@ -84,10 +79,6 @@ export function mainServicesOf(
   return askers.some((service) => main.includes(service)) ? main : [...new Set([...askers, ...main])];
 }
 
-export const nodeIdsOf = (view: ClusterView, volumes: readonly string[]): string[] => [
-  ...new Set(volumes.flatMap((name) => dataNodesOf(view, name).map(({ id }) => id))),
-];
-
 const withData = (view: ClusterView, volumes: Iterable<string>): string[] =>
   [...volumes].filter((name) => dataNodesOf(view, name).length > 0).sort();
 
@@ -96,19 +87,6 @@ export const volumesUsedBy = (view: ClusterView, service: Readonly<Service>): st
   ...localVolumeNames(view, protectedVersionOf(view, service)),
   ...droppedVolumesOf(view, service),
 ];
-
-/** The volumes of each stored group. A group has several standbys while one replaces another. */
-export const storedSetsIn = memoized((view: ClusterView): { volumes: string[] }[] => {
-  let sets: { volumes: string[] }[] = [];
-  for (const row of standbys.rows(view).all()) {
-    if (row.isDiscarded) continue;
-    const volumes = new Set(
-      [row, ...sets.filter((set) => overlap(set, row))].flatMap((each) => each.volumes),
-    );
-    sets = [...sets.filter((set) => !overlap(set, row)), { volumes: [...volumes].sort() }];
-  }
-  return sets;
-});
 
 /**
  * The groups that the services' mounts call for: the volumes of a service that asks for a standby, those that other
@@ -187,6 +165,3 @@ function groupOf(view: ClusterView, volumes: string[]): VolumeGroup | undefined 
     ...(limits.length > 0 && (keptManualBy ? { keptManualBy } : { maxLossMs: Math.min(...limits) })),
   };
 }
-
-export const overlap = (a: { volumes: readonly string[] }, b: { volumes: readonly string[] }): boolean =>
-  a.volumes.some((name) => b.volumes.includes(name));

@@ -15,7 +15,10 @@ describe('the results of drills', () => {
   let world: World;
   const target = '/backups';
   const passed: Outcome = { drill: { result: 'healthy' } };
-  const crashed: Outcome = { error: 'db exited with code 1 on the restored files. It ran without a network' };
+  const crashed: Outcome = {
+    error: 'db exited with code 1 on the restored files. It ran without a network',
+    isBadBackup: true,
+  };
   const record = () => recordOf(world.view, 'data')!;
   const verdictOn = (atMs: number) => failedDrillOf('data', record(), { atMs });
 
@@ -94,7 +97,7 @@ describe('the results of drills', () => {
   it("keep each service's failure until that service passes", () => {
     const state = () => [record().lastDrill!.result, drillOfBackup(record(), { atMs: 1_000 })];
     drill(crashed);
-    drill({ error: 'sidecar failed on the restored files' }, 'sidecar');
+    drill({ error: 'sidecar failed on the restored files', isBadBackup: true }, 'sidecar');
     drill(passed);
     expect([...state(), failingServicesOf(world.view, 'data')]).to.deep.equal([
       'failed',

@@ -12,9 +12,6 @@ import { volumeSetsOf } from './backup-sources.js';
 import type { Outcome } from './operation-rules.js';
 import { changeRecord, recordOf, type BackupOperation } from './tables.js';
 
-/** Other errors, such as a target that does not answer, say nothing about the backup. */
-const faultOfBackup = / on the restored files\b|the backup of volume \S+ does not contain /;
-
 /** The services whose scheduled drills test the volume. */
 export function drillServicesOf(view: ClusterView, volume: string): string[] {
   return servicesMounting(view, volume).flatMap((service) => {
@@ -35,12 +32,13 @@ export function failingServicesOf(view: ClusterView, volume: string): string[] {
 export function planDrillResult(
   view: ClusterView,
   { volumes, service = '' }: Readonly<BackupOperation>,
-  { error, errorCode, drill: passed }: Outcome,
+  { error, errorCode, isBadBackup, drill: passed }: Outcome,
   { target, nowMs }: { target: string; nowMs: number },
 ): Change[] {
   const drill: DrillResult = passed ?? { result: 'failed', detail: error };
+  // Other errors, such as a target that does not answer, say nothing about the backup.
   const isAboutBackup =
-    error === undefined ? !drill.wasOnlyRead : errorCode === 'data-damaged' || faultOfBackup.test(error);
+    error === undefined ? !drill.wasOnlyRead : errorCode === 'data-damaged' || isBadBackup;
   return volumes.flatMap((id) => {
     const record = recordOf(view, id);
     const latest = latestOf(record);

@@ -38,6 +38,8 @@ type Operation = Readonly<BackupOperation>;
 
 export interface Outcome
   extends Pick<BackupOperation, 'error' | 'errorCode' | 'backups' | 'drill' | 'replacedVolumes'> {
+  /** A drill has shown that the backup itself is at fault. */
+  isBadBackup?: boolean;
   /** By volume: what a restore found out about the data that it has brought. */
   sources?: ReadonlyMap<string, RestoreSource>;
 }
@@ -46,6 +48,14 @@ export interface Outcome
 export interface RestoreSource {
   loss?: Doubt | undefined;
   copy?: Parameters<typeof afterUndo>[1];
+}
+
+/** One leader's attempt at an operation. */
+export interface Run {
+  signal: AbortSignal;
+  /** Throws once the operation has been cancelled. */
+  write(plan: (view: ClusterView, current: Operation) => Change[]): Promise<void>;
+  end(outcome: Outcome): Promise<void>;
 }
 
 export interface Attempt {
@@ -177,7 +187,7 @@ export function planEnd(
   { target, startedAtMs, nowMs }: Attempt & { nowMs: number },
 ): Change[] {
   const { error, backups = [] } = outcome;
-  const { sources: _sources, ...stored } = outcome;
+  const { sources: _sources, isBadBackup: _isBadBackup, ...stored } = outcome;
   const changes = [
     // A scheduled operation is deleted at once, because no client waits for its result.
     operation.isManual

@@ -9,10 +9,10 @@ import type { Log } from '#libs/log';
 import {
   describeError,
   errorCodeOf,
+  faultOf,
   isEarlierCopy,
   ownBackups,
   settingsOf,
-  type Change,
   type ClusterStore,
   type ClusterView,
 } from '#libs/model';
@@ -33,7 +33,7 @@ import { afterInspection, afterListing, beforeBackup, type Listed } from './doub
 import { planDrillResult } from './drill-results.js';
 import { firstUsedAtMs } from './first-backup.js';
 import { NodeJobs } from './node-jobs.js';
-import { howToFinish, planEnd, planStart, startable, type Outcome } from './operation-rules.js';
+import { howToFinish, planEnd, planStart, startable, type Run } from './operation-rules.js';
 import { chooseNode } from './restore-rules.js';
 import { restoreVolumes } from './restore-volumes.js';
 import {
@@ -53,13 +53,6 @@ const resultLifeMs = 3_600_000;
 const errorLengthMax = 4_000;
 
 type Operation = Readonly<BackupOperation>;
-
-export interface Run {
-  signal: AbortSignal;
-  /** Throws once the operation has been cancelled. */
-  write(plan: (view: ClusterView, current: Operation) => Change[]): Promise<void>;
-  end(outcome: Outcome): Promise<void>;
-}
 
 @Injectable()
 export class OperationRunner extends LeaderLoop {
@@ -161,6 +154,7 @@ export class OperationRunner extends LeaderLoop {
       await run.end({
         error: describeError(error).slice(0, errorLengthMax) + howToFinish(this.store.view(), operation),
         errorCode: errorCodeOf(error),
+        isBadBackup: faultOf(error)?.kind === 'bad-backup',
       });
     }
   }

@@ -65,17 +65,23 @@ export function obstacleOn(
   node: Readonly<Node>,
 ): string | undefined {
   const { hostname } = node.description;
+  const away = companionAway(view, volumes, node);
+  if (away) return `the service also needs volume ${away}, which is not on node ${hostname}`;
   for (const { spec } of servicesOf(view, volumes)) {
     if (node.spec.Availability !== 'active') return `node ${hostname} is not accepting tasks`;
     const constraints = spec.TaskTemplate.Placement?.Constraints;
     if (!satisfiesConstraints(node, constraints))
       return `service ${spec.Name} cannot run on node ${hostname} because of its constraints (${constraints?.join(', ')})`;
   }
-  const away = companionsOf(view, volumes).find((name) =>
-    dataNodesOf(view, name).some(({ id }) => id !== node.id),
-  );
-  return away && `the service also needs volume ${away}, which is not on node ${hostname}`;
+  return undefined;
 }
+
+const companionAway = (
+  view: ClusterView,
+  volumes: readonly string[],
+  node: Readonly<Node>,
+): string | undefined =>
+  companionsOf(view, volumes).find((name) => dataNodesOf(view, name).some(({ id }) => id !== node.id));
 
 export function requireUsable(node: Readonly<Node>): Readonly<Node> {
   const reason = whyUnusable(node);
@@ -115,7 +121,7 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
   const obstacle = obstacleOn(view, volumes, node);
   if (obstacle !== undefined && holdersOf(view, volumes).some(({ id }) => id !== node.id))
     throw refusal(
-      obstacle.includes('also needs')
+      companionAway(view, volumes, node)
         ? `${obstacle}. Bring it there first, with "enxame volume move" or "promote"`
         : obstacle,
     );

@@ -20,8 +20,8 @@ import {
   planUnswapped,
   type Outcome,
   type RestoreSource,
+  type Run,
 } from './operation-rules.js';
-import type { Run } from './operation-runner.js';
 import { restorePlanAtStart } from './restore-rules.js';
 import { withRoomAdvice } from './room-advice.js';
 import { recordOf, type RestorePlan } from './tables.js';

@@ -1,4 +1,4 @@
-/** Finds the node that an import writes to, or that an export reads from. */
+/** Finds the node that an import writes to, that an export reads from, or that a volume is removed from. */
 import { forEachLimited } from '#libs/concurrency';
 import {
   EnxameError,
@@ -60,15 +60,43 @@ export class ArchiveNodes {
     return usable(name, place).node;
   }
 
+  /** Nothing is guessed: any other copy, even an old one, makes the user choose. */
+  async forRemoval(
+    name: string,
+    asked: string | undefined,
+  ): Promise<Place & Required<Pick<Place, 'volume'>>> {
+    const places = (await this.#ask(name, asked, [])).filter(({ volume }) => volume !== undefined);
+    const silent = recordedNodesOf(this.store.view(), name).filter(
+      ({ id }) => asked === undefined && whyUnreachable(this.store.view().nodes.get(id)),
+    );
+    const [place] = places;
+    if (place?.volume === undefined)
+      throw silent[0]
+        ? refuse(
+            `volume ${name} is on node ${silent[0].hostname}, which cannot be reached. Bring that node back, or run: enxame volume forget ${name}`,
+          )
+        : new EnxameError(
+            'not-found',
+            `${asked ? `node ${asked} has no` : 'no reachable node has a'} volume named ${name}`,
+          );
+    if (places.length + silent.length > 1)
+      throw ambiguous(name, [...places.map(({ node }) => node), ...silent]);
+    return { ...usable(name, place), volume: place.volume };
+  }
+
   /** Queries the given node, or else the recorded one, or else all nodes. */
-  async #ask(name: string, asked: string | undefined): Promise<Place[]> {
+  async #ask(
+    name: string,
+    asked: string | undefined,
+    recorded = recordedNodesOf(this.store.view(), name),
+  ): Promise<Place[]> {
     const view = this.store.view();
     const signal = AbortSignal.timeout(answerWaitMs);
     const ask = async (node: NodeReference): Promise<Place> => ({
       node,
       ...(await this.nodes.facts(node, name, signal)),
     });
-    const known = asked === undefined ? recordedNodesOf(view, name) : [referenceTo(findNode(view, asked))];
+    const known = asked === undefined ? recorded : [referenceTo(findNode(view, asked))];
     if (known.length > 1) throw ambiguous(name, known);
     if (known[0] !== undefined) {
       const reason = whyUnreachable(view.nodes.get(known[0].id));

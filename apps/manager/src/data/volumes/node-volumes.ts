@@ -1,8 +1,9 @@
 /** Calls the volume routes of other nodes. Errors begin with the node's hostname. */
-import type { ClientRequest, IncomingMessage } from 'node:http';
+import { Agent, type ClientRequest, type IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
 import { Inject, Injectable } from '@nestjs/common';
 import { connectTo } from '#libs/docker-api';
-import { send as sendRequest } from '#libs/http';
+import { readText, send as sendRequest } from '#libs/http';
 import {
   describeError,
   EnxameError,
@@ -14,6 +15,7 @@ import {
   type Clones,
   type ErrorCode,
   type FailedAnswer,
+  type NodeId,
   type NodeVolume,
   type SlowAnswer,
   type TransferFacts,
@@ -33,6 +35,8 @@ interface Call {
   signal: AbortSignal;
   /** Set if the node sends no keep-alives before its response begins. */
   startsSilently?: boolean;
+  /** A frequent check that may simply fail. It reuses a connection, which may have died unnoticed. */
+  isRoutine?: boolean;
   /** Sent as JSON. */
   body?: unknown;
   /** Writes and ends a body that is not JSON. */
@@ -52,7 +56,22 @@ export interface CopyRequest {
 
 @Injectable()
 export class NodeVolumes {
-  constructor(@Inject(EngineClient) private readonly client: EngineClient) {}
+  /** A TLS handshake costs several times as much as a routine call. The pool's host names are node IDs. */
+  readonly #pool = new Agent({ keepAlive: true, timeout: silenceMsMax });
+
+  constructor(@Inject(EngineClient) private readonly client: EngineClient) {
+    this.#pool.createConnection = ({ host }, done) => {
+      this.#connect(host as NodeId).then(
+        (socket) => done!(null, Object.assign(socket, { allowHalfOpen: false })),
+        (error: Error) => done!(error, undefined as never),
+      );
+      return undefined as never;
+    };
+  }
+
+  async #connect(nodeId: NodeId): Promise<Socket> {
+    return connectTo(this.client.target(nodeId), connectWaitMs);
+  }
 
   /** Returns the address at which other nodes reach this node. */
   addressOf(node: NodeReference): { host: string; port: number } {
@@ -152,24 +171,35 @@ export class NodeVolumes {
   async ask<T>(call: Call): Promise<T> {
     const response = await this.open(call);
     try {
-      const answer = JSON.parse(await readLine(response)) as SlowAnswer<T>;
+      const answer = JSON.parse(
+        await (call.isRoutine ? readText(response, answerBytesMax) : readLine(response)),
+      ) as SlowAnswer<T>;
       if ('error' in answer) throw refusalOf(answer);
       return answer.result;
     } catch (error) {
       throw failure(call.node, error);
     } finally {
-      response.socket?.destroy();
+      if (!call.isRoutine) response.socket?.destroy();
     }
   }
 
-  async open({ node, method, path, signal, body, send, startsSilently }: Call): Promise<IncomingMessage> {
+  async open({
+    node,
+    method,
+    path,
+    signal,
+    body,
+    send,
+    startsSilently,
+    isRoutine,
+  }: Call): Promise<IncomingMessage> {
     try {
-      const connection = await connectTo(this.client.target(node.id), connectWaitMs);
+      const connection = isRoutine ? undefined : await this.#connect(node.id);
       connection
-        .setTimeout(startsSilently ? 0 : silenceMsMax)
+        ?.setTimeout(startsSilently ? 0 : silenceMsMax)
         .once('timeout', () => connection.destroy(new Error(`no response for ${silenceMsMax / 1_000} s`)));
       const response = await sendRequest({
-        connection,
+        ...(connection ? { connection } : { agent: this.#pool, host: node.id }),
         method,
         path: nodeVolumes + path,
         signal,
@@ -177,7 +207,7 @@ export class NodeVolumes {
           ? { body: send }
           : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }),
       });
-      connection.setTimeout(silenceMsMax);
+      connection?.setTimeout(silenceMsMax);
       if (response.statusCode === 200) return response;
       const { message } = JSON.parse(await readLine(response)) as { message: string };
       throw refusalOf({ error: message, code: response.headers[errorCodeHeader] as ErrorCode, fault: null });

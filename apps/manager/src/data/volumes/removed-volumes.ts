@@ -34,6 +34,21 @@ export function planRemoval(view: ClusterView, volume: string, nodeId: NodeId): 
   ];
 }
 
+/** Everything that the cluster forgets when a node's volume or kept copy is gone. */
+export function planRemoved(
+  view: ClusterView,
+  { volume, nodeId }: { volume: string; nodeId: NodeId },
+  nowMs: number,
+): Change[] {
+  const changes = [planRemoval, planCopyRemoved, planDivergedRemoved].flatMap((each) =>
+    each(view, volume, nodeId),
+  );
+  const usesStandIn = changes.some(
+    (change) => change.op === 'patch' && change.table === volumeLocations.name && 'node' in change.fields,
+  );
+  return usesStandIn ? [...changes, ...planReplaced(view, volume, nowMs)] : changes;
+}
+
 function forgetLocations(view: ClusterView, volume: string, nodeId: NodeId): Change[] {
   return locationsOfVolume(view, volume).flatMap((location) => {
     const { node, standIn } = location;
@@ -76,19 +91,7 @@ export class RemovedVolumes extends LeaderLoop {
     for (const removal of this.#pending) {
       // A failed write is not retried, because by then a task may have created the volume again.
       this.#pending.delete(removal);
-      const plan = (): Change[] => {
-        const view = this.store.view();
-        const changes = [planRemoval, planCopyRemoved, planDivergedRemoved].flatMap((each) =>
-          each(view, removal.volume, removal.nodeId),
-        );
-        const usesStandIn = changes.some(
-          (change) =>
-            change.op === 'patch' && change.table === volumeLocations.name && 'node' in change.fields,
-        );
-        return usesStandIn
-          ? [...changes, ...planReplaced(view, removal.volume, this.clock.nowMs())]
-          : changes;
-      };
+      const plan = (): Change[] => planRemoved(this.store.view(), removal, this.clock.nowMs());
       if (plan().length > 0) await proposeInSequence(this.store, plan);
     }
   }

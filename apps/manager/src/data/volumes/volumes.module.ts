@@ -3,6 +3,7 @@ import { Module } from '@nestjs/common';
 import { ArchiveNodes } from './archive-nodes.js';
 import { ArchivesController } from './archives.controller.js';
 import { NodeVolumes } from './node-volumes.js';
+import { RemovalsController } from './removals.controller.js';
 import { RemovedVolumes } from './removed-volumes.js';
 import { VolumeHomesService } from './volume-homes.service.js';
 import { AbandonedLocks, VolumeLocks } from './volume-locks.js';
@@ -12,7 +13,7 @@ import { VolumesService } from './volumes.service.js';
 import { WaitingMoves } from './waiting-moves.js';
 
 @Module({
-  controllers: [ArchivesController, VolumesController],
+  controllers: [ArchivesController, RemovalsController, VolumesController],
   providers: [
     AbandonedLocks,
     ArchiveNodes,

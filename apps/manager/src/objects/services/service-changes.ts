@@ -2,6 +2,7 @@
  * Plans changes to services as transactions. A service and the revision that holds its template are written together.
  * The leader's loops derive the rest (tasks, addresses, rollouts). Pure.
  */
+import { isDeepStrictEqual } from 'node:util';
 import {
   EnxameError,
   isJob,
@@ -26,7 +27,6 @@ import {
   keptDigestWarnings,
   restoredCount,
   restoredSpec,
-  rollbackAction,
   rolloutCheck,
   specCreation,
   specUpdate,
@@ -35,14 +35,13 @@ import {
   type Failure,
   type SpecChange,
 } from '#libs/orchestrator';
-import { isDeepStrictEqual } from 'node:util';
-import { payloadGuards } from './payload-references.js';
 import { authorOf, hasRole, requireInScope, rootAccess, type Access } from '../../api/routing/access.js';
 import { hasCompletedBefore, stoppedSpecOf } from '../../releases/deployments/deployment-table.js';
 import { admit, type Admission } from './admission/admit.js';
 import { claimChanges, firstClaimChanges, whyRouteIsTaken } from './admission/held-claims.js';
 import { countWarnings, isScaleCommand } from './count-warnings.js';
 import { rivalsOf, secondWriterError } from './exclusive-volumes.js';
+import { payloadGuards } from './payload-references.js';
 import { inheritedLogin } from './registry-login.js';
 
 /**
@@ -51,11 +50,19 @@ import { inheritedLogin } from './registry-login.js';
  */
 const tasksPerTransactionMax = 2_000;
 
+/** Each way of going back, with its verb for the history. The caller's name is appended. */
+const returns = {
+  undo: { verb: 'undone', request: 'undo' },
+  rollback: { verb: 'rolled back', request: 'rollback' },
+  abort: { verb: 'aborted', request: undefined },
+  cancel: { verb: 'cancelled', request: undefined },
+  restore: { verb: 'restored', request: undefined },
+} as const;
+
 /** An earlier spec to go back to. */
 export interface Restoration {
   spec: ServiceSpec;
-  /** The verb for the history, such as `aborted`. The caller's name is appended. */
-  action: string;
+  action: keyof typeof returns;
   /** The whole stack goes back, in an order that has been checked. */
   isWithStack?: boolean;
   auth?: RegistryAuth;
@@ -136,7 +143,7 @@ export function rollbackTarget(view: ClusterView, service: Readonly<Service>): R
   return {
     spec:
       stoppedSpecOf(view, service) ?? withEarlierImage(view, restoredSpec('rollback', spec, previousSpec)),
-    action: rollbackAction,
+    action: 'rollback',
   };
 }
 
@@ -144,9 +151,10 @@ export function planRestore(
   context: WriteContext,
   service: Readonly<Service>,
   { spec, action, auth, isWithStack }: Restoration,
-  reason = `${action} by ${stampOf(context).author}`,
 ): ServiceWrite {
-  return writeSpec(context, service, spec, { auth, isWithStack, rollback: { reason, isAutomatic: false } });
+  const { verb, request } = returns[action];
+  const rollback = { reason: `${verb} by ${stampOf(context).author}`, request, isAutomatic: false };
+  return writeSpec(context, service, spec, { auth, isWithStack, rollback });
 }
 
 /** Plans the leader's automatic rollback of a failed update. */

@@ -1,4 +1,5 @@
 /** Turns changes of the store into sentences. Every manager derives the same ones from the same log entry. Pure. */
+import { isDeepStrictEqual } from 'node:util';
 import {
   failureOf,
   isCommandRun,
@@ -16,12 +17,11 @@ import {
   type Task,
 } from '#libs/model';
 import { cronRuns, runsOf, type CronRun } from '#libs/orchestrator';
-import { isDeepStrictEqual } from 'node:util';
-import { failuresInRow, isCancelled } from '../../scheduling/cron/schedule-health.js';
-import { describeDeployment } from '../../releases/deployments/describe-deployment.js';
-import type { Deployment } from '../../releases/deployments/deployment-table.js';
-import { crashOf } from '../health/observations/crashes.js';
 import { essence } from '../../objects/services/admission/scaled-spec.js';
+import type { Deployment } from '../../releases/deployments/deployment-table.js';
+import { describeDeployment } from '../../releases/deployments/describe-deployment.js';
+import { failuresInRow } from '../../scheduling/cron/schedule-health.js';
+import { crashOf } from '../health/observations/crashes.js';
 import { describeRollback, type EventAlert } from './describe-rollback.js';
 import { describeVolumeWork } from './describe-volume-work.js';
 import { shortened, type EventRecord } from './event-record.js';
@@ -199,7 +199,7 @@ function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): D
     };
     return [{ ...subject, ...info(`A run of ${name} ${verbs[state]}${because(reason)}`) }];
   }
-  if (isCancelled(run)) return [{ ...subject, ...info(`A run of ${name} was ${reason}.`) }];
+  if (run.isCancelled) return [{ ...subject, ...info(`A run of ${name} was ${reason}.`) }];
   // From the second failure on, the job is a lasting problem, which has its own alert.
   const isRepeat =
     failuresInRow(runsOf(view, run.serviceId).filter(({ number }) => number < run.number)).length > 0;

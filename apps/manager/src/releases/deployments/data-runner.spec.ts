@@ -78,7 +78,9 @@ class FakeNodes {
     const key = `${node.hostname} ${name}`;
     await this.hook(`before ${name}`);
     if (!this.staged.has(key))
-      throw new EnxameError('conflict', `the new data for volume ${name} is no longer on the node`, { fault: { kind: 'staging-lost' } });
+      throw new EnxameError('conflict', `the new data for volume ${name} is no longer on the node`, {
+        fault: { kind: 'staging-lost' },
+      });
     expect(this.staged.get(key)).to.equal(body.digest);
     this.staged.delete(key);
     const old = this.volumes.get(key);
@@ -300,7 +302,8 @@ describe('the data of a deployment', () => {
   it('names the node that has no room for a restore, and does not advise only to try again', async () => {
     await deploy();
     nodes.hook = (event) => {
-      if (event === 'clone node-2') throw new EnxameError('resource-exhausted', 'node node-2: Free at least 1 MB');
+      if (event === 'clone node-2')
+        throw new EnxameError('resource-exhausted', 'node node-2: Free at least 1 MB');
     };
     await startUndo();
     const { reason, notes } = await finish();

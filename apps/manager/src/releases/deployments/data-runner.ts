@@ -130,7 +130,7 @@ export class DataRunner extends LeaderLoop {
             : 'No service and no data was changed.'
           : `The data may be partly restored, so the tasks that mount it stay stopped. To finish, run: ${finishCommand(row)}`;
       const isFull = errorCodeOf(error) === 'resource-exhausted';
-      const text = `cannot ${verb} the snapshot: ${describeError(error).replace(/cannot take a snapshot of [^:]+: /, '')}`;
+      const text = `cannot ${verb} the snapshot: ${describeError(error)}`;
       return {
         data: { state: 'failed', text: text.slice(0, textLengthMax) },
         notes: [

@@ -153,7 +153,7 @@ function rollBack(
   const { spec, step: warned } = withoutTakenPorts(view, service, target.spec, step);
   const { failedTask, code } = latestRollout(service);
   const write = isCancelled
-    ? planRestore(context, service, { ...target, spec, action: 'cancelled' })
+    ? planRestore(context, service, { ...target, spec, action: 'cancel' })
     : planAutomaticRollback(
         context,
         service,

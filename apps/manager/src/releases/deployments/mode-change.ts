@@ -56,7 +56,7 @@ export function returnToOldMode(
     step,
   );
   const former = onFormerService(draft.context, spec, (renamed, service) =>
-    planRestore(renamed, service, { spec, auth: old.auth, action: 'restored' }),
+    planRestore(renamed, service, { spec, auth: old.auth, action: 'restore' }),
   );
   const objectId = former?.id ?? context.newId<ServiceId>();
   const { changes, refusals } = former ?? planCreate(draft.context, objectId, spec, old.auth);

@@ -61,7 +61,7 @@ export function planParking(context: WriteContext, service: Readonly<Service>): 
   // Whoever may remove the service may park it, although a token's policy might not admit this spec.
   requireInScope(context.access, 'service', service.spec);
   const asRoot = { ...context, access: rootAccess() };
-  const { changes, refusals } = planRestore(asRoot, service, { spec, action: 'undone' });
+  const { changes, refusals } = planRestore(asRoot, service, { spec, action: 'undo' });
   if (refusals.length > 0) throw refusals[0];
   // As in a removal, the tasks are told to stop at once, because the next step may need their data or remove their network.
   const stops = planRemoval(context, service).filter(({ table }) => table === 'tasks');

@@ -2,6 +2,7 @@
  * Plans a deployment's steps for services, and writes them. The dry run at submission and the leader use the same
  * writes. Pure.
  */
+import { isDeepStrictEqual } from 'node:util';
 import {
   EnxameError,
   isEnxameError,
@@ -14,8 +15,7 @@ import {
   type ServiceId,
   type ServiceSpec,
 } from '#libs/model';
-import { amended, latestRollout, undoAction, usesAnonymousVolumes } from '#libs/orchestrator';
-import { isDeepStrictEqual } from 'node:util';
+import { amended, latestRollout, usesAnonymousVolumes } from '#libs/orchestrator';
 import { modeOf } from '../../objects/services/admission/defaults.js';
 import {
   planCreate,
@@ -26,8 +26,8 @@ import {
   type WriteContext,
 } from '../../objects/services/service-changes.js';
 import { checkTask } from '../../objects/services/service-rules.js';
-import { onFormerService, planParkingAside, swapsWithFormer } from './parked-services.js';
 import { historyOf, type DeployedService, type Deployment, type Step } from './deployment-table.js';
+import { onFormerService, planParkingAside, swapsWithFormer } from './parked-services.js';
 import { differencesOf, fingerprintOf, isPartOf, runsOnce, withAutoscaledCount } from './stack-content.js';
 import { Transaction } from './transaction.js';
 
@@ -96,7 +96,7 @@ export function writeService(
       ? planRestore(context, service, {
           spec: wanted,
           // On restored data the newer version is no longer proven, so it is neither spared nor returned to.
-          action: isDataRestored(context.view, spec.Labels?.[stackLabel] ?? '') ? 'restored' : undoAction,
+          action: isDataRestored(context.view, spec.Labels?.[stackLabel] ?? '') ? 'restore' : 'undo',
           isWithStack: true,
           auth,
         })

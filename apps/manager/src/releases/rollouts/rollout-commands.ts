@@ -16,10 +16,9 @@ import {
   isScheduled,
   lastGoodEntry,
   latestRollout,
-  specHistory,
   restoredSpec,
+  specHistory,
   stableVersion,
-  undoAction,
   withEarlierImage,
   type HistoryEntry,
 } from '#libs/orchestrator';
@@ -70,12 +69,12 @@ export function abortTarget(view: ClusterView, service: Readonly<Service>): Rest
   const isDeployed = historyOf(view, spec.Labels?.[stackLabel] ?? '').some(({ steps }) =>
     steps.some(({ rolloutId, hasWritten }) => hasWritten && rolloutId === id),
   );
-  if (earlier !== undefined && isDeployed) return { ...rollbackTarget(view, service), action: 'aborted' };
+  if (earlier !== undefined && isDeployed) return { ...rollbackTarget(view, service), action: 'abort' };
   return goingBack(
     view,
     service,
     earlier ?? lastGood(view, spec.Name, specHistory(view, service)).spec,
-    'aborted',
+    'abort',
   );
 }
 
@@ -83,14 +82,14 @@ function goingBack(
   view: ClusterView,
   { spec }: Readonly<Service>,
   earlier: ServiceSpec,
-  action: string,
+  action: Restoration['action'],
 ): Restoration {
   return { spec: withEarlierImage(view, restoredSpec('undo', spec, earlier)), action };
 }
 
 export function undoTarget(view: ClusterView, service: Readonly<Service>, to?: number): Restoration {
   const name = service.spec.Name;
-  const undoTo = (earlier: ServiceSpec): Restoration => goingBack(view, service, earlier, undoAction);
+  const undoTo = (earlier: ServiceSpec): Restoration => goingBack(view, service, earlier, 'undo');
   const stable = stableVersion(service);
   // An undo that follows an undo goes further back, even before the first has succeeded, but not if it has failed.
   const { kind, state } = latestRollout(service);

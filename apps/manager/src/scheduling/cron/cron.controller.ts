@@ -149,7 +149,7 @@ export class CronController {
   cancelCronRuns(@Caller() access: Access, @Param('service') reference: string): Promise<CronRunListDto> {
     return this.#change(access, reference, ({ history }) => {
       const ended = history.running.map((run) =>
-        history.end(run, 'failed', `cancelled by ${authorOf(access)}`),
+        history.end(run, 'failed', `cancelled by ${authorOf(access)}`, { isCancelled: true }),
       );
       return { changes: history.changes, answer: () => ({ items: ended.map(presentRun).reverse() }) };
     });

@@ -8,10 +8,10 @@ import { serviceHealth } from '../../problems/health/service-health.js';
 
 const serviceId = 's' as ServiceId;
 const spec = { Name: 'report', Labels: { 'enxame.cron': '@daily' }, TaskTemplate: {} };
-const endings: Record<string, Pick<CronRun, 'state' | 'reason'>> = {
+const endings: Record<string, Pick<CronRun, 'state' | 'reason' | 'isCancelled'>> = {
   succeeded: { state: 'succeeded' },
   failed: { state: 'failed', reason: 'a task failed' },
-  cancelled: { state: 'failed', reason: 'cancelled by root' },
+  cancelled: { state: 'failed', reason: 'cancelled by root', isCancelled: true },
 };
 
 function changeFor(step: string, number: number): Change {

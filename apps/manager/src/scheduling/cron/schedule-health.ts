@@ -53,11 +53,8 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
 export function failuresInRow(runs: readonly Readonly<CronRun>[]): Readonly<CronRun>[] {
   return runs
     .slice(runs.findLastIndex(({ state }) => state === 'succeeded') + 1)
-    .filter((run) => run.state === 'failed' && !isCancelled(run));
+    .filter((run) => run.state === 'failed' && !run.isCancelled);
 }
-
-export const isCancelled = ({ reason }: Readonly<CronRun>): boolean =>
-  reason?.startsWith('cancelled by ') === true;
 
 function describeStreak(runs: readonly Readonly<CronRun>[], failures: number, nowMs: number): string {
   const success = runs.findLast(({ state }) => state === 'succeeded');

@@ -1,13 +1,13 @@
+import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { findNode } from '#libs/docker-api';
 import type { ClusterStore, IdSource, NodeSpec } from '#libs/model';
-import { Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { clockToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
 import { Field, Operation, Permission } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import { LastImageListDto, lastImagesOn } from './last-images.js';
-import { planNodeChange } from './node-plan.js';
+import { planNodeChange, type PlanSource } from './node-plan.js';
 
 const imageSearchMsMax = 60_000;
 
@@ -18,6 +18,11 @@ export class NodePlanRequestDto {
   labels?: Record<string, string>;
 }
 
+/** Features that come later in the manager add to a node's plan here. */
+export class PlanSources {
+  readonly all: PlanSource[] = [];
+}
+
 @Controller('enxame/v1/nodes')
 export class NodePlanController {
   constructor(
@@ -25,6 +30,7 @@ export class NodePlanController {
     @Inject(clockToken) private readonly clock: Clock,
     @Inject(idSourceToken) private readonly newId: IdSource,
     @Inject(EngineClient) private readonly engines: EngineClient,
+    @Inject(PlanSources) private readonly sources: PlanSources,
   ) {}
 
   @Get(':node/last-images')
@@ -57,6 +63,11 @@ export class NodePlanController {
       ...(availability && { Availability: availability }),
       ...(labels && { Labels: labels }),
     };
-    return planNodeChange({ view, nowMs: this.clock.nowMs(), newId: this.newId }, node, spec);
+    return planNodeChange(
+      { view, nowMs: this.clock.nowMs(), newId: this.newId },
+      node,
+      spec,
+      this.sources.all,
+    );
   }
 }

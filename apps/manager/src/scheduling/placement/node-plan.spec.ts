@@ -30,7 +30,11 @@ describe('the plan of a change to a node', () => {
     world.runFor(10_000);
   }
 
-  const plan = (spec: NodeSpec) => planNodeChange(world, world.view.nodes.get(n1)!, spec);
+  const wholePlan = (spec: NodeSpec) => planNodeChange(world, world.view.nodes.get(n1)!, spec);
+  function plan(spec: NodeSpec) {
+    const { effects, warnings } = wholePlan(spec);
+    return { effects, warnings };
+  }
 
   /** Returns the plan, and where the tasks run once the leader has made the same change. */
   function outcome(spec: NodeSpec) {
@@ -61,6 +65,16 @@ describe('the plan of a change to a node', () => {
       ],
       runsOn: [],
     });
+  });
+
+  it('tells outages and volumes that stay behind from other warnings', () => {
+    start({}, volume);
+    expect(wholePlan(drained)).to.deep.include({
+      outages: [],
+      volumesLeft: plan(drained).warnings.slice(0, 1),
+    });
+    start({ Labels: { 'enxame.volumes': 'pinned' } }, volume);
+    expect(wholePlan(drained)).to.deep.include({ outages: plan(drained).warnings, volumesLeft: [] });
   });
 
   it('sends a service to its standby', () => {

@@ -57,7 +57,23 @@ interface Departure {
   hasStandby?: true;
 }
 
-export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpec): ActionPlanDto {
+/** Says what another feature would do. The node has its new spec. */
+export type PlanSource = (
+  view: ClusterView,
+  node: Readonly<Node>,
+) => Pick<ActionPlanDto, 'effects' | 'warnings'>;
+
+interface Warning {
+  kind?: 'outage' | 'volume-left';
+  text: string;
+}
+
+export function planNodeChange(
+  input: Input,
+  node: Readonly<Node>,
+  spec: NodeSpec,
+  sources: readonly PlanSource[] = [],
+): ActionPlanDto {
   const { view } = input;
   const name = node.description.hostname;
   const next = { ...node, spec };
@@ -90,10 +106,16 @@ export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpe
     stopping.length > 0 && `Global services stop on ${name}: ${stopping.join(', ')}.`,
     starting.length > 0 && `Global services start on ${name}: ${starting.join(', ')}.`,
   ];
-  const warnings = services.flatMap(([service, departures]) => [
-    ...dataWarnings(view, service, departures, name),
-    outageOf(view, service, departures),
-  ]);
+  const others = sources.map((source) => source(view, next));
+  const warnings = [
+    ...services.flatMap(([service, departures]) => [
+      ...dataWarnings(view, service, departures, name),
+      outageOf(view, service, departures) ?? [],
+    ]),
+    ...others.flatMap((each) => each.warnings),
+  ]
+    .flat()
+    .map((each): Warning => (typeof each === 'string' ? { text: each } : each));
   // A sleeping or scheduled service has no task that could be seen to find no node.
   for (const service of view.services.all()) {
     if (!startsItself(view, service) || (byService.has(service) && !isScheduled(view, service))) continue;
@@ -103,13 +125,22 @@ export function planNodeChange(input: Input, node: Readonly<Node>, spec: NodeSpe
     const takesOver = (other: Readonly<Node>): boolean =>
       other.id !== node.id && other.status.state !== 'down' && admits(other, service);
     if (wasPossible && !admits(next, service) && ![...view.nodes.all()].some(takesOver))
-      warnings.push(
-        `service ${service.spec.Name} can no longer start: no other active node meets its constraints`,
-      );
+      warnings.push({
+        kind: 'outage',
+        text: `service ${service.spec.Name} can no longer start: no other active node meets its constraints`,
+      });
   }
+  const textsOf = (kind?: Warning['kind']): string[] => [
+    ...new Set(warnings.flatMap((each) => (each.kind === (kind ?? each.kind) ? each.text : []))),
+  ];
   return {
-    effects: effects.filter((each) => typeof each === 'string'),
-    warnings: [...new Set(warnings.filter((each) => typeof each === 'string'))],
+    effects: [
+      ...effects.filter((each) => typeof each === 'string'),
+      ...others.flatMap((each) => each.effects),
+    ],
+    warnings: textsOf(),
+    outages: textsOf('outage'),
+    volumesLeft: textsOf('volume-left'),
   };
 }
 
@@ -182,7 +213,7 @@ function outageOf(
   view: ClusterView,
   service: Readonly<Service>,
   departures: readonly Departure[],
-): string | undefined {
+): Warning | string | undefined {
   const name = service.spec.Name;
   const stuck = departures.filter(({ to }) => to === undefined);
   if (stuck.some(({ hasStandby }) => hasStandby))
@@ -198,7 +229,7 @@ function outageOf(
     .tasksOfService(service.id)
     .some((task) => isWanted(task) && task.status.state === 'running' && !leaving.has(task.id));
   if (!isServed && stuck.length === departures.length)
-    return `service ${name} goes down and stays down: ${reason}`;
+    return { kind: 'outage', text: `service ${name} goes down and stays down: ${reason}` };
   if (stuck.length > 0 && !isGlobal(service))
     return `service ${name} loses ${stuck.length === 1 ? 'a replica' : `${stuck.length} replicas`}: ${reason}`;
   const mayOverlap =
@@ -217,7 +248,7 @@ function dataWarnings(
   { spec }: Readonly<Service>,
   departures: readonly Departure[],
   from: string,
-): string[] {
+): (Warning | string)[] {
   return departures.flatMap(({ task, to, hasStandby }) => {
     if (to === undefined) return [];
     const without = `service ${spec.Name} starts on ${to} without the data`;
@@ -232,9 +263,12 @@ function dataWarnings(
         : `${without} in its anonymous volumes`;
     return [
       ...volumes.map(
-        (volume) =>
-          `${without} in volume ${volume}, which stays on ${from}` +
-          (isPerNode(spec) ? '' : `. To take it along, first run: enxame volume move ${volume} --to NODE`),
+        (volume): Warning => ({
+          kind: 'volume-left',
+          text:
+            `${without} in volume ${volume}, which stays on ${from}` +
+            (isPerNode(spec) ? '' : `. To take it along, first run: enxame volume move ${volume} --to NODE`),
+        }),
       ),
       ...paths.map((path) => `${without} in ${path}, unless the nodes share that path`),
       ...(hasAnonymous ? [anonymous] : []),

@@ -1,4 +1,6 @@
 /** A simulated cluster for the tests of how rollouts judge ports. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect } from 'chai';
 import { targetFor } from '#libs/gateway';
 import {
   isTerminal,
@@ -16,14 +18,12 @@ import {
   type Task,
   type TaskStatus,
 } from '#libs/model';
-import { rollbackAction, specHistory } from '#libs/orchestrator';
-import { expect } from 'chai';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { specHistory } from '#libs/orchestrator';
 import { awaitsPorts } from '../../../../../libs/orchestrator/src/rollouts/status.js';
-import { World } from '../../cluster/leader/testing/world.js';
 import { rootAccess } from '../../api/routing/access.js';
-import { planRestore, rollbackTarget } from '../../objects/services/service-changes.js';
+import { World } from '../../cluster/leader/testing/world.js';
 import { balanceItem } from '../../cluster/sessions/assignment-items.js';
+import { planRestore, rollbackTarget, type Restoration } from '../../objects/services/service-changes.js';
 import { PortAdviser } from '../awaited-ports.js';
 import { routedTargets } from '../entry-ports.js';
 import { gatewayEndpoints } from '../gateway/gateway-endpoints.js';
@@ -69,7 +69,7 @@ export interface Events {
   /** The spec is written as a rollback. */
   isUndo?: true;
   /** That rollback's verb, if it is not `docker service rollback`. */
-  action?: string;
+  action?: Restoration['action'];
 }
 
 /** The real leader loops, watch and adviser, with nodes whose programs listen as their image's tag says. */
@@ -297,7 +297,7 @@ export class Cluster {
     return this.follow();
   }
 
-  #restore(spec: ServiceSpec, action = rollbackAction): void {
+  #restore(spec: ServiceSpec, action: Restoration['action'] = 'rollback'): void {
     const world = this.#world;
     const context = { view: world.view, access: rootAccess(), nowMs: world.nowMs, newId: world.newId };
     const { changes, refusals } = planRestore(context, world.service(web), { spec, action });

@@ -29,12 +29,13 @@ import { resumeKeyOf } from '../../transfers/promotions.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
 import { CopyAges } from '../copy-ages.js';
 import { divergedVolumes } from '../diverged-items.js';
+import type { JobDependencies } from '../job-dependencies.js';
 import { remainingMsOf } from '../lease-endings.js';
 import { answerRenewal } from '../lease-renewals.js';
 import { mayGoOn, planStandbys, type Job } from '../plan-standbys.js';
 import { planRequest, type Consent } from '../promotion-rules.js';
 import { standbyFindings } from '../standby-findings.js';
-import { StandbyJobs, type JobDependencies } from '../standby-jobs.js';
+import { StandbyJobs } from '../standby-jobs.js';
 
 /** `writes` are times. */
 type Volumes = Map<string, { createdAtMs: number; writes: readonly number[]; promotedFrom?: string }>;
@@ -73,6 +74,8 @@ export class StandbyWorld {
   /** The planner is pure, and most steps of a job change nothing. */
   #planned: { view: ClusterView; nowMs: number; jobs: Job[] } | undefined;
   pauseMs = 20;
+  /** After a round as large as this, the leader does not ask whether the volumes are unchanged. */
+  sentBytes = 1e7;
   /** True if the next job begins before the lock of an aborted handover expires. */
   isSuccessorQuick = false;
   isRegistrySilent = false;
@@ -453,6 +456,17 @@ export class StandbyWorld {
         ticket: '',
         volumes: request.volumes.map((name) => ({ name, labels: {}, ...volumes.get(name)! })),
       };
+    if (step === 'unchanged') {
+      const sent = [...this.machines.values()].find((each) => each.copies.has(id))?.copies.get(id)?.complete;
+      return names.every((name) => volumes.has(name) && sent?.get(name) === volumes.get(name))
+        ? 'round'
+        : null;
+    }
+    if (step === 'confirm') {
+      if (copies.get(id)?.isPromoted || freeBytes < volumeBytes) return false;
+      witness.resume(id);
+      return Boolean(this.#committedAtMs.set(id, this.world.nowMs - 100));
+    }
     if (step === 'kill') return (this.machines.get(node.id)!.containers = []);
     if (step === 'age')
       return {
@@ -478,7 +492,7 @@ export class StandbyWorld {
         throw new EnxameError('unavailable', 'the connection was lost');
       const source = this.machines.get(request.sourceId)!.volumes;
       copy.received = new Map(names.map((name) => [name, source.get(name)!]));
-      return { takenAfterMs: 0, pauseMs: this.pauseMs, sentBytes: 1 };
+      return { takenAfterMs: 0, pauseMs: this.pauseMs, sentBytes: this.sentBytes };
     }
     if (step === 'commit') {
       this.#committedAtMs.set(id, this.world.nowMs - 300);

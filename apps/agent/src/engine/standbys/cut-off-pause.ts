@@ -1,0 +1,115 @@
+/**
+ * Pauses the writers of a home that is cut off, because a failover would lose whatever they acknowledge. This only limits
+ * the loss: the kill at the lease's end is what rules out two writers.
+ */
+
+import { connect } from 'node:net';
+import { leaseMs, longLeaseMs, type LeaseTerms } from '#libs/leases';
+import type { Log } from '#libs/log';
+
+export interface PauseDependencies {
+  leases(): readonly LeaseTerms[];
+  /** How long the volume may still be written. Infinity if it has no deadline. */
+  leftMs(volume: string): number;
+  /** Whether the witness's machine, or that of another manager, answers. */
+  reachesAnyPeer(lease: LeaseTerms): Promise<boolean>;
+  /** Keeps the volumes' writers frozen during `work`. */
+  freeze(volumes: readonly string[], work: () => Promise<void>): Promise<unknown>;
+  sleep(ms: number): Promise<void>;
+  log: Log;
+}
+
+const lookEveryMs = 1_000;
+/** Half of the lease, if the peers answer at once. By then the leader counts this node as down. Looks are counted, because a stall of this process is no silence of the others. */
+const looksMax = leaseMs / 2 / lookEveryMs;
+const pollMs = 100;
+/** A frozen process may die only when it is thawed, so its guard must have sent the signal by then. */
+const killMs = 1_000;
+
+export class CutOffPause {
+  readonly #deps: PauseDependencies;
+  /** By lease: those that nobody has renewed since they were last asked for. */
+  readonly #silences = new Map<string, { isRefused?: true; isCutOff?: true }>();
+  #isPausing = false;
+  #isStopped = false;
+
+  constructor(deps: PauseDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Call it with every request for a renewal. */
+  asked(lease: LeaseTerms): void {
+    if (!this.#silences.has(lease.id)) void this.#watch(lease);
+  }
+
+  renewed(leaseId: string): void {
+    this.#silences.delete(leaseId);
+  }
+
+  /** The witness has answered that it renews no more. */
+  refused(leaseId: string): void {
+    Object.assign(this.#silences.get(leaseId) ?? {}, { isRefused: true });
+  }
+
+  /** A machine that shuts down loses its network too, and its tasks must still be able to stop. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** A kernel answers however busy its machine is, and also while its daemon restarts or the managers elect a leader. */
+  async #watch(lease: LeaseTerms): Promise<void> {
+    const { leases, sleep, reachesAnyPeer } = this.#deps;
+    const silence: { isRefused?: true; isCutOff?: true } = {};
+    for (const id of this.#silences.keys())
+      if (!leases().some((each) => each.id === id)) this.#silences.delete(id);
+    this.#silences.set(lease.id, silence);
+    for (let looks = 1; !silence.isCutOff; looks++) {
+      await sleep(lookEveryMs);
+      if (this.#isStopped || this.#silences.get(lease.id) !== silence) return;
+      if (looks >= looksMax || silence.isRefused || !(await reachesAnyPeer(lease))) silence.isCutOff = true;
+    }
+    if (!this.#isPausing) await this.#pause();
+  }
+
+  /** No failover follows a lease whose deadline has not begun. */
+  #volumes(): string[] {
+    const { leases, leftMs } = this.#deps;
+    return leases()
+      .filter(({ id }) => !this.#isStopped && this.#silences.get(id)?.isCutOff)
+      .flatMap(({ volumes }) => volumes)
+      .filter((volume) => leftMs(volume) <= longLeaseMs && leftMs(volume) > -killMs);
+  }
+
+  /** A node has one pause at a time, so it begins again when other volumes need it. */
+  async #pause(): Promise<void> {
+    const { freeze, sleep, log } = this.#deps;
+    this.#isPausing = true;
+    for (let volumes = this.#volumes(); volumes.length > 0; volumes = this.#volumes()) {
+      log('warn', 'pausing the writers of volumes, because nobody renews their lease', { volumes });
+      await freeze(volumes, async () => {
+        while (this.#volumes().join() === volumes.join()) await sleep(pollMs);
+      }).then(
+        () => log('info', 'the pause of the writers has ended', { volumes }),
+        (error: unknown) => (log('warn', 'cannot pause the writers', { error }), sleep(lookEveryMs)),
+      );
+    }
+    this.#isPausing = false;
+  }
+}
+
+/** Time for a second attempt, which Linux makes after a second. */
+const connectMs = 1_500;
+
+/** True if any of the machines accepts or refuses a TCP connection. */
+export async function isAnyReachable(addresses: readonly { host: string; port: number }[]): Promise<boolean> {
+  const sockets = addresses.map((address) => connect(address));
+  const answered = new Promise<boolean>((resolve) => {
+    for (const socket of sockets)
+      socket
+        .once('connect', () => resolve(true))
+        .on('error', ({ code }: NodeJS.ErrnoException) => code === 'ECONNREFUSED' && resolve(true));
+    // If this process has stalled, answers are waiting, and Node.js reads them only after its timers.
+    setTimeout(() => setImmediate(resolve, false), connectMs).unref();
+  });
+  return answered.finally(() => sockets.forEach((socket) => socket.destroy()));
+}

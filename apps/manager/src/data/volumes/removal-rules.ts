@@ -1,0 +1,64 @@
+/** Whether a node's copy of a volume may be removed. Pure. */
+import { isWanted, keptCopySuffix, type ClusterView, type TransferFacts } from '#libs/model';
+import {
+  isPerNode,
+  isTransfer,
+  needsSeveralNodes,
+  operationOn,
+  resolveNode,
+  servicesMounting,
+  standbys,
+  usersOf,
+  volumeOperations,
+  type NodeReference,
+} from '#libs/orchestrator';
+import { isUp } from '../standbys/volume-sources.js';
+import { recordedNodesOf } from './move-rules.js';
+
+export interface Use {
+  reason: string;
+  /** It ends by itself within moments, as after the removal of a stack. */
+  isEnding?: boolean;
+}
+
+/** The volume that a kept copy was made from, or else the name itself. */
+export const originalOf = (name: string): string =>
+  name.replace(new RegExp(`${keptCopySuffix('\\d+')}$`), '');
+
+/** Undefined if nothing needs the copy on that node. */
+export function useOf(
+  view: ClusterView,
+  node: NodeReference,
+  { name, users, movedTo }: Pick<NonNullable<TransferFacts['volume']>, 'name' | 'users' | 'movedTo'>,
+): Use | undefined {
+  const recorded = recordedNodesOf(view, name);
+  const isCurrent =
+    movedTo === undefined && (recorded.length === 0 || recorded.some(({ id }) => id === node.id));
+  const service = [...servicesMounting(view, name), ...usersOf(view, [name])].find(
+    ({ spec }) => isCurrent || (movedTo === undefined && (isPerNode(spec) || needsSeveralNodes(spec))),
+  );
+  if (service !== undefined)
+    return { reason: `service ${service.spec.Name} mounts it. Remove that service or its mount first` };
+  const user = users.find(({ isRunning, taskId }) => isRunning || taskId === undefined);
+  if (user !== undefined) {
+    const task = view.tasks.get(user.taskId ?? '');
+    return {
+      reason: `container ${user.name} uses it`,
+      isEnding: user.taskId !== undefined && !(task && isWanted(task)),
+    };
+  }
+  const operation = operationOn(view, originalOf(name));
+  if (originalOf(name) !== name && operation !== undefined && isTransfer(operation))
+    return {
+      reason: `volume ${originalOf(name)} is being ${volumeOperations[operation]}, which may need it`,
+    };
+  // A standby whose original is gone would keep its copy as another volume.
+  const hasStandby = [...standbys.rows(view).all()].some(
+    (row) =>
+      row.volumes.includes(name) &&
+      (!row.isDiscarded || (row.isLast && row.node && isUp(resolveNode(view, row.node)))),
+  );
+  return isCurrent && hasStandby
+    ? { reason: 'its standby has not ended yet. See "enxame volume ls"', isEnding: true }
+    : undefined;
+}
