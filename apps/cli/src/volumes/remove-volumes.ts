@@ -16,13 +16,15 @@ export async function removeVolumes(
       ...(await client.call('planVolumeRemoval', { params: { name }, query: { node: asked } })),
     });
   console.log('This deletes, for good:');
-  for (const { backup, ...copy } of plans) {
+  for (const { backup, earlierUsers, ...copy } of plans) {
     const kept = backup ? `Its backups stay, the newest being ${backup.description}` : 'It has no backup';
     console.log(
       copy.role === 'current'
         ? `  ${copy.name} on ${copy.node} (${formatBytes(copy.sizeBytes)}). ${kept}.`
         : `  ${describeCopy({ ...copy, isReachable: true })}.`,
     );
+    if (earlierUsers.length > 0)
+      console.log(`  A rollback or an undo of ${earlierUsers.join(', ')} would start with it empty.`);
   }
   await askWhetherToGoOn({ yes });
   for (const { name, node } of plans) {

@@ -1097,6 +1097,8 @@ export interface RemovalPlan {
   /** What the data is. `current` unless Enxame has set it aside */
   role: 'current' | 'stand-in' | 'moved' | 'replaced' | 'snapshot' | 'diverged';
   sizeBytes: number;
+  /** The services that would find it empty if they went back to an earlier version */
+  earlierUsers: Array<string>;
   /** The newest good backup of this name, which stays */
   backup?: Restorable;
 }

@@ -62,6 +62,8 @@ interface Sender {
   /** Absent while a round is being sent. */
   lastRoundId?: string | undefined;
   expiry?: NodeJS.Timeout;
+  /** The latest look for changes, which reads the follower's output until it ends. */
+  look?: Promise<boolean>;
 }
 
 const ticketLifeMs = 3_600_000;
@@ -160,7 +162,9 @@ export class StandbySource {
       const isAsCopied = volume.createdAtMs === originals[volume.name] && !(await lacksItsData(volume));
       if (!isAsCopied || (await diskFaultOf(volume)) || (await sealedAtMs(volume)) !== undefined) return null;
     }
-    if (sender.lastRoundId !== roundId || !(await sender.follower.isUnchanged(lookMsMax))) return null;
+    const isIdle = (): boolean => sender.lastRoundId === roundId;
+    sender.look = Promise.resolve(sender.look).then(() => isIdle() && sender.follower.isUnchanged(lookMsMax));
+    if (!(await sender.look) || !isIdle()) return null;
     clearTimeout(sender.expiry);
     sender.expiry = setTimeout(
       () => this.#senders.get(standbyId) === sender && this.forget(standbyId),
@@ -222,6 +226,7 @@ export class StandbySource {
     signal.addEventListener('abort', close);
     try {
       signal.throwIfAborted();
+      await sender.look;
       if (description !== undefined) await follower.readDescription(description);
       const { result, sentBytes } = await follower.round(output, () =>
         whileAnswering(

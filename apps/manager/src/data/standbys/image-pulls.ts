@@ -1,25 +1,33 @@
 /** Brings the services' images to a standby's node. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError, type ClusterStore } from '#libs/model';
-import { imageOf, type MissingImage, type NodeReference } from '#libs/orchestrator';
+import {
+  canonical,
+  imageFaultsOf,
+  imageOf,
+  standbys,
+  type MissingImage,
+  type NodeReference,
+  type Standby,
+} from '#libs/orchestrator';
+import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import type { Clock } from '../../timing/clock.js';
 import { NodeSilence, type NodeVolumes } from '../volumes/node-volumes.js';
+import type { Job } from './plan-standbys.js';
+import type { Round } from './rounds.js';
 import type { VolumeGroup } from './volume-groups.js';
 
 interface Dependencies {
-  store: Pick<ClusterStore, 'view'>;
-  nodes: Pick<NodeVolumes, 'ask'>;
+  store: ClusterStore;
+  nodes: Pick<NodeVolumes, 'ask' | 'facts'>;
   steadyClock: Clock;
 }
 
 const pullMsMax = 600_000;
 const answerMs = 10_000;
-const turnMs = 1_000;
+const lookEveryMs = 30_000;
+const retryMs = { silent: 10_000, missing: 60_000, pulled: 3_600_000 };
 /** After this time, an image that is still being pulled counts as missing. */
 const patienceMs = 30_000;
-
-export const revisionsOf = ({ services }: VolumeGroup): string =>
-  services.map(({ revisionId }) => revisionId).join();
 
 const listOf = (missing: ReadonlyMap<string, string>): MissingImage[] =>
   Array.from(missing, ([image, error]) => ({ image, error: error.replaceAll('\n', ' ') }));
@@ -51,81 +59,88 @@ export async function pullImages(
   return listOf(missing);
 }
 
-/** Asks no registry. False if the node does not answer. */
-export async function lacksImage(
-  { nodes }: Dependencies,
-  { services }: VolumeGroup,
-  node: NodeReference,
-): Promise<boolean> {
-  const call = {
-    node,
-    method: 'POST',
-    path: '/standby/has-image',
-    isRoutine: true,
-    signal: AbortSignal.timeout(answerMs),
-  };
-  for (const image of new Set(services.map(imageOf)))
-    if ((await nodes.ask<boolean>({ ...call, body: { image } }).catch(() => true)) === false) return true;
-  return false;
-}
-
-interface OpenPull {
+/** What the leader knows of the images on one standby's node. Times are on the monotonic clock. */
+interface Pulls {
   revisions: string;
-  beganAtMs: number;
-  missing: Map<string, string>;
   controller: AbortController;
-  ended: Promise<'answered' | 'silent'>;
+  /** When to pull again, and when to ask the node whether it still has the images. */
+  pullAtMs: number;
+  lookAtMs: number;
+  running?: { beganAtMs: number; missing: Map<string, string> } | undefined;
 }
 
-/** A slow pull outlives the job that began it, so that the standby's rounds go on. */
-export class OpenPulls {
+/** Works beside the standbys' jobs, so that a slow registry holds up no round. */
+export class StandbyImages {
   readonly #deps: Dependencies;
   /** By standby. */
-  readonly #open = new Map<string, OpenPull>();
+  readonly #pulls = new Map<string, Pulls>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
   }
 
-  has(standbyId: string): boolean {
-    return this.#open.has(standbyId);
-  }
-
-  delete(standbyId: string): void {
-    this.#open.get(standbyId)?.controller.abort();
-    this.#open.delete(standbyId);
-  }
-
-  /** Waits a moment for the pull. Undefined if there is nothing to record yet. */
-  async join(
-    { standbyId, group, to }: { standbyId: string; group: VolumeGroup; to: NodeReference },
-    signal: AbortSignal,
-  ): Promise<{ missingImages: MissingImage[]; isSilent?: true } | undefined> {
-    if (this.#open.get(standbyId)?.revisions !== revisionsOf(group)) {
-      this.delete(standbyId);
-      this.#open.set(standbyId, this.#begin(group, to));
-    }
-    const { ended, missing, beganAtMs } = this.#open.get(standbyId)!;
-    const end = await Promise.race([ended, sleep(turnMs, undefined, { signal, ref: false })]);
-    if (end) this.#open.delete(standbyId);
-    if (end === 'silent') return { missingImages: [], isSilent: true };
-    return end || this.#deps.steadyClock.nowMs() - beganAtMs > patienceMs
-      ? { missingImages: listOf(missing) }
-      : undefined;
-  }
-
-  #begin(group: VolumeGroup, node: NodeReference): OpenPull {
-    const [missing, controller] = [new Map<string, string>(), new AbortController()];
-    const ended = pullImages(this.#deps, { ...group, node, signal: controller.signal }, missing).then(
-      () => 'answered' as const,
-      () => 'silent' as const,
+  /** Call it with all planned jobs. A new version is pulled at once, because the home may be the only node that has it. Never rejects. */
+  async keep(jobs: readonly Job[]): Promise<void> {
+    const rows = standbys.rows(this.#deps.store.view());
+    for (const [id, { controller }] of this.#pulls)
+      if (!rows.get(id) && this.#pulls.delete(id)) controller.abort();
+    await Promise.allSettled(
+      jobs.map((job) => job.kind === 'round' && rows.get(job.standbyId)?.copy && this.#keep(job)),
     );
-    return {
-      revisions: revisionsOf(group),
-      beganAtMs: this.#deps.steadyClock.nowMs(),
-      missing,
-      controller,
-      ended,
+  }
+
+  async #keep(job: Round): Promise<void> {
+    const { store, nodes, steadyClock } = this.#deps;
+    const [{ standbyId, group, to: node }, nowMs] = [job, steadyClock.nowMs()];
+    const revisions = group.services.map(({ revisionId }) => revisionId).join();
+    if (this.#pulls.get(standbyId)?.revisions !== revisions) {
+      this.#pulls.get(standbyId)?.controller.abort();
+      this.#pulls.set(standbyId, { revisions, controller: new AbortController(), pullAtMs: 0, lookAtMs: 0 });
+    }
+    const pulls = this.#pulls.get(standbyId)!;
+    const { signal } = pulls.controller;
+    const record = async (missingImages: MissingImage[]): Promise<void> => {
+      const row = (): Readonly<Standby> => standbys.rows(store.view()).get(standbyId)!;
+      if (canonical(missingImages) === canonical(imageFaultsOf(row()))) return;
+      // A node that does not answer has said nothing about its images.
+      if (missingImages.length > 0) await nodes.facts(node, standbyId, signal);
+      await proposeInSequence(store, () => [standbys.patch(row(), { missingImages, imageError: undefined })]);
     };
+    if (pulls.running)
+      return nowMs - pulls.running.beganAtMs > patienceMs ? record(listOf(pulls.running.missing)) : undefined;
+    if (nowMs < pulls.pullAtMs) {
+      if (nowMs < pulls.lookAtMs) return;
+      pulls.lookAtMs = nowMs + lookEveryMs;
+      if (await this.#lacksImage(job)) pulls.pullAtMs = 0;
+      return;
+    }
+    pulls.running = { beganAtMs: nowMs, missing: new Map() };
+    let waitMs = retryMs.silent;
+    try {
+      const missing = await pullImages(this.#deps, { ...group, node, signal }, pulls.running.missing);
+      await record(missing);
+      waitMs = missing.length > 0 ? retryMs.missing : retryMs.pulled;
+    } finally {
+      const endMs = steadyClock.nowMs();
+      Object.assign(pulls, {
+        running: undefined,
+        pullAtMs: endMs + waitMs,
+        lookAtMs: endMs + (waitMs === retryMs.pulled ? lookEveryMs : waitMs),
+      });
+    }
+  }
+
+  /** Asks no registry. The node may have cleaned up an image that no container uses. */
+  async #lacksImage({ group, to: node }: Round): Promise<boolean> {
+    const call = {
+      node,
+      method: 'POST',
+      path: '/standby/has-image',
+      isRoutine: true,
+      signal: AbortSignal.timeout(answerMs),
+    };
+    for (const image of new Set(group.services.map(imageOf)))
+      if (!(await this.#deps.nodes.ask<boolean>({ ...call, body: { image } }))) return true;
+    return false;
   }
 }

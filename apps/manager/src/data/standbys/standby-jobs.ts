@@ -2,10 +2,8 @@
 import { describeLoss, EnxameError, isWanted, type Change, type CopyAge } from '#libs/model';
 import {
   abandonedVolumesOf,
-  canonical,
   clearedByRound,
   discard,
-  imageFaultsOf,
   leases,
   patchFaults,
   promotions,
@@ -22,7 +20,6 @@ import { failOver, handOver } from '../transfers/promotions.js';
 import { chooseNode } from './choose-node.js';
 import { earlierRefusal } from './failed-arrivals.js';
 import { FailedStops } from './failed-stops.js';
-import { lacksImage, OpenPulls, revisionsOf } from './image-pulls.js';
 import type { JobDependencies } from './job-dependencies.js';
 import { planFailure } from './job-failures.js';
 import { keepIfLast } from './last-copies.js';
@@ -31,7 +28,7 @@ import { findLoss, isAnyReplaced, originalsOf } from './lost-originals.js';
 import type { Job } from './plan-standbys.js';
 import { confirmUnchanged, rowOf, sendRound, type Round } from './rounds.js';
 import { findObstacle } from './start-obstacles.js';
-import { groupsIn, planRegrouped, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, planRegrouped } from './volume-groups.js';
 import { sourceOf } from './volume-sources.js';
 
 type JobOf<Kind> = Extract<Job, { kind: Kind }>;
@@ -41,61 +38,25 @@ const leaseCheckMs = 5_000;
 const endCheckMs = 500;
 const divergedCheckMs = 2_000;
 const regroupRetryMs = 2_000;
-/** How often a standby's images are pulled again, because its node may clean up images that no container uses. */
-const imageCheckMs = 3_600_000;
-const imageLookMs = 30_000;
-const imageRetryMs = 60_000;
-const silentRetryMs = 10_000;
 const idleCheckMs = 60_000;
 const gatherMs = 500;
 export class StandbyJobs {
   readonly #deps: JobDependencies;
-  /** By standby: the revisions whose images were last pulled, and when to look again. */
-  readonly #pulls = new Map<string, { revisions: string; untilMs: number; seenAtMs?: number }>();
   /** By standby: when its node was last checked for obstacles, and for which versions of the services. */
   readonly #checks = new Map<string, { services: string; atMs: number }>();
   #gathering: { plans: (() => Change[])[]; written: Promise<void> } | undefined;
-  readonly #openPulls: OpenPulls;
+
   readonly #endings = new LeaseEndings();
   readonly #stops = new FailedStops(() => this.#deps.steadyClock.nowMs());
 
   constructor(deps: JobDependencies) {
     this.#deps = deps;
-    this.#openPulls = new OpenPulls(deps);
   }
 
-  /**
-   * A round's job is also due early, for its images alone: after a release, because the home may be the only node with
-   * the new image, and to repeat a pull that has failed.
-   */
-  isDue(job: Job): boolean {
-    const { store, clock } = this.#deps;
-    if (job.kind === 'check-age') return !this.#deps.ages.isMeasured(job.standbyId);
-    if (job.dueAtMs <= clock.nowMs()) return true;
-    if (job.kind !== 'round' || this.#hasPulled(job)) return false;
-    const row = this.#rowOf(job);
-    const { copy } = row;
-    if (copy === undefined) return false;
-    const isNew = ({ revisionId }: VolumeGroup['owner']): boolean =>
-      (store.view().revisions.get(revisionId)?.createdAtMs ?? 0) > copy.atMs;
-    return (
-      imageFaultsOf(row).length > 0 ||
-      this.#pulls.has(job.standbyId) ||
-      this.#openPulls.has(job.standbyId) ||
-      job.group.services.some(isNew)
-    );
-  }
-
-  /** Makes a round's job due for its images, if somebody has removed one from the standby's node. */
-  async watchImages(job: Job): Promise<void> {
-    const [last, nowMs] = [this.#pulls.get(job.standbyId), this.#deps.steadyClock.nowMs()];
-    const row = standbys.rows(this.#deps.store.view()).get(job.standbyId);
-    if (job.kind !== 'round' || !row?.copy || nowMs < (last?.seenAtMs ?? -Infinity) + imageLookMs) return;
-    // A new leader does not know what its predecessor has pulled.
-    if (last === undefined) return void this.#pulls.set(job.standbyId, { revisions: '', untilMs: 0 });
-    last.seenAtMs = nowMs;
-    if (imageFaultsOf(row).length === 0 && (await lacksImage(this.#deps, job.group, job.to)))
-      last.untilMs = 0;
+  isDue({ kind, standbyId, dueAtMs }: Job): boolean {
+    return kind === 'check-age'
+      ? !this.#deps.ages.isMeasured(standbyId)
+      : dueAtMs <= this.#deps.clock.nowMs();
   }
 
   /** Stores the job's outcome, also if it is a failure. An aborted job stores nothing more. */
@@ -116,7 +77,7 @@ export class StandbyJobs {
       case 'place':
         return this.#place(job, signal);
       case 'round':
-        return this.#update(job, signal);
+        return this.#refresh(job, signal);
       case 'handover':
         return handOver(this.#deps, job, this.#stops, signal);
       case 'failover':
@@ -144,30 +105,6 @@ export class StandbyJobs {
   async #place(job: JobOf<'place'>, signal: AbortSignal): Promise<void> {
     const node = await chooseNode(this.#deps.nodes, this.#deps.store.view(), job, signal);
     await this.#write(job, signal, (row) => [patchFaults(row, { place: undefined }, { node })]);
-  }
-
-  async #update(job: Round, signal: AbortSignal): Promise<void> {
-    const { clock, nodes } = this.#deps;
-    if (job.dueAtMs <= clock.nowMs()) await this.#refresh(job, signal);
-    if (this.#hasPulled(job)) return;
-    const outcome = await this.#openPulls.join(job, signal);
-    if (outcome === undefined) return;
-    const { missingImages } = outcome;
-    const isMissing = missingImages.length > 0;
-    // A node that does not answer has said nothing about its images.
-    const isSilent =
-      outcome.isSilent ||
-      (isMissing && !(await nodes.facts(job.to, job.standbyId, signal).catch(() => undefined)));
-    if (!isSilent && canonical(missingImages) !== canonical(imageFaultsOf(this.#rowOf(job))))
-      await this.#write(job, signal, (row) => [
-        standbys.patch(row, { missingImages, imageError: undefined }),
-      ]);
-    if (this.#openPulls.has(job.standbyId)) return;
-    this.#pulls.set(job.standbyId, {
-      revisions: revisionsOf(job.group),
-      seenAtMs: this.#deps.steadyClock.nowMs(),
-      untilMs: clock.nowMs() + (isSilent ? silentRetryMs : isMissing ? imageRetryMs : imageCheckMs),
-    });
   }
 
   async #refresh(job: Round, signal: AbortSignal): Promise<void> {
@@ -217,11 +154,6 @@ export class StandbyJobs {
 
   #noted(obstacle: Obstacle | undefined): StandbyFaults['obstacle'] {
     return obstacle && { ...obstacle, atMs: this.#deps.clock.nowMs() };
-  }
-
-  #hasPulled({ standbyId, group }: Round): boolean {
-    const last = this.#pulls.get(standbyId);
-    return last?.revisions === revisionsOf(group) && this.#deps.clock.nowMs() < last.untilMs;
   }
 
   async #checkAge({ standbyId, to }: Pick<NodeJob, 'standbyId' | 'to'>, signal: AbortSignal): Promise<void> {
@@ -286,9 +218,9 @@ export class StandbyJobs {
     const source = sourceOf(store.view(), this.#rowOf(job).volumes);
     // Tell the source node too. Otherwise it would keep its hashes of the sent data until they expire.
     if (source.state === 'usable') await nodes.ask({ ...call, node: source.home }).catch(() => undefined);
-    this.#pulls.delete(job.standbyId);
+
     this.#checks.delete(job.standbyId);
-    this.#openPulls.delete(job.standbyId);
+
     await this.#write(job, signal, ({ id }) => [standbys.delete(id)]);
   }
 

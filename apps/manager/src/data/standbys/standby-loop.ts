@@ -21,6 +21,7 @@ import { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { CopyAges } from './copy-ages.js';
 import { CopyChecker } from './copy-checker.js';
+import { StandbyImages } from './image-pulls.js';
 import { mayGoOn, planStandbys, type Job } from './plan-standbys.js';
 import { SealLifter } from './seal-lifter.js';
 import { StandbyJobs } from './standby-jobs.js';
@@ -40,6 +41,7 @@ const retryMs = 1_000;
 export class StandbyLoop extends LeaderLoop {
   readonly #seals: SealLifter;
   readonly #copies: CopyChecker;
+  readonly #images: StandbyImages;
 
   readonly #jobs: StandbyJobs;
   /** By standby. An aborted job stays until it has ended. */
@@ -69,6 +71,7 @@ export class StandbyLoop extends LeaderLoop {
     this.#seals = new SealLifter(nodes);
     this.#copies = new CopyChecker({ store, nodes, clock, steadyClock });
 
+    this.#images = new StandbyImages({ store, nodes, steadyClock });
     this.#jobs = new StandbyJobs({
       store,
       nodes,
@@ -109,7 +112,7 @@ export class StandbyLoop extends LeaderLoop {
     void this.#seals.lift(store.view());
     void this.#copies.check();
 
-    for (const job of jobs) void this.#jobs.watchImages(job);
+    void this.#images.keep(jobs);
     const waiting = jobs.filter(({ standbyId }) => !this.#running.has(standbyId));
     for (const job of waiting) if (this.#jobs.isDue(job)) void this.#start(job);
     const later = waiting.flatMap(({ dueAtMs }) => (dueAtMs > nowMs ? dueAtMs : []));

@@ -1,11 +1,13 @@
 /** Whether a node's copy of a volume may be removed. Pure. */
 import { isWanted, keptCopySuffix, type ClusterView, type TransferFacts } from '#libs/model';
 import {
+  fixedVolumesOf,
   isPerNode,
   isTransfer,
   needsSeveralNodes,
   operationOn,
   resolveNode,
+  servicesAffectedBy,
   servicesMounting,
   standbys,
   usersOf,
@@ -62,3 +64,11 @@ export function useOf(
     ? { reason: 'its standby has not ended yet. See "enxame volume ls"', isEnding: true }
     : undefined;
 }
+
+/** The services with a stored version that mounts the volume. */
+export const earlierUsersOf = (view: ClusterView, name: string): string[] =>
+  [...new Set(servicesAffectedBy(view, name))]
+    .filter((id) =>
+      view.revisionsOfService(id).some(({ taskTemplate }) => fixedVolumesOf(taskTemplate).has(name)),
+    )
+    .flatMap((id) => view.services.get(id)?.spec.Name ?? []);

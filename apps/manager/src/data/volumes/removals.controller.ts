@@ -8,7 +8,7 @@ import { Caller, Field, Operation, Permission, type Access } from '../../api/rou
 import type { Clock } from '../../timing/clock.js';
 import { ArchiveNodes } from './archive-nodes.js';
 import { NodeVolumes } from './node-volumes.js';
-import { originalOf, useOf } from './removal-rules.js';
+import { earlierUsersOf, originalOf, useOf } from './removal-rules.js';
 import { planRemoved } from './removed-volumes.js';
 import { requireVolumeAccess } from './volume-access.js';
 import { VolumeLocks } from './volume-locks.js';
@@ -28,6 +28,10 @@ export class RemovalPlanDto {
   })
   role!: (typeof copyRoles)[number];
   @Field('integer') sizeBytes!: number;
+  @Field(['string'], {
+    description: 'The services that would find it empty if they went back to an earlier version',
+  })
+  earlierUsers!: string[];
   @Field(RestorableDto, { optional: true, description: 'The newest good backup of this name, which stays' })
   backup?: RestorableDto;
 }
@@ -69,6 +73,7 @@ export class RemovalsController {
       node: node.hostname,
       role,
       sizeBytes: volume.diskBytes,
+      earlierUsers: role === 'current' ? earlierUsersOf(view, name) : [],
       backup: presentRestorable(volumeDataOf(view, name)),
     };
   }

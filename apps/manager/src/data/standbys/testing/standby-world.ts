@@ -2,6 +2,7 @@
  * The real planner, jobs, lock and orchestrator, on simulated nodes. A database and its uploads get each write together,
  * and the checks know what was written.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { Grants, Witness } from '#libs/leases';
 import {
@@ -29,6 +30,7 @@ import { resumeKeyOf } from '../../transfers/promotions.js';
 import { VolumeLocks } from '../../volumes/volume-locks.js';
 import { CopyAges } from '../copy-ages.js';
 import { divergedVolumes } from '../diverged-items.js';
+import { StandbyImages } from '../image-pulls.js';
 import type { JobDependencies } from '../job-dependencies.js';
 import { remainingMsOf } from '../lease-endings.js';
 import { answerRenewal } from '../lease-renewals.js';
@@ -69,6 +71,7 @@ export class StandbyWorld {
   /** The jobs catch errors, so a failed check is kept here. */
   readonly #violations: unknown[] = [];
   readonly #jobs: StandbyJobs;
+  readonly #images: StandbyImages;
   #running: { job: Job; controller: AbortController; isOrphan?: true } | undefined;
   #removed: { writes: readonly number[] } | undefined;
   /** The planner is pure, and most steps of a job change nothing. */
@@ -110,7 +113,9 @@ export class StandbyWorld {
       ask: ({ node, path, body, signal }) =>
         this.isRegistrySilent && path.endsWith('/image')
           ? new Promise(() => undefined)
-          : this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
+          : path.endsWith('/has-image')
+            ? Promise.resolve(!this.lacksImages as never)
+            : this.#call(node, path, signal, () => this.#answer(node, path, body) as never),
       facts: (node, name, signal) =>
         this.#call(node, 'facts', signal, () => {
           const { volumes, freeBytes, missingDisk, containers = [] } = this.machines.get(node.id)!;
@@ -126,6 +131,7 @@ export class StandbyWorld {
     };
     const [clock, newId] = [this.#clock, world.newId];
     const locks = new VolumeLocks(store, newId);
+    this.#images = new StandbyImages({ store, nodes: nodeCalls, steadyClock: this.#steadyClock });
     this.#jobs = new StandbyJobs({
       store,
       nodes: nodeCalls,
@@ -288,7 +294,7 @@ export class StandbyWorld {
   async runFor(ms: number): Promise<void> {
     const { world } = this;
     for (const untilMs = world.nowMs + ms; world.nowMs < untilMs; ) {
-      if (this.lacksImages) for (const each of this.#plan()) await this.#jobs.watchImages(each);
+      await Promise.race([this.#images.keep(this.#plan()), ...(this.isRegistrySilent ? [sleep(1)] : [])]);
       const due = this.#plan().filter((each) => this.#jobs.isDue(each));
       // This world runs one job at a time, and the end of a lease waits for the others.
       const job = due.find(({ kind }) => kind !== 'end-lease') ?? due[0];
@@ -429,7 +435,6 @@ export class StandbyWorld {
   }
 
   #answer(node: NodeReference, path: string, body: unknown): unknown {
-    if (path.endsWith('/has-image')) return !this.lacksImages;
     if (path.endsWith('/image')) this.lacksImages = false;
     const [, id = '', , step = 'discard', query] = path.split(/[/?]/);
     if (step === 'adopt-lease') return true;
