@@ -29,9 +29,17 @@ const conditions = {
   needed: 'can be promoted',
 } satisfies Record<Standby['condition'], string>;
 
-export function standbyCell({ node, ageSeconds, condition, isAutomatic, isCatchingUp }: Standby): string {
+export function standbyCell({
+  node,
+  ageSeconds,
+  condition,
+  isAutomatic,
+  isCatchingUp,
+  isStranded,
+}: Standby): string {
+  const state = isStranded ? 'the services cannot run there' : conditions[condition];
   const age = ageSeconds === undefined ? '' : `${shortAge(ageSeconds)} old`;
-  return [node, age, conditions[condition] || (isCatchingUp && 'catching up'), isAutomatic && 'automatic']
+  return [node, age, state || (isCatchingUp && 'catching up'), isAutomatic && 'automatic']
     .filter(Boolean)
     .join(', ');
 }

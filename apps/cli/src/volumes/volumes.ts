@@ -182,13 +182,13 @@ async function showProgress(client: ApiClient, first: Move): Promise<Move> {
   return move;
 }
 
-function progressLine({ state, isLive, waitsFor, copiedBytes, totalBytes }: Move): string {
+function progressLine({ volume, state, isLive, waitsFor, copiedBytes, totalBytes }: Move): string {
   if (waitsFor !== undefined) return waitingLine(waitsFor);
   if (state === 'stopping') return 'Stopping the tasks that use the volume';
   if (state === 'verifying') return 'Finishing the copy';
   // The archive is a little larger than the files.
   const copied = Math.min(copiedBytes, totalBytes);
-  return `Copying${isLive ? ' while the tasks run' : ''}: ${formatBytes(copied)} of ${formatBytes(totalBytes)} (${Math.floor((100 * copied) / (totalBytes || 1))}%)`;
+  return `Copying ${volume}${isLive ? ' while the tasks run' : ''}: ${formatBytes(copied)} of ${formatBytes(totalBytes)} (${Math.floor((100 * copied) / (totalBytes || 1))}%)`;
 }
 
 async function untilStarted(client: ApiClient, name: string): Promise<void> {

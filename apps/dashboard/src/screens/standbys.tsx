@@ -44,9 +44,9 @@ const columns: Column<Standby>[] = [
   {
     title: 'State',
     class: 'minor',
-    cell: ({ condition, reason, isAutomatic }) => (
+    cell: ({ condition, reason, isAutomatic, isStranded }) => (
       <TwoLines note={reason ?? (isAutomatic ? 'Takes over by itself' : undefined)}>
-        <Badge {...conditions[condition]} />
+        <Badge {...conditions[isStranded ? 'failing' : condition]} />
       </TwoLines>
     ),
   },

@@ -1573,6 +1573,8 @@ export interface Standby {
   /** `copying`: the first copy is being made. `needed`: the home is down or has lost the data */
   condition: 'ready' | 'copying' | 'late' | 'failing' | 'no-node' | 'needed';
   reason?: string;
+  /** The services cannot run on the standby's node */
+  isStranded?: boolean;
   /** The instant of the complete copy, if there is one */
   copiedAt?: string;
   ageSeconds?: number;

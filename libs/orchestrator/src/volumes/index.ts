@@ -30,6 +30,6 @@ export * from './standbys.js';
 export * from './standby-faults.js';
 export { awaitsHandover, handoverNoteOf, stopsForHandover } from './handovers.js';
 export * from './replaced-volumes.js';
-export { rejoinAdvice, taskErrorOf } from './standby-advice.js';
+export { rejoinAdvice, rejoinOf, taskErrorOf } from './standby-advice.js';
 export * from './abandoned-leases.js';
 export * from './serving-versions.js';

@@ -5,7 +5,10 @@ import { wasRestoredSince } from './replaced-volumes.js';
 import { dataNodesOf, describeBackup, volumeDataOf } from './volume-data.js';
 
 /** A machine that leaves and joins again has another ID, and counts as the home only once its old entry is gone. */
-export function rejoinAdvice(view: ClusterView, volume: string): string | undefined {
+export function rejoinOf(
+  view: ClusterView,
+  volume: string,
+): { hostname: string; command: string } | undefined {
   const home = view.nodes.get(dataNodesOf(view, volume)[0]?.id ?? '');
   if (home?.status.state !== 'down') return undefined;
   const { hostname } = home.description;
@@ -16,7 +19,14 @@ export function rejoinAdvice(view: ClusterView, volume: string): string | undefi
   )
     return undefined;
   const demotion = home.spec.Role === 'manager' ? `docker node demote ${home.id} && ` : '';
-  return `If ${hostname} has joined again with its data, nothing is lost with: ${demotion}docker node rm ${home.id}`;
+  return { hostname, command: `${demotion}docker node rm ${home.id}` };
+}
+
+export function rejoinAdvice(view: ClusterView, volume: string): string | undefined {
+  const rejoin = rejoinOf(view, volume);
+  return (
+    rejoin && `If ${rejoin.hostname} has joined again with its data, nothing is lost with: ${rejoin.command}`
+  );
 }
 
 /** `opening` begins the sentence, as in "Promote its standby". Undefined if no standby can be promoted. */

@@ -14,6 +14,7 @@ import { failoverRule, standbyRule } from './standby-rule.js';
 import { presentPromotion } from './standbys.controller.js';
 import { diskError, unreachable } from './testing/faults.js';
 import { StandbyWorld } from './testing/standby-world.js';
+import { standbyStates } from './standby-states.js';
 
 describe('drains and the standby on n2 of a database on n1', () => {
   let cluster: StandbyWorld;
@@ -562,6 +563,15 @@ describe('drains and the standby on n2 of a database on n1', () => {
     await cluster.runFor(30_000);
     expect(status()).not.to.contain('joined again');
     cluster.world.patchNode('n3' as NodeId, { description: view().nodes.get('n1')!.description });
-    expect(status()).to.match(/n1 has joined again.*docker node rm n1/);
+    expect(status()).to.match(/docker node rm n1 .*n1 has joined again.*enxame volume promote/s);
+  });
+
+  it('is not offered as fit when it is needed on a node that cannot run the services', async () => {
+    await start();
+    const stateOf = () => standbyStates(view(), cluster.world.nowMs)[0]!;
+    cluster.kill('n1');
+    cluster.setAvailability(stateOf().standby!.node!.hostname, 'pause');
+    await cluster.runFor(30_000);
+    expect(stateOf()).to.include({ condition: 'needed', isStranded: true });
   });
 });

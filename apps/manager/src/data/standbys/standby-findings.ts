@@ -11,7 +11,7 @@ import {
   labelledServices,
   nodeOfKeptCopy,
   promotions,
-  rejoinAdvice,
+  rejoinOf,
   replacedVolumesOf,
   replacementWarning,
   resolveNode,
@@ -124,7 +124,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
     failover.reason !== reason
   )
     details.push(`It would not take over by itself, because ${failover.reason}.`);
-  if (state.isStranded)
+  if (state.isStranded && condition !== 'needed')
     return {
       ...problem(
         `The standby of ${subject} ${move ? 'is leaving' : 'is on'} ${hostname}, where the services cannot run: ${obstacle}.`,
@@ -148,8 +148,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
         details.push(
           `Its tasks still run there. If a disk was mounted over the node's volumes, unmount it, which loses nothing. If it is busy, first restart Enxame there.`,
         );
-      const rejoin = rejoinAdvice(view, volumes[0]!);
-      if (rejoin !== undefined) details.push(rejoin);
+      const rejoin = rejoinOf(view, volumes[0]!);
       if (failover?.reason) details.push(`It does not take over by itself, because ${failover.reason}.`);
       else if (reboot !== undefined) details.push(`Node ${reboot}.`);
       return {
@@ -157,6 +156,9 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           obstacle === undefined
             ? `The standby of ${subject} can take over, because ${reason}.`
             : `The standby of ${subject} is needed, because ${reason}, but the services cannot run on ${hostname}: ${obstacle}.`,
+          ...(rejoin
+            ? [`${rejoin.command}   # loses nothing if ${rejoin.hostname} has joined again with its data`]
+            : []),
           ...activate,
           ...(loss ? jobRemovals(view, loss.volume) : []),
           withWarning(`enxame volume promote ${volumes[0]}   # shows what would be lost, and asks`, {

@@ -186,8 +186,12 @@ function judge(
   nowMs: number,
 ): Pick<StandbyState, 'condition' | 'reason' | 'isStranded'> {
   const { group, source, standby, unplaced, removed } = facts;
-  if (source.state === 'down' || source.state === 'missing')
-    return judgeLoss(view, standby?.copy ? standby : removed, source.reason);
+  const node = standby?.node && resolveNode(view, standby.node);
+  const stranded = node && whyStranded(view, mainServicesOf(view, group), node);
+  if (source.state === 'down' || source.state === 'missing') {
+    const state = judgeLoss(view, standby?.copy ? standby : removed, source.reason);
+    return state.condition === 'needed' && stranded ? { ...state, isStranded: true } : state;
+  }
   if (source.state === 'unclear') return { condition: 'failing', reason: source.reason };
   const [fault, noNode] = [worstFaultOf(standby), worstFaultOf(unplaced)];
   if (noNode) return { condition: 'no-node', reason: noNode.error };
@@ -197,8 +201,7 @@ function judge(
   }
   if (standby?.node === undefined) return { condition: 'copying' };
   const { hostname } = standby.node;
-  if (resolveNode(view, standby.node)?.status.state === 'down')
-    return { condition: 'failing', reason: `node ${hostname} is down` };
+  if (node?.status.state === 'down') return { condition: 'failing', reason: `node ${hostname} is down` };
   if (fault) return { condition: 'failing', reason: fault.error };
   if (standby.copy === undefined) return { condition: 'copying' };
   const intervalMs = stretchedIntervalMs(standby, group);
@@ -206,8 +209,6 @@ function judge(
     return { condition: 'late', reason: source.state === 'busy' ? source.reason : undefined };
   const [missing] = missingImagesOf(standby, group.services);
   if (missing) return { condition: 'failing', reason: `${missing.what} is missing: ${missing.error}` };
-  const node = resolveNode(view, standby.node)!;
-  const stranded = whyStranded(view, mainServicesOf(view, group), node);
   if (stranded !== undefined)
     return {
       condition: 'failing',

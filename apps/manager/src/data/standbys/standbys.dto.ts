@@ -13,6 +13,8 @@ export class StandbyDto {
   })
   condition!: (typeof standbyConditions)[number];
   @Field('string', { optional: true }) reason?: string;
+  @Field('boolean', { optional: true, description: "The services cannot run on the standby's node" })
+  isStranded?: boolean;
   @Field('string', { optional: true, description: 'The instant of the complete copy, if there is one' })
   copiedAt?: string;
   @Field('integer', { optional: true }) ageSeconds?: number;

@@ -21,6 +21,12 @@ describe('the removal of volume rows, whose home is n1', () => {
     ]);
   });
 
+  it('is refused on every node while the home is down, because the home may have joined again', async () => {
+    cluster.kill('n1');
+    await cluster.runFor(30_000);
+    expect(useOn('n3')?.reason).to.contain('service db mounts it');
+  });
+
   it('is refused while a container that is no task mounts it, even a stopped one', () => {
     expect(useOn('n3', { users: [{ name: 'tool', isRunning: false }] })).to.deep.equal({
       reason: 'container tool uses it',

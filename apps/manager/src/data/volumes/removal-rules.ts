@@ -34,8 +34,10 @@ export function useOf(
   { name, users, movedTo }: Pick<NonNullable<TransferFacts['volume']>, 'name' | 'users' | 'movedTo'>,
 ): Use | undefined {
   const recorded = recordedNodesOf(view, name);
+  // While the recorded node is away, this may be the only copy: that node may have joined again under another ID.
   const isCurrent =
-    movedTo === undefined && (recorded.length === 0 || recorded.some(({ id }) => id === node.id));
+    movedTo === undefined &&
+    (recorded.some(({ id }) => id === node.id) || !recorded.some((each) => isUp(resolveNode(view, each))));
   const service = [...servicesMounting(view, name), ...usersOf(view, [name])].find(
     ({ spec }) => isCurrent || (movedTo === undefined && (isPerNode(spec) || needsSeveralNodes(spec))),
   );
