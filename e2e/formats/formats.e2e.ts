@@ -62,6 +62,7 @@ describe('stored state in', function () {
     [7, '3fa41e9f'],
     [8, '047944f3'],
     [9, '13ec3f2e'],
+    [10, '269a1b90'],
   ] as const) {
     it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
