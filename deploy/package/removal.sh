@@ -23,6 +23,25 @@ empty_directory() {
   done
 }
 
+remove_settings() {
+  # A data-root may be shared with other programs, so it is only reported.
+  data_root=$(grep -so '"data-root"[^,}]*' /etc/enxame/config.json || true)
+  if [ -n "$data_root" ]; then
+    echo "$data_root" | grep -q '"/var/lib/enxame["/]' ||
+      echo "enxame: the directory that is set as $data_root is kept, with the node's volumes and keys. Delete it yourself." >&2
+  elif grep -qs '"data-root"' /etc/docker/daemon.json; then
+    echo "enxame: if the data-root of /etc/docker/daemon.json has a directory named enxame, that is kept, with the node's volumes and keys. Delete it yourself." >&2
+  fi
+  rm -rf /etc/enxame
+}
+
+purge_settings() {
+  remove_settings
+  if [ -n "$(ls -A /var/lib/enxame/ 2>/dev/null)" ]; then
+    echo "enxame: /var/lib/enxame is kept, with the node's volumes, images and keys. To delete them, run: rm -rf --one-file-system /var/lib/enxame" >&2
+  fi
+}
+
 purge_data() {
   if is_running; then
     echo 'enxame: no data was deleted, because a node, a container or a local cluster still runs. Stop it or reboot, then purge again.' >&2
@@ -40,15 +59,7 @@ purge_data() {
     echo 'enxame: no data was deleted. Unmount these directories, then purge again:' $mounts >&2
     exit 1
   fi
-  # A data-root may be shared with other programs, so it is only reported.
-  data_root=$(grep -so '"data-root"[^,}]*' /etc/enxame/config.json || true)
-  if [ -n "$data_root" ]; then
-    echo "$data_root" | grep -q '"/var/lib/enxame["/]' ||
-      echo "enxame: the directory that is set as $data_root is kept, with the node's volumes and keys. Delete it yourself." >&2
-  elif grep -qs '"data-root"' /etc/docker/daemon.json; then
-    echo "enxame: if the data-root of /etc/docker/daemon.json has a directory named enxame, that is kept, with the node's volumes and keys. Delete it yourself." >&2
-  fi
-  rm -rf /etc/enxame
+  remove_settings
   # The directory may be a mount point.
   if [ -d "$data" ]; then empty_directory "$data"; fi
   rmdir /var/lib/enxame 2>/dev/null || true

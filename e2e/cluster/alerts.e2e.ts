@@ -64,7 +64,7 @@ describe('alerts and events', function () {
   });
 
   it('reaches every kind of destination, and signs webhooks', async () => {
-    const added = await enxame(`alert add ops --webhook ${hook.url}private --after 0s`);
+    const added = await enxame(`alert add ops --webhook ${hook.url}private --after 0s --with-logs`);
     await enxame(`alert add mail --email ops@example.com --smtp ${mail.url} --after 0s`);
     for (const kind of ['slack', 'discord', 'teams', 'mattermost', 'ntfy', 'heartbeat'])
       await enxame(`alert add ${kind} --${kind} ${chat.url}${kind}`);

@@ -72,7 +72,7 @@ describe('restores of volumes', function () {
         ),
       ).to.equal('42');
       await eventually('a scheduled backup', 300_000, async () => (await fresh.state()).lastBackup);
-      await fresh.label('rm', 'enxame.backup');
+      await fresh.label('add', 'enxame.backup=off');
     });
 
     it('backs up two volumes at one instant, and restores both on another node', async () => {

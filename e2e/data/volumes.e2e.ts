@@ -102,18 +102,18 @@ describe('a database on a local volume', function () {
       .and.not.contain('not properly shut down');
   });
 
-  it('waits for a drained node when it is pinned, and suggests a fix', async () => {
+  it('waits for a drained node even without a pin, and suggests a fix', async () => {
     await expectFailure(
       `${update} --label-add enxame.volumes=yes shop_db`,
       'invalid label enxame.volumes=yes',
     );
-    await sh(`${update} --label-add enxame.volumes=pinned shop_db`);
     await availability(2, 'drain');
     expect(await until(`${tasks} | grep Pending`))
       .to.contain('waiting for machine-2')
       .and.contain('enxame volume move shop_data');
     await availability(2, 'active');
     await expectAllRowsOn(2);
+    await sh(`${update} --label-add enxame.volumes=pinned shop_db`);
   });
 
   it('keeps running on the source when a move fails: a full disk, a cancellation', async () => {

@@ -126,7 +126,10 @@ describe('install.sh', function () {
     };
     for (const [name, obstacle] of Object.entries(obstacles)) {
       it(`delete no data while ${name}`, () => {
-        for (const purge of ['sh /tmp/package/debian/postrm purge', './install.sh --purge']) {
+        for (const purge of [
+          'env ENXAME_PURGE_DATA=yes sh /tmp/package/debian/postrm purge',
+          './install.sh --purge',
+        ]) {
           const lines = inCopyOfMachine(`${data}; ${obstacle}; try ${purge}
             rm -f /proc/net/unix /proc/7/cgroup /proc/self/mounts; try ${purge}`);
           expect(lines, purge).to.deep.equal(['fails /var/lib/enxame/data.', 'succeeds .']);
@@ -142,7 +145,10 @@ describe('install.sh', function () {
     });
 
     it("follow a link to a directory of Enxame's own, and name any other", () => {
-      for (const purge of ['sh /tmp/package/debian/postrm purge', './install.sh --purge']) {
+      for (const purge of [
+        'env ENXAME_PURGE_DATA=yes sh /tmp/package/debian/postrm purge',
+        './install.sh --purge',
+      ]) {
         // The copy's /var/lib/enxame is a mount point, so the link needs another /var/lib.
         const lines = inCopyOfMachine(`mkdir -p /tmp/var/lib; mount --bind /tmp/var /var
           ln -s /disk/enxame /var/lib/enxame; mkdir -p /disk/enxame; ${data}; touch /disk/other
@@ -163,7 +169,7 @@ describe('install.sh', function () {
     it('keep and name local clusters, and what a link in the directory leads to', () => {
       const lines = inCopyOfMachine(`${data}; cd /var/lib/enxame; mkdir dev .index .other /disk
         touch dev/cluster.json /disk/rows; ln -s /disk volumes
-        purge() { sh /tmp/package/debian/postrm purge 2>&1 | grep kept || true; echo $(ls -A . /disk); }
+        purge() { env ENXAME_PURGE_DATA=yes sh /tmp/package/debian/postrm purge 2>&1 | grep kept || true; echo $(ls -A . /disk); }
         purge; rm -r dev; purge`);
       expect(lines).to.deep.equal([
         'enxame: the local cluster in /var/lib/enxame/dev is kept, with its volumes. Delete it yourself.',
@@ -173,9 +179,15 @@ describe('install.sh', function () {
       ]);
     });
 
+    it('keep the volumes in a plain purge, and say how to delete them', () => {
+      const lines = inCopyOfMachine(`mkdir -p /var/lib/enxame/volumes /etc/enxame
+        sh /tmp/package/debian/postrm purge 2>&1 | grep -o 'run: .*'; ls /var/lib/enxame; ls /etc | grep enxame || true`);
+      expect(lines).to.deep.equal(['run: rm -rf --one-file-system /var/lib/enxame', 'volumes']);
+    });
+
     it('name a data-root that a purge keeps', () => {
       const lines = inCopyOfMachine(`${data}; echo '{"data-root": "/data"}' > /etc/enxame/config.json
-        sh /tmp/package/debian/postrm purge 2>&1`);
+        env ENXAME_PURGE_DATA=yes sh /tmp/package/debian/postrm purge 2>&1`);
       expect(lines.join()).to.contain('"data-root": "/data" is kept');
     });
   });

@@ -83,7 +83,9 @@ describe('package on a machine', function () {
       /^container_memory_usage_bytes\{id="\/docker\/\w{64}",name="shop",.*\} [1-9]\d+$/m,
     );
 
-    await machine.sh('dpkg --purge enxame', 120_000);
+    const advice = await machine.sh('dpkg --purge enxame 2>&1', 120_000);
+    expect(await machine.sh('ls /var/lib/enxame')).to.contain('volumes');
+    await machine.sh(/To delete them, run: (.*)/.exec(advice)![1]!);
     await eventually('no trace', 20_000, async () => {
       const left = await traces();
       return left === before || Promise.reject(new Error(`${left}\nand before:\n${before}`));

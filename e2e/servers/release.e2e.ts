@@ -126,7 +126,7 @@ describe('a release', function () {
 
   it('installs from the tarball that another user has unpacked', async () => {
     const said = await machine.sh(
-      `set -e; apt-get -qy purge enxame; useradd -m ana; cd /home/ana
+      `set -e; ENXAME_PURGE_DATA=yes apt-get -qy purge enxame; useradd -m ana; cd /home/ana
       su ana -c 'umask 027; tar -xf /srv/release/enxame-${version}-amd64.tar.gz'; enxame-${version}-amd64/install.sh`,
       300_000,
     );
@@ -138,7 +138,7 @@ describe('a release', function () {
   describe('with a link at /var/lib/enxame', () => {
     const script = `/home/ana/enxame-${version}-amd64/install.sh`;
     const ways = {
-      apt: { install: 'apt-get -qy install enxame', purge: 'apt-get -qy purge enxame' },
+      apt: { install: 'apt-get -qy install enxame', purge: 'ENXAME_PURGE_DATA=yes apt-get -qy purge enxame' },
       'install.sh': { install: script, purge: `${script} --purge` },
     };
 

@@ -58,3 +58,4 @@ export * from './traffic-encryption.js';
 export * from './node-volumes.js';
 export * from './standbys.js';
 export * from './volume-backups.js';
+export * from './well-known.js';

@@ -4,10 +4,10 @@
  */
 import {
   extended,
-  isWanted,
+  isExclusive,
   isJob,
+  isWanted,
   satisfiesConstraints,
-  settingsOf,
   taskStateOrder,
   type Change,
   type DesiredState,
@@ -320,7 +320,7 @@ export class ServiceBoard {
     const { spec, updateStatus } = this.#service;
     const isRollback = updateStatus?.state === 'rollback_started';
     const startsFirst = (isRollback ? spec.RollbackConfig : spec.UpdateConfig)?.Order === 'start-first';
-    if (startsFirst && !settingsOf(spec).volumes.isExclusive) return false;
+    if (startsFirst && !isExclusive(spec)) return false;
     return revision === undefined
       ? (this.template.ContainerSpec?.Mounts?.length ?? 0) > 0
       : isWriter(view, task);

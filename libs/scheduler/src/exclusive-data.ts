@@ -1,6 +1,7 @@
 /** Replicas on different nodes each write to a directory of their own. On one node they would share it. */
 import {
   isExclusive,
+  isExclusiveMount,
   settingsOf,
   type ClusterView,
   type Mount,
@@ -14,19 +15,19 @@ const isSharedOnNode = ({ Type, Source, ReadOnly }: Mount): boolean =>
   (Type === 'volume' || Type === 'bind') && !ReadOnly && Boolean(Source) && !/\{\{|\.sock$/.test(Source!);
 
 /**
- * True if no second replica may join one on its node. Replicas that share a node already, or are still being created,
- * have had admission's warning, and are left as they are.
+ * True if no second replica may join one on its node. Replicas that share a node already are left as they are.
  */
 export function keepsWritersApart(
   view: ClusterView,
-  { id, spec, stableRevisionId, rollouts }: Readonly<Service>,
+  { id, spec, rollouts }: Readonly<Service>,
   { id: revisionId, taskTemplate }: Readonly<Revision>,
 ): boolean {
-  if (!isExclusive(spec) || spec.Mode?.Replicated === undefined || stableRevisionId === undefined)
-    return false;
+  if (!isExclusive(spec) || spec.Mode?.Replicated === undefined) return false;
   if (
     settingsOf(spec).volumes.policy === 'pinned' ||
-    !taskTemplate.ContainerSpec?.Mounts?.some(isSharedOnNode)
+    !taskTemplate.ContainerSpec?.Mounts?.some(
+      (mount) => isSharedOnNode(mount) && isExclusiveMount(spec, mount),
+    )
   )
     return false;
   const tasks = view.tasksOfService(id).filter(({ desiredState }) => desiredState !== 'remove');

@@ -29,10 +29,11 @@ interface Output {
 interface AddOptions extends Output, Partial<Record<(typeof kinds)[number] | 'smtp' | 'from', string>> {
   stack?: string[];
   after?: number;
+  withLogs?: boolean;
 }
 
 export async function addDestination(name: string, options: AddOptions): Promise<void> {
-  const { email: to, smtp, from, stack: stacks, after: afterSeconds } = options;
+  const { email: to, smtp, from, stack: stacks, after: afterSeconds, withLogs } = options;
   const [kind, second] = kinds.filter((each) => options[each] !== undefined);
   if (kind === undefined || second !== undefined)
     throw new UserError(`give exactly one of ${kinds.map((each) => `--${each}`).join(', ')}`);
@@ -41,7 +42,7 @@ export async function addDestination(name: string, options: AddOptions): Promise
   const given = smtp ?? options[kind]!;
   const url = given === '-' ? await text(process.stdin) : given;
   const added = await apiClient().call('addAlertDestination', {
-    body: { name, kind, url, to, from, stacks, afterSeconds },
+    body: { name, kind, url, to, from, stacks, afterSeconds, withLogs },
   });
   for (const warning of added.warnings) warn(warning);
   if (options.json) return printJson(added);

@@ -62,6 +62,7 @@ export function addAlertCommands(program: CliCommand): void {
       (name, names: string[] = []) => [...names, name],
     )
     .option('--after <duration>', 'How long a problem must last (default: 1m)', upToDays(1))
+    .option('--with-logs', "Quote a failed task's last log line, which the destination's provider then sees")
     .option('--json', 'Print JSON', false)
     .example('enxame alert add ops --webhook https://example.com/alerts')
     .example('enxame alert add shop --email ops@example.com --smtp smtp://mail.example.com --stack shop')

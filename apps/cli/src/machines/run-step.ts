@@ -106,7 +106,7 @@ rm ${openedPorts}
 rmdir /etc/enxame 2> /dev/null || true`;
 
 const removal = `set -e
-export DEBIAN_FRONTEND=noninteractive
+export DEBIAN_FRONTEND=noninteractive ENXAME_PURGE_DATA=yes
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }

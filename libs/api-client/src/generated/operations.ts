@@ -31,6 +31,8 @@ export interface AddAlertDestination {
   stacks?: Array<string>;
   /** How long a problem must last. The default is 60 */
   afterSeconds?: number;
+  /** Quote a task's last log line and its health check's output */
+  withLogs?: boolean;
 }
 
 export interface AddedAlertDestination {
@@ -60,6 +62,7 @@ export interface AlertDestination {
   target?: string;
   stacks?: Array<string>;
   afterSeconds: number;
+  withLogs?: boolean;
   /** The number of messages that are not delivered yet */
   waiting: number;
   /** Why the last delivery failed */
@@ -596,6 +599,8 @@ export interface Finding {
   message: string;
   /** Evidence, such as an error or a log line */
   details: Array<string>;
+  /** Those of the details that quote a program's output */
+  quotes?: Array<string>;
   /** The name of the affected service */
   service?: string;
   /** The names of the affected nodes */
@@ -926,6 +931,8 @@ export interface Observation {
   message: string;
   /** Evidence, such as an error or a log line */
   details: Array<string>;
+  /** Those of the details that quote a program's output */
+  quotes?: Array<string>;
   /** The name of the affected service */
   service?: string;
   /** The names of the affected nodes */

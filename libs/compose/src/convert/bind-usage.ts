@@ -1,5 +1,5 @@
 /** Guesses what a relative bind mount is for. Compose files rarely say so: most binds of settings lack `:ro`. */
-import { basename, posix } from 'node:path';
+import { basename, join, posix } from 'node:path';
 import type { Field } from './field.js';
 import { filesIn, isWithin, projectPath, type ProjectFile } from './project-files.js';
 import { payloadBytesMax, type Resources } from './resources.js';
@@ -8,6 +8,7 @@ import { payloadBytesMax, type Resources } from './resources.js';
 const dataName = /(^|[-_.])(\w*data|db|storage|uploads?|logs?|backups?|cache|media|letsencrypt)$/i;
 const dataTarget = /^\/(var\/(lib|log|opt|spool)|data|bitnami)(\/|$)/;
 const dataFile = /(\.(db|sqlite3?|log)|acme\.json)$/;
+const databaseFile = /(?<!Thumbs)\.(db|sqlite3?)$/;
 const placeholder = /^\.(git)?(keep|ignore)$/;
 /** Files that programs only read. */
 const sourceFile =
@@ -113,6 +114,33 @@ function bindOf(field: Field, service: Field, resources: Resources): ProjectBind
   const isEdited =
     readOnly === false || (!isProject && (!isRead || content.some((file) => dataFile.test(file.path))));
   return { ...bind, usage: isEdited ? 'edited' : 'read', files };
+}
+
+const searchedEntriesMax = 5_000;
+const dependencyDirectory = /^(\..*|node_modules|vendor|venv)$/;
+
+/**
+ * A database in or at a bind, other than in the parts that `isKept` says a volume has. The search goes through the
+ * upper levels first, and leaves out dependencies.
+ */
+export function databaseIn(
+  { field, path, target, isFile, exists }: ProjectBind,
+  resources: Resources,
+  isKept: (target: string) => boolean,
+): string | undefined {
+  if (isFile || !exists) return databaseFile.test(path) ? path : undefined;
+  const { sources } = resources.project;
+  const entries = [{ path, target }];
+  for (const entry of entries) {
+    const kind = sources.stat(entry.path, field.at)?.kind;
+    if (kind === 'file' && databaseFile.test(entry.path)) return entry.path;
+    if (kind !== 'directory' || entries.length > searchedEntriesMax) continue;
+    for (const name of sources.list(entry.path, field.at)) {
+      const inner = { path: join(entry.path, name), target: posix.join(entry.target, name) };
+      if (!dependencyDirectory.test(name) && !isKept(inner.target)) entries.push(inner);
+    }
+  }
+  return undefined;
 }
 
 /** Returns the bind's files, without placeholders such as `.gitkeep`. */

@@ -129,7 +129,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
           'enxame.check.status': '200-499',
           'enxame.depends-on': 'migrate:completed',
           'enxame.http': 'a.test',
-          'enxame.volumes.exclusive': 'true',
+          'enxame.volumes.stop-first': 'true',
         },
       ],
     ]);

@@ -22,6 +22,7 @@ import { Resources } from './resources.js';
 import { pinLabelOf, withVolumeGroups } from './service-data.js';
 import { hasRoute, startFirstDefaults } from './update-order.js';
 import { imageLabel, type Build, type Stack, type StackService } from './stack.js';
+import { blanksOf } from './blanks.js';
 
 export interface ConvertOptions {
   /** Writable data directories of the project become named volumes. */
@@ -110,7 +111,7 @@ function serviceOf(
     deploy.get(key).ignore('jobs have no rolling updates. A job runs again when you change it');
     return undefined;
   };
-  const endpoint = endpointOf(service);
+  const endpoint = endpointOf(service, resources);
   const spec: ServiceSpec = compact({
     Name,
     TaskTemplate: compact({
@@ -137,9 +138,15 @@ function serviceOf(
   for (const [name, value] of Object.entries(endpoint.labels ?? {}))
     spec.Labels[name] = [value, spec.Labels[name]].filter(Boolean).join(',');
   spec.Labels = { ...spec.Labels, ...pinLabelOf(spec) };
+  if (service.get('volumes_from').children().length > 0)
+    service
+      .get('volumes_from')
+      .fail('not supported, and the service would start without that data. List the volumes under "volumes"');
   noteLocalKeys(service);
   const after = dependencies.map(({ key, isRequired }) => ({ key, isRequired }));
-  return { key: service.key, at: service.at, spec, after, ...(build && { build }) };
+  const { key, at } = service;
+  const found = compact({ build, openPorts: endpoint.openPorts, blanks: blanksOf(service) });
+  return { key, at, spec, after, ...found };
 }
 
 /** Labels that the user wrote under `deploy.labels` take precedence. */

@@ -5,6 +5,7 @@ import { portRange, portsMax } from '../load/short-syntax.js';
 import { byText, compact, unlessEmpty, type Field } from './field.js';
 import { namespaceOf } from './host-config.js';
 import type { Resources } from './resources.js';
+import { type OpenPort } from './stack.js';
 
 export function networksOf(service: Field, resources: Resources): NetworkAttachmentConfig[] {
   const [mode, list] = [service.get('network_mode'), service.get('networks')];
@@ -31,7 +32,10 @@ export function networksOf(service: Field, resources: Resources): NetworkAttachm
 }
 
 /** The addresses that ports are bound to are returned in `labels`, because a service spec has no field for them. */
-export function endpointOf(service: Field): { spec: EndpointSpec; labels?: Record<string, string> } {
+export function endpointOf(
+  service: Field,
+  resources: Resources,
+): { spec: EndpointSpec; labels?: Record<string, string>; openPorts?: OpenPort[] } {
   const Mode = service.get('deploy').get('endpoint_mode').oneOf('vip', 'dnsrr');
   const list = service.get('ports');
   // `expose` needs no conversion, because every port of a task is open to the other tasks of its networks.
@@ -42,14 +46,24 @@ export function endpointOf(service: Field): { spec: EndpointSpec; labels?: Recor
   }
   const ports = new Map<string, PortConfig>();
   const addresses = new Map<string, string[]>();
+  const openPorts: OpenPort[] = [];
+  const networks = service
+    .get('networks')
+    .children()
+    .map(({ key }) => key);
+  const [usual] = (networks.length > 0 ? networks : ['default']).flatMap(
+    (key) => resources.portAddressOf(key) ?? [],
+  );
   for (const field of list.children()) {
-    const address =
+    const written =
       field
         .get('host_ip')
         .text()
-        ?.replace(/^\[|\]$/g, '') || '0.0.0.0';
+        ?.replace(/^\[|\]$/g, '') ?? usual;
+    const address = written ?? '0.0.0.0';
     for (const port of portsOf(field, address, service.key)) {
       ports.set(JSON.stringify(port), port);
+      if (written === undefined) openPorts.push({ at: field.at, port, unset: field.unsetVariable() });
       addresses.set(bindingKey(port), [...(addresses.get(bindingKey(port)) ?? []), address]);
     }
     if (ports.size > portsMax) field.fail(`a service can publish at most ${portsMax} ports`);
@@ -60,6 +74,7 @@ export function endpointOf(service: Field): { spec: EndpointSpec; labels?: Recor
   const bound = new Map([...addresses].filter(([, all]) => !all.includes('0.0.0.0') && !all.includes('::')));
   return {
     spec: compact({ Mode, Ports }),
+    openPorts,
     ...(bound.size > 0 && { labels: { [serviceLabels.ports.bindings.name]: formatBindings(bound) } }),
   };
 }

@@ -64,6 +64,14 @@ export class Field {
     return textOf(this.#value) || undefined;
   }
 
+  /** A variable in the value, or in one below it, that is not set and has no default. */
+  unsetVariable(): string | undefined {
+    const search = (value: Value): string | undefined =>
+      this.#sources.unsetAt(value.at) ??
+      [...(entriesOf(value)?.values() ?? itemsOf(value) ?? [])].map(search).find(Boolean);
+    return this.#value && search(this.#value);
+  }
+
   required(): string {
     return this.text() ?? this.fail('a value is required');
   }

@@ -1,7 +1,7 @@
 /** Bind mounts of the project's own files. Those paths do not exist on the nodes, so they become sent files or volumes. */
 import { firstFilesDirectory, volumePathsLabel, type Mount } from '#libs/model';
 import { join, posix } from 'node:path';
-import { projectBindsOf, type ProjectBind } from './bind-usage.js';
+import { databaseIn, projectBindsOf, type ProjectBind } from './bind-usage.js';
 import { BindVolumes, type ExistingData, type VolumePlace } from './bind-volumes.js';
 import { compact, type Field } from './field.js';
 import {
@@ -191,9 +191,31 @@ export class ProjectBinds {
       );
   }
 
+  /** Without a volume, each release would begin again with the project's files. */
+  #refuseLostWrites(bind: ProjectBind): void {
+    const { field, service, usage, isFile, isReadOnly, exists } = bind;
+    if (isReadOnly || !exists) return;
+    const readOnly = 'If the program writes nothing there, add ":ro"';
+    if (usage === 'edited' && !isFile)
+      field.fail(
+        `the next release would discard what the program writes to ${this.#shown(bind.path)}. To keep that, use --binds-as-volumes. ${readOnly}`,
+      );
+    const owner = this.#services.children().find(({ key }) => this.#resources.serviceName(key) === service)!;
+    const others = owner
+      .get('volumes')
+      .children()
+      .map((each) => each.get('target').text());
+    const database = databaseIn(bind, this.#resources, (target) => others.includes(target));
+    if (database !== undefined)
+      field.fail(
+        `${this.#shown(database)} looks like a database, and the next release would discard its changes. Keep it in a named volume. ${readOnly}`,
+      );
+  }
+
   #send(bind: ProjectBind): SentFile[] {
     const { field, target, usage, files, isFile } = bind;
     const shown = this.#shown(bind.path);
+    if (usage !== 'data') this.#refuseLostWrites(bind);
     if (usage === 'image') {
       field.ignore(
         files === undefined

@@ -74,7 +74,7 @@ export function filesIn(
 }
 
 /**
- * Keys and private files become secrets if they are small enough, because the API shows the content of configs. A
+ * Keys, `.env` files and private files become secrets if they are small enough, because the API shows the content of configs. A
  * private file keeps the read and execute permissions of its owner and group. It also keeps its owner, as with a bind
  * mount, unless the service has a numeric `user`. Other files are readable by every user of the container.
  */
@@ -89,8 +89,9 @@ export function sendFile(
   );
   const isKey = content.includes('PRIVATE KEY-----') || path.endsWith('.key');
   const isPrivate = (facts.mode & (isKey ? 0o004 : 0o044)) === 0;
-  const kind = (isKey || isPrivate) && content.length < payloadBytesMax.secret ? 'secret' : 'config';
-  if ((isKey || isPrivate) && kind === 'config')
+  const isSecret = isKey || isPrivate || /^\.env(\.|$)|\.env$/.test(basename(path));
+  const kind = isSecret && content.length < payloadBytesMax.secret ? 'secret' : 'config';
+  if (isSecret && kind === 'config')
     field.warn(
       `${title} is private, but too large for a secret (${payloadBytesMax.secret / 1024} kB). It is sent as a config, whose content the API shows`,
     );

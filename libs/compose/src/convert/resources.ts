@@ -67,6 +67,12 @@ export class Resources {
     return name;
   }
 
+  /** The address on which a bridge network publishes the ports that name none. */
+  portAddressOf(network: string): string | undefined {
+    const options = this.#root.get('networks').get(network).get('driver_opts');
+    return options.get('com.docker.network.bridge.host_binding_ipv4').text();
+  }
+
   volume(key: string, user: Field): Pick<Mount, 'Source' | 'VolumeOptions'> {
     const { declared, name, isExternal } = this.#lookUp('volume', key, user);
     if (isExternal) return { Source: name, VolumeOptions: {} };
@@ -92,7 +98,10 @@ export class Resources {
       ...dataOf(this.#content(kind, declared)),
       ...(templating && { Templating: { Name: templating } }),
     });
-    this.payloads.set(`${kind} ${name}`, { kind, at: declared.at, title: key, spec });
+    this.payloads.set(
+      `${kind} ${name}`,
+      compact({ kind, at: declared.at, title: key, spec, unset: declared.get('content').unsetVariable() }),
+    );
     return name;
   }
 

@@ -1,5 +1,12 @@
 /** The data that a service mounts, and the labels that keep its tasks with that data. */
-import { scaleRangeOf, serviceLabels, settingsOf, type Mount, type ServiceSpec } from '#libs/model';
+import {
+  isExclusiveMount,
+  scaleRangeOf,
+  serviceLabels,
+  settingsOf,
+  type Mount,
+  type ServiceSpec,
+} from '#libs/model';
 import { posix } from 'node:path';
 import type { StackService } from './stack.js';
 
@@ -18,12 +25,19 @@ export interface ServiceData {
   /** A volume's name, a host path, or `SERVICE:TARGET` for an anonymous volume. */
   name: string;
   isWritable: boolean;
+  /** The directory in the volume, with a slash at both ends. */
+  subpath: string;
+  /** This service must be its only writer. */
+  isExclusive: boolean;
 }
 
-export function mountedDataOf({ Name, TaskTemplate }: ServiceSpec): ServiceData[] {
+export function mountedDataOf(spec: ServiceSpec): ServiceData[] {
+  const { Name, TaskTemplate } = spec;
   return (TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap((mount) => {
     const data = identify(mount, Name);
-    return data === undefined ? [] : { ...data, isWritable: mount.ReadOnly !== true };
+    const subpath = posix.join('/', mount.VolumeOptions?.Subpath ?? '', '/');
+    const isExclusive = isExclusiveMount(spec, mount);
+    return data === undefined ? [] : { ...data, isWritable: mount.ReadOnly !== true, subpath, isExclusive };
   });
 }
 
@@ -34,10 +48,23 @@ export function sharableDataOf(spec: ServiceSpec): ServiceData[] {
   );
 }
 
+export const isExclusiveData = (spec: ServiceSpec, name: string): boolean =>
+  sharableDataOf(spec).some((data) => data.name === name && data.isExclusive);
+
+/** The names of the data in which both mount the same directory for writing, although one must have it to itself. */
+export function contestedDataOf(one: ServiceSpec, other: ServiceSpec): string[] {
+  const isContested = (a: ServiceData, b: ServiceData): boolean =>
+    a.name === b.name &&
+    (a.isExclusive || b.isExclusive) &&
+    (a.subpath.startsWith(b.subpath) || b.subpath.startsWith(a.subpath));
+  const others = sharableDataOf(other);
+  return sharableDataOf(one).flatMap((a) => (others.some((b) => isContested(a, b)) ? a.name : []));
+}
+
 function identify(
   { Type, Source, Target, VolumeOptions }: Mount,
   service: string,
-): Omit<ServiceData, 'isWritable'> | undefined {
+): Pick<ServiceData, 'kind' | 'name'> | undefined {
   const driver = VolumeOptions?.DriverConfig;
   const { type, device, o = '' } = driver?.Options ?? {};
   const path = Type === 'bind' ? Source : /(^|,)r?bind(,|$)/.test(o) ? device : undefined;

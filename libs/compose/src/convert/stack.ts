@@ -2,7 +2,13 @@
  * A project converted to the cluster's specs. The specs refer to networks, secrets and configs by name, and images are
  * not pinned yet.
  */
-import { stackLabel, type NetworkSpec, type PayloadSpec, type ServiceSpec } from '#libs/model';
+import {
+  stackLabel,
+  type NetworkSpec,
+  type PayloadSpec,
+  type PortConfig,
+  type ServiceSpec,
+} from '#libs/model';
 import type { Position, Warning } from '../contract.js';
 
 export { stackLabel };
@@ -38,6 +44,25 @@ export interface StackService {
   after: { key: string; isRequired: boolean }[];
   /** Undefined if the image comes from a registry or a node. */
   build?: Build;
+  /** The ports of `spec` that the file gives no address, so that everybody could reach them. */
+  openPorts?: OpenPort[];
+  /** The values that lack a variable. */
+  blanks?: Blank[];
+}
+
+export interface OpenPort {
+  at: Position;
+  port: PortConfig;
+  /** A variable in the entry that is not set. It may have been the address. */
+  unset?: string | undefined;
+}
+
+export interface Blank {
+  at: Position;
+  /** The variable that is not set. */
+  unset: string;
+  /** As in the plan's differences, such as `env DATABASE_URL`. */
+  field: string;
 }
 
 export interface StackNetwork {
@@ -51,6 +76,8 @@ export interface StackPayload {
   /** The key in the Compose file, or the path of a bound file. */
   title: string;
   spec: PayloadSpec & { Data: string };
+  /** A variable of its content that is not set. */
+  unset?: string | undefined;
 }
 
 export interface Build {

@@ -49,6 +49,6 @@ export function startFirstDefaults(
   // first after all. A canary or blue-green rollout asks for both versions at once, which the label would forbid.
   const Labels = serviceLabels.rollout.strategy.isSetOn(spec)
     ? spec.Labels
-    : { [serviceLabels.volumes.isExclusive.name]: 'true', ...spec.Labels };
+    : { [serviceLabels.volumes.stopsFirst.name]: 'true', ...spec.Labels };
   return { Labels, UpdateConfig: { ...defaults, ...update }, RollbackConfig: { ...defaults, ...rollback } };
 }

@@ -44,7 +44,9 @@ export function readEnvFile(source: EnvFile, outer: Variables, into: Map<string,
       index = lastLine;
       value = quote === "'" ? inner.replaceAll("\\'", "'") : interpolate(unescaped(inner), variables, at);
     } else value = interpolate((rest.trimStart().split(' #')[0] as string).trimEnd(), variables, at);
-    if (value !== undefined) into.set(name, value);
+    if (value === undefined) continue;
+    into.set(name, value);
+    outer.onDefine?.(name, at);
   }
 }
 

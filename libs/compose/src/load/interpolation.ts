@@ -6,6 +6,10 @@ export interface Variables {
   get(name: string): string | undefined;
   /** Called for a variable that is not set and has no default. */
   onUnset(name: string, at: Position): void;
+  /** Called for a variable that is set, so that the caller can follow an unset one through others. */
+  onUse?(name: string, at: Position): void;
+  /** Called for each variable that a file defines. */
+  onDefine?(name: string, at: Position): void;
   /** Called with the length of every inserted value, so that the caller can bound their sum. */
   onInsert(length: number, at: Position): void;
 }
@@ -53,6 +57,7 @@ function expand(expression: string, variables: Variables, at: Position, depth: n
     throw new ComposeError(at, `invalid variable ${written}. Write "$$" for a literal dollar sign`);
   }
   const value = variables.get(name);
+  if (value !== undefined) variables.onUse?.(name, at);
   if (operator === undefined) {
     if (value === undefined) variables.onUnset(name, at);
     return value ?? '';

@@ -154,10 +154,10 @@ export class ModelReader {
   #withDefaults(service: Value, environment: Environment): Value {
     const filled = (owner: Value, key: string): Value => {
       const variables = childOf(owner, key);
-      const fill = (value: Value, name: string): Value => ({
-        ...value,
-        data: value.data ?? environment.get(name) ?? null,
-      });
+      const fill = (value: Value, name: string): Value => {
+        if (value.data === null) this.#sources.variables(environment).onUse?.(name, value.at);
+        return { ...value, data: value.data ?? environment.get(name) ?? null };
+      };
       return variables ? withChild(owner, key, mapChildren(variables, fill)) : owner;
     };
     let build = childOf(service, 'build');

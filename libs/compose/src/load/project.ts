@@ -1,6 +1,6 @@
 /** Finds and loads a Compose project as `docker compose` does: files, variables, name and profiles. */
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
-import { ComposeError, type Environment, type ProjectFiles } from '../contract.js';
+import { ComposeError, type Environment, type Position, type ProjectFiles } from '../contract.js';
 import { readEnvFile } from './env-file.js';
 import { interpolateValue } from './interpolation.js';
 import { ModelReader, pathOf, type NamedFile } from './model-reader.js';
@@ -173,9 +173,11 @@ function withFiles(service: Value, sources: SourceFiles, environment: Environmen
     if (list === undefined) continue;
     const own = entriesOf(childOf(service, key)) ?? new Map<string, Value>();
     const read = new Map<string, string>();
+    const lines = new Map<string, Position>();
     const variables = {
       ...sources.variables(environment),
       get: (name: string) => environment.get(name) ?? textOf(own.get(name)),
+      onDefine: (name: string, at: Position) => void lines.set(name, at),
     };
     for (const entry of itemsOf(list) ?? []) {
       const written = childOf(entry, 'path');
@@ -186,7 +188,10 @@ function withFiles(service: Value, sources: SourceFiles, environment: Environmen
       const isRaw = textOf(childOf(entry, 'format')) === 'raw';
       readEnvFile({ file: sources.shown(path), text: sources.text(path, entry.at), isRaw }, variables, read);
     }
-    const inherited = [...read].map(([name, data]): [string, Value] => [name, { data, at: list.at }]);
+    const inherited = [...read].map(([name, data]): [string, Value] => [
+      name,
+      { data, at: { ...list.at, ...lines.get(name) } },
+    ]);
     result = withChild(withChild(result, fileKey, undefined), key, {
       data: new Map([...inherited, ...own]),
       at: list.at,

@@ -7,10 +7,14 @@ import { expandedBytesMax } from './yaml-documents.js';
 
 export const fileBytesMax = 1024 * 1024;
 
+const lineOf = ({ file, line }: Position): string => `${file}:${line}`;
+
 export class SourceFiles {
   readonly #files: ProjectFiles;
   readonly #workingDirectory: string;
   readonly #warnings = new Map<string, Warning>();
+  /** The variables that are not set, by the line that uses one, and by the name of a variable that was made from one. */
+  readonly #unset = new Map<string, string>();
   #loadedBytes = 0;
 
   constructor(files: ProjectFiles, workingDirectory: string) {
@@ -75,10 +79,25 @@ export class SourceFiles {
   variables(environment: Environment): Variables {
     return {
       get: (name) => environment.get(name),
-      onUnset: (name, at) =>
-        this.warn(at, `variable ${name} is not set, so an empty string is used`, `$${name}`),
+      onUnset: (name, at) => {
+        this.#unset.set(lineOf(at), name);
+        this.warn(at, `variable ${name} is not set, so an empty string is used`, `$${name}`);
+      },
+      onUse: (name, at) => this.#passOn(name, lineOf(at)),
+      onDefine: (name, at) => {
+        if (!environment.has(name)) this.#passOn(lineOf(at), name);
+      },
       onInsert: (length, at) => this.count(length, at),
     };
+  }
+
+  unsetAt(at: Position): string | undefined {
+    return this.#unset.get(lineOf(at));
+  }
+
+  #passOn(from: string, to: string): void {
+    const unset = this.#unset.get(from);
+    if (unset !== undefined) this.#unset.set(to, unset);
   }
 
   #requireFile(path: string, at: Position | undefined, bytesMax: number): void {

@@ -15,6 +15,7 @@ import {
   type SpecChange,
 } from './sites.js';
 
+export { contestedDataOf, isExclusiveData } from '../convert/service-data.js';
 export { mountedDataOf, replicasMaxOf, sharableDataOf, writes };
 export { hasRoute } from '../convert/update-order.js';
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';

@@ -44,8 +44,8 @@ describe('the consequences of a plan', () => {
       ['is down while its only task is replaced (its data has one writer at a time)'],
     ],
     [
-      'ports: [81:5432]',
-      'user: b\nports: [81:5432]',
+      'ports: [81:1883]',
+      'user: b\nports: [81:1883]',
       [`${only}. To avoid that, set update_config.order: start-first`],
     ],
     ['ports: [8080:80]', hostPort, [only, 'publishes 8080/tcp only on the nodes that run its tasks']],
@@ -84,7 +84,10 @@ describe('the consequences of a plan', () => {
     [
       'user: a',
       `user: b\nports: [{target: 80, published: 8080, mode: host}]\ndeploy: {${startFirst}}`,
-      ['is down while its only task is replaced, unless another node has its host port free'],
+      [
+        'is down while its only task is replaced, unless another node has its host port free',
+        'opens 8080/tcp to everybody who can reach the nodes',
+      ],
     ],
     [
       'deploy: {replicas: 3, labels: {enxame.scale: 3..5}}',
@@ -276,7 +279,7 @@ describe('the consequences of a plan', () => {
     );
     expect(
       planStack(next!, deployed(old!), imagesOf(next!)).services.flatMap((each) => consequencesOf(each)),
-    ).to.deep.equal(['no longer publishes 80/tcp']);
+    ).to.deep.equal(['opens 81/tcp to everybody who can reach the nodes', 'no longer publishes 80/tcp']);
   });
 
   it('include the tasks that a global service loses to a new constraint', () => {

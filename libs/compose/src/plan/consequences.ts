@@ -4,6 +4,7 @@
  */
 import {
   endsExclusive,
+  isExclusive,
   isJob,
   scaleRangeOf,
   serviceLabels,
@@ -14,7 +15,7 @@ import {
 import { mountedDataOf } from '../convert/service-data.js';
 import type { DataPlan } from './data.js';
 import type { Difference } from './differences.js';
-import { labelConsequences } from './label-consequences.js';
+import { labelConsequences, openedPortLines } from './label-consequences.js';
 import type { ServicePlan } from './service-plan.js';
 
 export interface ServiceChange {
@@ -37,7 +38,7 @@ export function consequencesOf(
   data: readonly DataPlan[] = [],
   lacksRoom = false,
 ): string[] {
-  if (live === undefined) return [];
+  if (live === undefined) return openedPortLines(undefined, spec);
   const tasks = live.ServiceStatus?.DesiredTasks ?? live.Spec.Mode?.Replicated?.Replicas ?? 0;
   return consequencesOfChange({
     before: live.Spec,
@@ -191,8 +192,7 @@ function downtimeOf(change: ServiceChange, count: number): string | undefined {
   const which = count === 1 ? 'its only task is replaced' : 'all its tasks are replaced at once';
   // Only the node knows whether the next image declares the same volume.
   const isSingleWriter =
-    settingsOf(after).volumes.isExclusive &&
-    (hadAnonymous(change) || mountedDataOf(after).some(({ isWritable }) => isWritable));
+    isExclusive(after) && (hadAnonymous(change) || mountedDataOf(after).some(({ isWritable }) => isWritable));
   if (order === 'start-first' && !isSingleWriter && !leavesSoleWriter(change)) {
     return replacesTasks && hostPortsOf(after).length > 0
       ? `is down while ${which}, unless another node has its host port free`

@@ -126,7 +126,9 @@ function imageVolumesOf(spec: ServiceSpec, { services, withAnonymousVolumes }: C
   const live =
     withAnonymousVolumes?.includes(spec.Name) && services.find(({ Spec }) => Spec.Name === spec.Name)?.Spec;
   if (!live || mountedDataOf(live).some(({ kind }) => kind === 'anonymous')) return [];
-  return [{ kind: 'anonymous', name: `${spec.Name}:VOLUME`, isWritable: true }];
+  return [
+    { kind: 'anonymous', name: `${spec.Name}:VOLUME`, isWritable: true, subpath: '/', isExclusive: false },
+  ];
 }
 
 function usersByData(
@@ -221,7 +223,8 @@ function startsWriting({ spec, live }: ServicePlan, data: string): boolean {
 export function claimsVolume({ before, after }: SpecChange, giver: SpecChange): boolean {
   if (!after || !becomesExclusive(before, after)) return false;
   return sharableDataOf(after).some(
-    ({ name }) => writes(after, name) && writes(giver.before, name) && !writes(giver.after, name),
+    ({ name, isExclusive }) =>
+      isExclusive && writes(after, name) && writes(giver.before, name) && !writes(giver.after, name),
   );
 }
 

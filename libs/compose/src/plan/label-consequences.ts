@@ -1,13 +1,16 @@
 /** Describes what a service loses when its labels or ports change: who may reach it, where, and what protects its data. */
-import { serviceLabels, settingsOf, type ServiceSpec } from '#libs/model';
+import { bindingKey, serviceLabels, settingsOf, type PortConfig, type ServiceSpec } from '#libs/model';
 
 type Line = string | false | undefined;
+
+const portsNamedMax = 10;
 
 export function labelConsequences(before: ServiceSpec, after: ServiceSpec): string[] {
   const dropped = sitesOf(before).filter((site) => !sitesOf(after).some((kept) => covers(kept, site)));
   return [
     ...(sitesOf(after).length > 0 ? lostGuards(before, after) : []),
     dropped.length > 0 && `no longer answers at ${dropped.join(', ')}`,
+    ...openedPortLines(before, after),
     ...portLines(before, after),
     ...backupLines(before, after),
     ...standbyLines(before, after),
@@ -97,6 +100,24 @@ function traefikGuardLines(before: ServiceSpec, after: ServiceSpec): Line[] {
         addressLine(`sites behind ${name}`, listOf(ranges), listOf(nextRanges.get(name))),
     ),
   ];
+}
+
+/** The published ports that have neither an address nor an allow list. */
+export function publicPortsOf(spec: ServiceSpec): PortConfig[] {
+  const { allow, bindings } = settingsOf(spec).ports;
+  if (allow?.includes('0.0.0.0/0') === false) return [];
+  return (spec.EndpointSpec?.Ports ?? []).filter((port) => !bindings?.has(bindingKey(port)));
+}
+
+/** `portLines` has the ports that were published before, but privately. */
+export function openedPortLines(before: ServiceSpec | undefined, after: ServiceSpec): string[] {
+  const old = new Set(before?.EndpointSpec?.Ports?.map(bindingKey));
+  const opened = publicPortsOf(after)
+    .map(bindingKey)
+    .filter((key) => !old.has(key))
+    .map((key) => key.replace(/^:/, 'a port for '));
+  const named = opened.length > portsNamedMax ? `${opened.length} ports` : opened.join(', ');
+  return opened.length === 0 ? [] : [`opens ${named} to everybody who can reach the nodes`];
 }
 
 /** The limits on who may reach the ports of `before` that no longer hold when `after`, another service, publishes them. */

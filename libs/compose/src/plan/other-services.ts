@@ -1,13 +1,13 @@
 /** What a change means for the services whose volumes it shares. Pure. */
 import { isExclusive, isJob, serviceLabels, type ServiceSpec } from '#libs/model';
-import { replicasMaxOf, sharableDataOf } from '../convert/service-data.js';
+import { contestedDataOf, isExclusiveData, replicasMaxOf, sharableDataOf } from '../convert/service-data.js';
 import { writes } from './data.js';
 import type { SpecChange } from './sites.js';
 
 /** A job works beside its database on purpose, unless one of them declares its volumes exclusive. */
 export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string | undefined {
-  if (!isJob(job) || isJob(owner) || !(isExclusive(owner) || isExclusive(job))) return undefined;
-  return sharableDataOf(owner).find(({ name }) => writes(owner, name) && writes(job, name))?.name;
+  if (!isJob(job) || isJob(owner)) return undefined;
+  return contestedDataOf(owner, job).find((name) => writes(owner, name) && writes(job, name));
 }
 
 /** The same for a service that is about to change. Its next version may be the first to declare the volume exclusive. */
@@ -71,6 +71,7 @@ export function exclusiveVolumeIn(
   other: ServiceSpec,
 ): string | undefined {
   return sharableDataOf(one).find(
-    ({ name }) => writes(other, name) && specs.some((each) => isExclusive(each) && writes(each, name)),
+    ({ name }) =>
+      writes(other, name) && specs.some((each) => isExclusiveData(each, name) && writes(each, name)),
   )?.name;
 }

@@ -32,6 +32,8 @@ import {
 import { differences, type Names } from './differences.js';
 import { chooseImage, pinnedImageOf, type ImageChoice, type Images } from './images.js';
 import type { ServicePlan } from './service-plan.js';
+import { withoutPrivatePorts } from './open-ports.js';
+import { refuseBlanking } from './unset-variables.js';
 
 export interface Plan {
   services: ServicePlan[];
@@ -94,10 +96,13 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
     const live = payloads.get(`${kind} ${name}`);
     return live?.isOutdated ? undefined : live?.ID;
   };
+  const [running, portWarnings] = [cluster.services.map(({ Spec }) => Spec), [] as Warning[]];
   const planned = stack.services.map((service) => {
     const live = services.get(service.spec.Name);
     const image = chooseImage(service, live, cluster.services, images);
-    const wanted = wantedSpec(service.spec, live?.Spec, image, idOf);
+    const published = withoutPrivatePorts(service, running);
+    portWarnings.push(...published.warnings);
+    const wanted = wantedSpec(published.spec, live?.Spec, image, idOf);
     const pinned = live && pinnedImageOf(service, live);
     const keepsImage = pinned !== undefined && images.unmoved?.has(pinned) === true;
     const spec = live && keepsImage ? withPinKept(wanted, live.Spec, names) : wanted;
@@ -109,15 +114,17 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       ...compare(spec, live, cluster, names),
     };
   });
+  const changedPayloads = stack.payloads
+    .map((payload) => ({ payload, live: payloads.get(`${payload.kind} ${payload.spec.Name}`) }))
+    .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack));
+  refuseBlanking({ services: planned, payloads: changedPayloads });
   const leftovers = leftoversOf(stack, planned, cluster);
   for (const { takeover } of leftovers) if (takeover) refuseSplitTakeover(takeover, cluster);
   const departed = cluster.services.filter(({ ID }) => leftovers.some(({ id }) => id === ID));
   return {
     services: withHandovers(planned),
     networks: stack.networks.filter(({ spec }) => !networks.has(spec.Name)),
-    payloads: stack.payloads
-      .map((payload) => ({ payload, live: payloads.get(`${payload.kind} ${payload.spec.Name}`) }))
-      .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack)),
+    payloads: changedPayloads,
     leftovers,
     departed: departed.map(({ Spec }) => Spec),
     formerModes: planned
@@ -127,11 +134,14 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       ),
     networkNames: names.networks,
     data: planData(planned, departed, cluster),
-    warnings: stack.networks.flatMap(({ at, spec }) => {
-      const live = networks.get(spec.Name);
-      const message = `network ${spec.Name} already exists with different settings, and networks cannot be updated. Rename the network in the Compose file`;
-      return live === undefined || isSameNetwork(spec, live) ? [] : [{ ...at, message }];
-    }),
+    warnings: [
+      ...portWarnings,
+      ...stack.networks.flatMap(({ at, spec }) => {
+        const live = networks.get(spec.Name);
+        const message = `network ${spec.Name} already exists with different settings, and networks cannot be updated. Rename the network in the Compose file`;
+        return live === undefined || isSameNetwork(spec, live) ? [] : [{ ...at, message }];
+      }),
+    ],
   };
 }
 
@@ -262,7 +272,7 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
   const wanted = new Set(stack.services.map(({ spec }) => spec.Name));
   const isInactive = ({ Spec: { Name: name } }: LiveService): boolean =>
     stack.inactive.some((each) => name === each || name.startsWith(hookNameOf(each)));
-  const ports = new Set(stack.services.flatMap(({ spec }) => publishedPortsOf(spec)));
+  const ports = new Set(planned.flatMap(({ spec }) => publishedPortsOf(spec)));
   const inUse = new Set(resourcesOf(stack));
   const staying = [
     ...stack.services.map(({ spec }) => spec),

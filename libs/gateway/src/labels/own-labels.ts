@@ -1,5 +1,5 @@
 /** `enxame.http` and the labels below it. */
-import { serviceLabels, settingsOf, type HttpSite, type Labelled } from '#libs/model';
+import { hasSiteGuard, serviceLabels, settingsOf, type HttpSite, type Labelled } from '#libs/model';
 import type { Match, Route, Rule } from '../contract.js';
 import { compileReplacement } from '../rules/pattern.js';
 import { longTimeoutMs, type DeclaredRoute, type Step, type TargetOptions } from './declaration.js';
@@ -30,8 +30,9 @@ export function ownRoutes(serviceName: string, spec: Labelled): DeclaredRoute[] 
   });
   // A stored value may be invalid.
   if (error !== undefined) {
-    const isGuarded = labels.auth.isSetOn(spec) || labels.allow.isSetOn(spec);
-    return [isGuarded ? { ...routeFor(sites), error, hasBrokenGuard: true } : { ...routeFor([]), error }];
+    return [
+      hasSiteGuard(spec) ? { ...routeFor(sites), error, hasBrokenGuard: true } : { ...routeFor([]), error },
+    ];
   }
   const portOf = (site: HttpSite) => site.port ?? port;
   const routes = [...new Set(sites.map(portOf))].map(

@@ -1,11 +1,30 @@
-/** Questions about `enxame.volumes.exclusive`, for the plan, admission and the orchestrator alike. */
-import type { Labelled } from './label.js';
-import { settingsOf } from './settings.js';
+/** Which data must have one writer, for the plan, admission and the orchestrator alike. */
+import type { Mount, ServiceSpec } from '../docker-spec.js';
+import { isDatabaseDirectory } from '../well-known.js';
+import { serviceLabels, settingsOf } from './settings.js';
 
-export const isExclusive = (spec: Labelled): boolean => settingsOf(spec).volumes.isExclusive;
+type Spec = Pick<ServiceSpec, 'Labels' | 'TaskTemplate'>;
+
+const holdsDatabase = ({ Type = 'bind', Target = '', ReadOnly }: Mount): boolean =>
+  (Type === 'volume' || Type === 'bind') && !ReadOnly && isDatabaseDirectory(Target);
+
+/** The label decides. Without it, a well-known database directory is exclusive. */
+export function isExclusiveMount(spec: Pick<Spec, 'Labels'>, mount: Mount): boolean {
+  return serviceLabels.volumes.isExclusive.isSetOn(spec)
+    ? settingsOf(spec).volumes.isExclusive === true && !mount.ReadOnly
+    : holdsDatabase(mount);
+}
+
+/** True if a task that writes data must stop before its successor starts. */
+export function isExclusive(spec: Spec): boolean {
+  const { volumes } = settingsOf(spec);
+  return serviceLabels.volumes.isExclusive.isSetOn(spec)
+    ? volumes.isExclusive === true
+    : volumes.stopsFirst || spec.TaskTemplate.ContainerSpec?.Mounts?.some(holdsDatabase) === true;
+}
 
 /** False for a new service, which has shared nothing before. */
-export const becomesExclusive = (before: Labelled | undefined, after: Labelled): boolean =>
+export const becomesExclusive = (before: Spec | undefined, after: Spec): boolean =>
   before !== undefined && !isExclusive(before) && isExclusive(after);
 
-export const endsExclusive = (before: Labelled, after: Labelled): boolean => becomesExclusive(after, before);
+export const endsExclusive = (before: Spec, after: Spec): boolean => becomesExclusive(after, before);

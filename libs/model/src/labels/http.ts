@@ -5,9 +5,10 @@ import {
   duration,
   expected,
   flag,
-  names,
   hostName,
+  names,
   oneOf,
+  orOff,
   portNumber,
   quoted,
   routePath,
@@ -99,22 +100,26 @@ export const http = {
     auth: label({
       name: 'enxame.http.auth',
       summary:
-        'The full name of a secret that holds an htpasswd file. Visitors must log in as one of its users.',
-      parse: (text) =>
+        'The full name of a secret that holds an htpasswd file. Visitors must log in as one of its users. `off` removes the login.',
+      parse: orOff((text) =>
         /^[\w.-]{1,64}$/.test(text) ? text : expected('the name of a secret that holds an htpasswd file'),
+      ),
       isSensitive: true,
       samples: ['shop_users'],
-      onRollback: 'keep-new',
+
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',
     }),
     allow: label({
       name: 'enxame.http.allow',
-      summary: 'The IP addresses and CIDR ranges that may connect. Other clients get 403.',
-      parse: (text): readonly string[] => names('IP addresses or ranges', /./, 1_000)(text).map(addressRange),
+      summary:
+        'The IP addresses and CIDR ranges that may connect. Other clients get 403. `off` admits everybody.',
+      parse: orOff((text): readonly string[] =>
+        names('IP addresses or ranges', /./, 1_000)(text).map(addressRange),
+      ),
       samples: ['10.0.0.0/8,2001:db8::/32'],
-      onRollback: 'keep-new',
+
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',

@@ -2,6 +2,7 @@
 export type { CheckRequest, StatusRange } from './check.js';
 export { overlapPolicies } from './cron.js';
 export * from './exclusive.js';
+export * from './guards.js';
 export type { HttpSite } from './http.js';
 export { invalidLabel, type Label, type LabelGroup, type Labelled } from './label.js';
 export { bindingKey, formatBindings } from './ports.js';

@@ -27,10 +27,10 @@ interface Declaration<Value> {
   role: 'deployer' | 'admin';
   /**
    * What a rollback does with the current value. By default it restores the earlier one. `keep`: the value stays,
-   * unless only labels are rolled back. `keep-new`: a value that was set during the update stays. `keep-limit`: the
-   * label is not removed, so that a rollback never lifts a restriction.
+   * unless only labels are rolled back. `keep-limit`: the label is not removed, so that a rollback never lifts a
+   * restriction. The labels in `guards.ts` stay too.
    */
-  onRollback?: 'keep' | 'keep-new' | 'keep-limit';
+  onRollback?: 'keep' | 'keep-limit';
   /** The name of another label, without which this one has no effect. */
   needs?: string;
   /** Messages leave the value out, because people may put a key or password there. */

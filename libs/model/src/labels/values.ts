@@ -105,3 +105,8 @@ function punycode(name: string): string {
   const url = `http://${name}`;
   return !/[\s/\\:@?#]/.test(name) && URL.canParse(url) ? new URL(url).hostname : '';
 }
+
+export const orOff =
+  <Value>(parse: (text: string) => Value) =>
+  (text: string): Value | undefined =>
+    text.toLowerCase() === 'off' ? undefined : parse(text);

@@ -8,7 +8,7 @@ export const volumes = {
     policy: label({
       name: 'enxame.volumes',
       summary:
-        "`pinned` gives each of the service's local volumes one node: every task that mounts the volume runs there or waits. `per-node` gives this service a separate directory on each node.",
+        "`pinned` gives each of the service's local volumes one node: every task that mounts the volume runs there or waits. `per-node` gives this service a separate directory on each node, and lets a sole replica start elsewhere without its data.",
       parse: oneOf('pinned', 'per-node'),
       samples: ['pinned', 'per-node'],
       scope: 'service',
@@ -27,7 +27,16 @@ export const volumes = {
     isExclusive: label({
       name: 'enxame.volumes.exclusive',
       summary:
-        "Updates a task stop-first if it writes to any volume, host path or image `VOLUME`, even with the order start-first. Refuses canary and blue-green rollouts for it, scaling a pinned volume's sole writer up, and a writer that is added later. `enxame deploy` sets it when it chooses that order for a rolling update.",
+        'With `true`, every directory that the service writes to has one writer: tasks are updated stop-first, and a second replica, another writer and canary or blue-green rollouts are refused. Without the label, that holds for well-known database directories. `false` allows sharing.',
+      parse: flag,
+      samples: ['true'],
+      scope: 'service',
+      role: 'deployer',
+    }),
+    stopsFirst: label({
+      name: 'enxame.volumes.stop-first',
+      summary:
+        "Updates a task stop-first if it writes to a mount or its image's `VOLUME`, even with the order start-first. `enxame deploy` sets it when it chooses that order.",
       parse: flag,
       default: 'false',
       samples: ['true'],

@@ -1,6 +1,7 @@
 /** The label `enxame.depends-on`. Pure. */
 import {
   hookNameOf,
+  isExclusive,
   isJob,
   serviceLabels,
   settingsOf,
@@ -33,7 +34,7 @@ export function findDependency(
 
 /** For a service with exclusive volumes: the jobs that run before it, which are its hooks and some of its dependencies. */
 export function jobsBefore(view: ClusterView, spec: ServiceSpec): Readonly<Service>[] {
-  if (isJob(spec) || !settingsOf(spec).volumes.isExclusive) return [];
+  if (isJob(spec) || !isExclusive(spec)) return [];
   const found = dependenciesOf(spec).flatMap(({ name }) => findDependency(view, spec, name) ?? []);
   for (let index = 0; ; index++) {
     const hook = view.serviceByName(hookNameOf(spec.Name, index));

@@ -32,7 +32,7 @@ export {
 } from './record.js';
 export { comparisonOf, countRequests, requestCounts } from './request-counts.js';
 export { isRescue, undoesProven } from './record.js';
-export { restoredSpec, withNewFields, withNewGuards } from './restored-spec.js';
+export { restoredSpec, withNewFields } from './restored-spec.js';
 export { rolloutRule, rolloutSettings } from './settings.js';
 export {
   inheritsStartFirst,

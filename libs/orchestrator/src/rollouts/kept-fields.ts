@@ -1,5 +1,5 @@
 /** The fields of a spec that keep their current value when a service goes back. Every other field returns to its earlier value. */
-import { settingsOf, type ServiceSpec } from '#libs/model';
+import { isExclusive, type ServiceSpec } from '#libs/model';
 import { hasWritableData } from '../task-data.js';
 import { pinsVolumes } from '../volumes/pins.js';
 
@@ -21,7 +21,7 @@ interface KeptField {
 /** Replicas of such a version would all write to the same directory. */
 const isSoleWriter = (spec: Readonly<ServiceSpec>): boolean =>
   spec.Mode?.Replicated?.Replicas === 1 &&
-  settingsOf(spec).volumes.isExclusive &&
+  isExclusive(spec) &&
   pinsVolumes(spec) &&
   hasWritableData(spec.TaskTemplate);
 

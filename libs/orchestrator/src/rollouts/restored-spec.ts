@@ -1,6 +1,6 @@
 /**
- * Decides which parts of the current spec survive a rollback. Labels declare this with `onRollback`, and fields in
- * `kept-fields.ts`.
+ * Decides which parts of the current spec survive a rollback. Guards stay, other labels declare this with
+ * `onRollback`, and fields in `kept-fields.ts`.
  */
 import {
   becomesExclusive,
@@ -11,6 +11,7 @@ import {
   shownTaskSpec,
   stackLabel,
   tokenStackLabel,
+  withGuardsOf,
   type Label,
   type ServiceSpec,
 } from '#libs/model';
@@ -27,19 +28,6 @@ function labelsWith(rule: Label['onRollback'], spec: Readonly<ServiceSpec>): [st
 
 function withLabels(spec: Readonly<ServiceSpec>, labels: [string, string][]): ServiceSpec {
   return labels.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, ...Object.fromEntries(labels) } };
-}
-
-/**
- * Returns the earlier spec with the login and allow list that a change has set, so that the failure of an unrelated
- * update does not open the site.
- */
-export function withNewGuards(
-  before: Readonly<ServiceSpec>,
-  after: Readonly<ServiceSpec>,
-  earlier: Readonly<ServiceSpec>,
-): ServiceSpec {
-  const guards = labelsWith('keep-new', after).filter(([name, text]) => text !== before.Labels?.[name]);
-  return serviceLabels.http.sites.isSetOn(earlier) ? withLabels(earlier, guards) : earlier;
 }
 
 /** Returns the earlier spec with the fields that a change during an update has set, if they survive its rollback. */
@@ -62,7 +50,10 @@ export function restoredSpec(
   const spec = keptFields
     .filter(({ keptBy }) => keptBy.includes(way))
     .reduce((each, { copy }) => copy(current, each), earlier);
-  return withOwnerOf(current, withPortLimitsOf(current, withRolloutLabelsOf(current, spec)));
+  return withOwnerOf(
+    current,
+    withPortLimitsOf(current, withRolloutLabelsOf(current, withGuardsOf(current, spec))),
+  );
 }
 
 /**

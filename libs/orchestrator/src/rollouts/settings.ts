@@ -1,5 +1,6 @@
 /** The `enxame.rollout` labels: their values, and the services that may have them. */
 import {
+  isExclusive,
   isJob,
   memoized,
   serviceLabels,
@@ -65,10 +66,10 @@ export function exclusiveRefusal(
   spec: Readonly<ServiceSpec>,
   hasAnonymousVolumes: boolean,
 ): string | undefined {
-  if (!settingsOf(spec).volumes.isExclusive) return undefined;
+  if (!isExclusive(spec)) return undefined;
   if (!hasWritableData(spec.TaskTemplate) && !hasAnonymousVolumes) return undefined;
   const { name } = serviceLabels.volumes.isExclusive;
-  return `the old and the new version would write to the same volume (or the image's VOLUME), which ${name} forbids. Remove the label ${labels.strategy.name}, or set ${name}=false if sharing is safe`;
+  return `the old and the new version would write to the same volume (or the image's VOLUME), which is exclusive. Remove the label ${labels.strategy.name}, or set ${name}=false if sharing is safe`;
 }
 
 export function* rolloutRule({ view, spec, before }: RuleInput): Objections {

@@ -32,7 +32,7 @@ import {
   type Failure,
   type RecordFields,
 } from './record.js';
-import { withNewFields, withNewGuards } from './restored-spec.js';
+import { withNewFields } from './restored-spec.js';
 import { rolloutSettings } from './settings.js';
 import { specBeforeMove } from './task-ports.js';
 
@@ -229,10 +229,10 @@ function previousFields(
     isUntried || (revisionId !== previousRevisionId && isPreviousBetter(view, service, revisionId));
   if (previousSpec === undefined || !staysPrevious)
     return { previousSpec: service.spec, previousRevisionId: service.revisionId };
-  const guarded = withNewGuards(service.spec, spec, previousSpec);
+
   const isSameVersion = revisionId === service.revisionId;
   return {
-    previousSpec: isSameVersion ? withNewFields(service.spec, spec, guarded) : guarded,
+    previousSpec: isSameVersion ? withNewFields(service.spec, spec, previousSpec) : previousSpec,
     previousRevisionId,
   };
 }

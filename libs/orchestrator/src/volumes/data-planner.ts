@@ -22,7 +22,7 @@ import { isHandingOver } from './handovers.js';
 import { behindVolume, hostPathClaimsOf } from './host-paths.js';
 import { lockHolding, volumeOperations } from './locks.js';
 import { isLostVolume, lostVolumes } from './lost-volumes.js';
-import { hasPinLabel, isPerNode, pinsVolumes } from './pins.js';
+import { hasPinLabel, isPerNode, pinsVolumes, waitsForItsData } from './pins.js';
 import { holdOn } from './stack-snapshots.js';
 import { rejoinAdvice, standbyAdvice } from './standby-advice.js';
 import { standbyOwners } from './standby-groups.js';
@@ -184,14 +184,16 @@ export class DataPlanner {
 
   #tiesOf(task: Readonly<Task>, volumes: readonly TaskVolume[]): Tie[] {
     const spec = this.#view.services.get(task.serviceId)?.spec;
-    const isLabelled = hasPinLabel(spec);
+    const [isLabelled, isSole] = [hasPinLabel(spec), waitsForItsData(spec)];
     const ties: Tie[] = [];
     for (const volume of volumes) {
       const { key, location, home } = volume;
       const kept = home === undefined ? keptNodeOf(this.#view, volume) : undefined;
       if (kept !== undefined) ties.push({ kind: 'volume', name: key.volume, node: kept });
       const node = location?.node ?? (home && this.#nodeOf(home));
-      if (node !== undefined && (home !== undefined || (isLabelled && ties.length === 0)))
+      // A replica that has already gone on without its data must not begin to wait for it.
+      const waits = isLabelled || (isSole && volume.isWritable && volume.own?.standIn === undefined);
+      if (node !== undefined && (home !== undefined || (waits && ties.length === 0)))
         ties.push({ kind: 'volume', name: key.volume, node });
     }
     // A pin must not take a replica away from its other volumes, unless it has already run there without them.

@@ -1,5 +1,13 @@
 /** What a service's spec says about its volumes. */
-import { scaleRangeOf, stackLabel, settingsOf, type Service, type ServiceSpec, type Task } from '#libs/model';
+import {
+  isExclusive,
+  scaleRangeOf,
+  settingsOf,
+  stackLabel,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '#libs/model';
 
 /**
  * Whether the labels pin the service's volumes. The standby label does so by default, because a standby copies one
@@ -18,12 +26,12 @@ export function isPerNode(spec: Readonly<ServiceSpec> | undefined): boolean {
 
 /** True if the task must stop before its successor gets its anonymous volumes, whatever the update order. */
 export function holdsExclusiveVolumes(spec: Readonly<ServiceSpec>, task: Readonly<Task>): boolean {
-  return task.status.container?.hasAnonymousVolumes === true && settingsOf(spec).volumes.isExclusive;
+  return task.status.container?.hasAnonymousVolumes === true && isExclusive(spec);
 }
 
 /** True if the user has chosen that a task runs beside its successor. */
 export function allowsOverlap(spec: Readonly<ServiceSpec>): boolean {
-  return spec.UpdateConfig?.Order === 'start-first' && !settingsOf(spec).volumes.isExclusive;
+  return spec.UpdateConfig?.Order === 'start-first' && !isExclusive(spec);
 }
 
 function isGlobalSpec({ Mode: mode }: Readonly<ServiceSpec>): boolean {
@@ -35,6 +43,11 @@ export function replicasMaxOf(spec: Readonly<ServiceSpec>): number {
   if (isGlobalSpec(spec)) return Infinity;
   const { Replicated, ReplicatedJob } = spec.Mode ?? {};
   return scaleRangeOf(spec)?.max ?? Replicated?.Replicas ?? ReplicatedJob?.MaxConcurrent ?? 1;
+}
+
+/** True for a sole replica, which would split its data if it started elsewhere with an empty volume. */
+export function waitsForItsData(spec: Readonly<ServiceSpec> | undefined): boolean {
+  return spec?.Mode?.Replicated !== undefined && replicasMaxOf(spec) === 1 && !isPerNode(spec);
 }
 
 /** True if the replicas cannot all run on one node. */

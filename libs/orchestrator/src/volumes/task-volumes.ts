@@ -29,6 +29,7 @@ import {
 
 export interface TaskVolume {
   key: Pick<VolumeLocation, 'volume' | 'slot' | 'service'>;
+  isWritable: boolean;
   /** The slot's own record. */
   own?: Readonly<VolumeLocation>;
   /**
@@ -57,7 +58,7 @@ export function localVolumesOf(view: ClusterView, task: Readonly<Task>): readonl
   const shared = task.status.container?.sharedVolumes;
   return dataMountsOf(view, task)
     .toSorted((a, b) => Number(b.isWritable) - Number(a.isWritable))
-    .flatMap(({ localVolume: volume }): TaskVolume[] => {
+    .flatMap(({ localVolume: volume, isWritable }): TaskVolume[] => {
       if (volume === undefined || shared?.includes(volume)) return [];
       const key = { volume, slot, service: revision.serviceName };
       const own = volumeLocations.rows(view).get(locationId(key));
@@ -67,7 +68,7 @@ export function localVolumesOf(view: ClusterView, task: Readonly<Task>): readonl
         home && slot > 1 ? volumeLocations.rows(view).get(locationId({ ...key, slot: 1 })) : undefined;
       const location =
         own ?? first ?? (mayInherit ? inheritedLocation(view, { task, revision, key }) : undefined);
-      return [{ key, ...(own && { own }), ...(location && { location }), ...(home && { home }) }];
+      return [{ key, isWritable, ...(own && { own }), ...(location && { location }), ...(home && { home }) }];
     });
 }
 

@@ -3,7 +3,6 @@
  * rejected.
  */
 import {
-  becomesExclusive,
   endsExclusive,
   isExclusive,
   isJob,
@@ -20,7 +19,7 @@ import {
 import { isDeepStrictEqual } from 'node:util';
 import { isHalted } from '../job.js';
 import { leavesSoleWriter, updatesSoleWriter } from '../rollouts/spec-update.js';
-import { fixedVolumesOf, hasSharedData, hasWritableData } from '../task-data.js';
+import { fixedVolumesOf, hasWritableData } from '../task-data.js';
 import { usesAnonymousVolumes } from './anonymous-volumes.js';
 import { hostPathClaimsOf } from './host-paths.js';
 import {
@@ -46,8 +45,7 @@ export function* volumeRule(input: RuleInput): Objections {
   yield* overlapWarning(input);
   yield* departureWarning({ view, spec, before });
   yield* hostPathWarning({ view, spec, before });
-  yield* replicasWarning({ view, spec, before });
-  yield* overlappingRunsWarning(spec);
+
   const stored = before?.spec;
   const perNode = `${serviceLabels.volumes.policy.name}=per-node`;
   for (const [volume, isWritable] of fixedVolumesOf(spec.TaskTemplate)) {
@@ -68,23 +66,14 @@ export function* volumeRule(input: RuleInput): Objections {
     );
     const beginsToWrite =
       isWritable && !isStopped(spec) && (!wasWritable || isStopped(stored!) || isHalted(before!));
-    const isClaimed = isWritable && !isStopped(spec) && becomesExclusive(stored, spec);
-    if ((beginsToWrite || isClaimed) && writers.length > 0) yield sharingWarning(volume, writers, spec);
+    if (beginsToWrite && writers.length > 0)
+      yield secondWriterWarning({ volume, first: writers[0]!.Name, second: spec.Name });
     if (wasWritable === undefined && !isPerNode(spec)) yield* splitWarning({ view, spec }, volume);
     if (!isPerNode(spec) && needsSeveralNodes(spec))
       yield `volume ${volume} is pinned to one node, so the tasks of ${spec.Name} that need other nodes will wait. For a separate directory on each node, add the label ${perNode}`;
     if (isPerNode(spec) && pinner !== undefined && (!isPerNode(stored) || wasWritable === undefined))
       yield `service ${pinner.Name} pins volume ${volume} to one node. With ${perNode}, the tasks of ${spec.Name} on other nodes will not see its files`;
   }
-}
-
-/** A stack's services usually share a volume on purpose, so a deployment hides the usual warning, but not the other. */
-function sharingWarning(volume: string, writers: readonly ServiceSpec[], spec: ServiceSpec): string {
-  const owner = [...writers, spec].find(isExclusive);
-  const first = (owner === spec ? writers[0]! : (owner ?? writers[0]!)).Name;
-  return owner === undefined || isJob(spec)
-    ? secondWriterWarning({ volume, first, second: spec.Name })
-    : `${first} and ${spec.Name} will write to volume ${volume} at the same time, although ${owner.Name} declares it exclusive. That corrupts a database: mount it read-only in one of them, make a migration a job, or remove a service that is being replaced first`;
 }
 
 /**
@@ -145,24 +134,6 @@ function* hostPathWarning({ view, spec, before }: RuleInput): Objections {
     if (isOwn && node && node.id === task!.nodeId && !satisfiesConstraints(node, next))
       yield `the new constraints exclude ${node.description.hostname}, which has the files of host path ${path}. Enxame does not copy them`;
   }
-}
-
-/** The label orders updates, but its name promises one writer. */
-function* replicasWarning({ spec, before }: RuleInput): Objections {
-  const sharedBy = (each: ServiceSpec): string[] =>
-    isExclusive(each) &&
-    (each.Mode?.Replicated?.Replicas ?? 1) > 1 &&
-    !serviceLabels.cron.schedule.isSetOn(each)
-      ? [...fixedVolumesOf(each.TaskTemplate)].flatMap(([name, isWritable]) => (isWritable ? name : []))
-      : [];
-  for (const volume of sharedBy(spec))
-    if (before === undefined || !sharedBy(before.spec).includes(volume))
-      yield `replicas on one node write to volume ${volume} at the same time, although it is declared exclusive. That corrupts a database, so give it one replica`;
-}
-
-function* overlappingRunsWarning(spec: ServiceSpec): Objections {
-  if (settingsOf(spec).cron.overlap === 'allow' && isExclusive(spec) && hasSharedData(spec.TaskTemplate))
-    yield `with ${serviceLabels.cron.overlap.name}=allow, several runs write to its volume at the same time, although it is declared exclusive. Use skip or replace`;
 }
 
 /** Start-first sounds harmless, but two writers destroy most databases. */

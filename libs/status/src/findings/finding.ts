@@ -36,6 +36,8 @@ export interface Finding<Command = string> extends Partial<Identity> {
   severity?: Severity;
   /** Evidence, such as an error or a log line. */
   details?: string[];
+  /** Those of the details that quote what a program has printed, which may include passwords. */
+  quotes?: string[];
   /** Suggested commands, the most likely fix first. A trailing `# comment` says when to use one. */
   commands: Command[];
   /** The names of the service and nodes that the finding is about. The dashboard shows the finding on their pages. */

@@ -11,12 +11,14 @@ export function serviceStates({ services }: ClusterFacts): Identified[] {
     const notes = (service.health?.scheduleNotes ?? []).map(({ text }) => `${text}.`);
     const refusals = (service.health?.noNode ?? []).map(({ hostname, reason }) => `${hostname}: ${reason}`);
     const details = [...notes, ...refusals, ...(service.health?.tasks ?? []).flatMap(taskLines)];
+    const quotes = (service.health?.tasks ?? []).flatMap(evidenceLines);
     const { lostNode, abandoned = 0 } = service.health ?? {};
     const severity = service.isJob ? undefined : severityOf(service);
     return aboutService(service.isJob ? 'job' : 'tasks', service.name, {
       ...problem(what, ...commandsFor(service)),
       ...(severity && { severity }),
       ...(details.length > 0 && { details }),
+      ...(quotes.length > 0 && { quotes }),
       ...(lostNode !== undefined && { causeNode: lostNode }),
       ...(service.isJob && abandoned > 0 && !keepsFailing(service) && { isEvent: true }),
     });

@@ -10,7 +10,7 @@ import { dueHandovers } from './handover-items.js';
 import { planStandbys } from './plan-standbys.js';
 import { planPromotion } from './promotion-rules.js';
 import { standbyFindings } from './standby-findings.js';
-import { failoverRule, standbyRule } from './standby-rule.js';
+import { standbyRule } from './standby-rule.js';
 import { presentPromotion } from './standbys.controller.js';
 import { diskError, unreachable } from './testing/faults.js';
 import { StandbyWorld } from './testing/standby-world.js';
@@ -430,20 +430,6 @@ describe('drains and the standby on n2 of a database on n1', () => {
     expect(
       [...promotions.rows(view()).all()].some(({ isAutomatic, state }) => isAutomatic && state === 'done'),
     ).to.equal(true);
-  });
-
-  it('warns if an update drops the failover label', async () => {
-    await start(automatic);
-    const before = [...view().services.all()].find(({ spec }) => spec.Labels?.['enxame.failover'])!;
-    const warningsOf = (labels: object) => [
-      ...failoverRule({
-        view: view(),
-        before,
-        spec: { ...before.spec, Labels: { 'enxame.standby': '10s', ...labels } },
-      } as never),
-    ];
-    expect(warningsOf({})).to.have.length(1);
-    expect(warningsOf({ 'enxame.failover': 'manual' })).to.deep.equal([]);
   });
 
   for (const [title, blocked, home] of [

@@ -106,7 +106,7 @@ function* judgeFailoverLabels({ spec, before }: RuleInput, group: readonly Servi
       yield `service ${undecided.Name} shares a standby with ${auto.Name}, so it fails over by itself too, and then loses its latest writes`;
     return;
   }
-  const conflict = `service ${auto.Name} has ${name}=auto, but shares a standby with ${manual.Name}, which has ${name}=manual, so it cannot fail over by itself. Remove the label from one of them`;
+  const conflict = `service ${auto.Name} has ${name}=auto, but shares a standby with ${manual.Name}, which has ${name}=manual, so it cannot fail over by itself. Remove the label from ${manual.Name}, or set both to manual`;
   // One label must always be enough to stop a failover.
   const isStopping = before !== undefined && isAuto(before.spec) && forbidsFailover(spec);
   if (isAuto(spec) || forbidsFailover(spec)) yield isStopping ? conflict : refusal(conflict);

@@ -30,10 +30,7 @@ export const asks = (spec: ServiceSpec): boolean => settingsOf(spec).standby.int
 
 export function* standbyRule({ view, spec, before }: RuleInput): Objections {
   if (!asks(spec)) {
-    if (before === undefined || !asks(before.spec)) return;
-    if (!label.isSetOn(spec))
-      yield `without the label ${label.name}, service ${spec.Name} no longer keeps a standby of its volumes. If that is intended, set ${label.name}=off`;
-    yield* drainWarning({ view, spec });
+    if (before !== undefined && asks(before.spec)) yield* drainWarning({ view, spec });
     return;
   }
   const { ContainerSpec: container, Placement: placement } = spec.TaskTemplate;
@@ -70,11 +67,9 @@ function* drainWarning({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): Object
 }
 
 /** Rejects an automatic failover that could never happen. */
-export function* failoverRule({ view, spec, before }: RuleInput): Objections {
+export function* failoverRule({ view, spec }: RuleInput): Objections {
   const { failover, intervalMs, maxLossMs } = settingsOf(spec).standby;
   const { failover: own, maxLossMs: limit } = serviceLabels.standby;
-  if (before && settingsOf(before.spec).standby.failover === 'auto' && asks(spec) && !own.isSetOn(spec))
-    yield `without the label ${own.name}, service ${spec.Name} no longer asks for an automatic failover. If that is intended, set ${own.name}=manual`;
   if (failover !== 'auto') return;
   if (intervalMs === undefined)
     return yield own.invalid(spec, `it needs a standby. Add the label ${label.name}=1m`);

@@ -15,12 +15,7 @@ import { schedulesOf } from './schedule.js';
 
 const labels = serviceLabels.backup;
 
-export function* backupRule({ view, spec, before }: RuleInput): Objections {
-  if (!labels.schedule.isSetOn(spec)) {
-    if (before !== undefined && settingsOf(before.spec).backup.schedule !== undefined)
-      yield `without the label ${labels.schedule.name}, service ${spec.Name} no longer backs up its volumes. Existing backups are kept. If that is intended, set ${labels.schedule.name}=off`;
-    return;
-  }
+export function* backupRule({ view, spec }: RuleInput): Objections {
   if (settingsOf(spec).backup.schedule === undefined) return;
   yield* schedulesOf(spec).errors;
   const fixed = [...fixedVolumesOf(spec.TaskTemplate)]

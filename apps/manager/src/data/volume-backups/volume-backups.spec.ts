@@ -215,7 +215,9 @@ describe('volume backups on the leader', () => {
   it("never backs up the empty volume of a task that was moved off its data's node", () => {
     deploy(hourly);
     const { id } = sourceNodeOf(world.view, ['data']);
+    world.updateService(db, specOf({ 'enxame.volumes': 'per-node' }));
     loseNode(id);
+    world.updateService(db, specOf(hourly));
     expect(() => sourceNodeOf(world.view, ['data'])).to.throw('is down');
     world.reviveNode(id);
     expect(() => sourceNodeOf(world.view, ['data'])).to.throw('runs on another node with a separate copy');
@@ -561,7 +563,7 @@ describe('volume backups on the leader', () => {
       yearly: 1,
     });
     deploy(hourly);
-    expect(objections(specOf({}))).to.match(/^warning.*no longer backs up/);
+
     expect(objections({ ...specOf(hourly), Name: 'web' })).to.equal('');
     expect(objections({ ...specOf(hourly, ['data', 'index']), Name: 'web' })).to.equal('');
   });

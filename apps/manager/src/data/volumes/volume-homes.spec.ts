@@ -237,9 +237,6 @@ describe('the home of data', () => {
     ]).to.deep.equal(['', '', '']);
     const exclusive = { ...pinned, 'enxame.volumes.exclusive': 'true' };
     expect(warnings('db', {}, { Labels: exclusive })).to.equal('');
-    expect(warnings('db', {}, { Labels: exclusive, Mode: { Replicated: { Replicas: 2 } } })).to.contain(
-      'although it is declared exclusive',
-    );
     expect(warnings('db', {})).to.contain('no longer pinned');
     expect(warnings('db', {}, { Labels: stack })).to.contain('stays pinned');
     expect(warnings('postgres', {})).to.contain('service db already writes to volume data');

@@ -4,6 +4,7 @@ import { abortTarget } from '../../releases/rollouts/rollout-commands.js';
 import { rootAccess } from '../../api/routing/index.js';
 import { jobWriterObjections, secondReplicaRule } from './exclusive-volumes.js';
 import { planRestore, rollbackTarget } from './service-changes.js';
+import { storeAsExclusive } from '../../releases/deployments/testing/stored-exclusive.js';
 
 function staged(...lines: string[]): Stage {
   const stage = new Stage();
@@ -15,7 +16,7 @@ describe('a job that is started by hand', () => {
   const waits = 'after=migrate,needs=migrate:completed';
   for (const [owner, expected] of [
     [`web:1,volume,exclusive,${waits}`, ['refusal']],
-    ['web:1,volume,exclusive', ['warning']],
+
     [`web:1,volume,exclusive,replicas=0,${waits}`, []],
     [`web:1,volume,${waits}`, []],
   ] as const)
@@ -26,6 +27,17 @@ describe('a job that is started by hand', () => {
         Array.from(objections, (each) => (typeof each === 'string' ? 'warning' : 'refusal')),
       ).to.deep.equal(expected);
     });
+
+  it('is refused beside an owner, unless it was stored so', () => {
+    const stage = staged('deploy migrate:done1,job,volume web:1,volume', 'run 20');
+    storeAsExclusive(stage, 'web');
+    const { view } = stage.world;
+    const { spec } = view.serviceByName('shop_migrate')!;
+    const kinds = [spec, { ...spec, Name: 'new' }].map(
+      (job) => typeof [...jobWriterObjections(view, job)][0],
+    );
+    expect(kinds).to.deep.equal(['string', 'object']);
+  });
 
   it('gets no objection while a deployment has stopped the owner', () => {
     const web = `volume,exclusive,${waits}`;
@@ -56,7 +68,7 @@ describe('an exclusive host path', () => {
     const before = staged('deploy web:1,bind,exclusive', 'run 20').world.view.serviceByName('shop_web')!;
     const Labels = { ...before.spec.Labels, 'enxame.volumes': 'pinned' };
     const spec = { ...before.spec, Labels, Mode: { Replicated: { Replicas: 2 } } };
-    expect([...secondReplicaRule({ spec, before } as never)].join()).to.include(
+    expect([...secondReplicaRule({ view: new Stage().world.view, spec, before } as never)].join()).to.include(
       '/srv/uploads, which is exclusive',
     );
   });
@@ -67,19 +79,19 @@ describe('an exclusive host path', () => {
       const before = { spec: { ...live.spec, Labels: { ...live.spec.Labels, 'enxame.volumes': 'pinned' } } };
       const TaskTemplate = { ...live.spec.TaskTemplate, Placement: { MaxReplicas } };
       const spec = { ...live.spec, TaskTemplate, Mode: { Replicated: { Replicas: 2 } } };
-      expect([...secondReplicaRule({ spec, before } as never)]).to.have.length(1 - MaxReplicas);
+      expect([...secondReplicaRule({ view: new Stage().world.view, spec, before } as never)]).to.have.length(
+        1 - MaxReplicas,
+      );
     });
 
-  for (const [services, isWarned] of [
-    ['web:1,bind,exclusive,replicas=2', true],
+  for (const [services, isRefused] of [
     ['web:1,bind,exclusive worker:1,bind', true],
     ['web:1,bind worker:1,bind,exclusive', true],
     ['web:1,bind,exclusive,global', false],
     ['web:1,bind,replicas=2 worker:1,bind', false],
   ] as const)
-    it(`gets ${isWarned ? 'a' : 'no'} warning in ${services}`, () => {
-      const warnings = staged(`deploy ${services}`, 'run 20').run('warnings');
-      expect(warnings.includes('although it is declared exclusive')).to.equal(isWarned);
+    it(`is ${isRefused ? 'refused' : 'accepted'} in ${services}`, () => {
+      expect(new Stage().run(`deploy ${services}`).startsWith('refused')).to.equal(isRefused);
     });
 });
 
@@ -107,15 +119,14 @@ describe('going back from a migration that runs', () => {
 });
 
 describe('a second writer in a deployment', () => {
-  for (const [services, isWarned] of [
+  for (const [services, isRefused] of [
     ['web:1,volume,exclusive worker:1,volume', true],
     ['web:1,volume worker:1,volume,exclusive', true],
     ['web:1,volume,exclusive once:done1,volume,no-restart', true],
     ['web:1,volume worker:1,volume', false],
   ] as const)
-    it(`is ${isWarned ? '' : 'not '}called a conflict in ${services}`, () => {
-      const stage = staged(`deploy ${services}`, 'run 20');
-      expect(stage.run('warnings').includes('declares it exclusive')).to.equal(isWarned);
+    it(`is ${isRefused ? 'refused' : 'accepted'} in ${services}`, () => {
+      expect(new Stage().run(`deploy ${services}`).startsWith('refused')).to.equal(isRefused);
     });
 });
 
@@ -125,7 +136,7 @@ describe('a second replica', () => {
     ['volume,exclusive', 'volume,exclusive,range=1..3', true],
     ['volume,exclusive', 'volume,replicas=2', false],
     ['volume,exclusive', 'volume,exclusive,spread,replicas=2', false],
-    ['volume,exclusive,replicas=2', 'volume,exclusive,replicas=3', false],
+
     ['exclusive', 'exclusive,replicas=2', false],
   ] as const)
     it(`is ${isRefused ? 'refused' : 'allowed'} for ${next} after ${first}`, () => {
@@ -133,16 +144,10 @@ describe('a second replica', () => {
       expect(stage.run(`deploy web:1,${next}`).includes('which is exclusive')).to.equal(isRefused);
     });
 
-  for (const replicas of [1, 2])
-    it(`is ${replicas === 1 ? 'refused' : 'allowed'} after a stop of ${replicas}`, () => {
-      const stage = staged(
-        `deploy web:1,volume,exclusive,replicas=${replicas}`,
-        'run 20',
-        'scale web 0',
-        'run 20',
-      );
-      expect(stage.run('scale web 2').includes('which is exclusive')).to.equal(replicas === 1);
-    });
+  it('is refused after a stop', () => {
+    const stage = staged('deploy web:1,volume,exclusive', 'run 20', 'scale web 0', 'run 20');
+    expect(stage.run('scale web 2')).to.include('which is exclusive');
+  });
 });
 
 describe('a rollback of a start-first service with a volume', () => {

@@ -1,6 +1,7 @@
 /** Keeps a service from becoming the second writer of a volume that changes hands. Pure. */
 import {
   exclusiveVolumeOf,
+  isExclusiveData,
   mountedDataOf,
   replicasMaxOf,
   sharableDataOf,
@@ -12,11 +13,11 @@ import {
   endsExclusive,
   EnxameError,
   isCommandRun,
-  isExclusive,
   isJob,
   isTerminal,
   isWanted,
   serviceLabels,
+  settingsOf,
   type ClusterView,
   type Objections,
   type RuleInput,
@@ -25,16 +26,17 @@ import {
   type Task,
 } from '#libs/model';
 import {
-  fixedVolumesOf,
+  homeOf,
   isHalted,
   isPerNode,
-  latestRollout,
   isScheduled,
   jobsBefore,
   keepsEarlierPins,
+  latestRollout,
   needsSeveralNodes,
   pinsVolumes,
 } from '#libs/orchestrator';
+import { addedWriterError, newlyShared } from './added-writer.js';
 
 /** Host paths and remote volumes count as volumes here. A job works beside its database on purpose. */
 export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
@@ -45,10 +47,6 @@ export const writtenOnlyBy = (spec: ServiceSpec, other: ServiceSpec | undefined)
   mountedDataOf(spec).flatMap(({ kind, name }) =>
     kind !== 'template' && writes(spec, name) && !writes(other, name) ? name : [],
   );
-
-/** The host paths and remote volumes that `spec` writes to. */
-const outsideDataOf = (spec: ServiceSpec): string[] =>
-  sharableDataOf(spec).flatMap(({ kind, name }) => (kind === 'volume' ? [] : name));
 
 const allowSharing = `set ${serviceLabels.volumes.isExclusive.name}=false if sharing is safe`;
 
@@ -110,7 +108,7 @@ function otherWriters(view: ClusterView, spec: ServiceSpec, running?: ServiceSpe
         service,
         volume,
         isExclusive: [spec, writes(service.spec, volume) ? service.spec : service.previousSpec!].some(
-          isExclusive,
+          (each) => isExclusiveData(each, volume),
         ),
       })),
   );
@@ -149,44 +147,36 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
   }
 }
 
-/** The replicas of a service that pins its volumes all run on one node. Any other may give each its own directory. */
+/** Replicas that are not pinned each get a directory on a node of their own, which the scheduler sees to. */
 export function* secondReplicaRule({ view, spec, before }: RuleInput): Objections {
-  if (before === undefined || replicasMaxOf(spec) <= 1) return;
-  // A stop in between does not make a second replica safe.
-  const earlier = replicasMaxOf(before.spec) > 0 ? before.spec : (before.previousSpec ?? before.spec);
-  if (replicasMaxOf(earlier) === 0 || isScheduled(view, { spec })) return;
-  // A deployment drops the label from a service with a host path when it gets a second replica.
-  const isPinned =
-    pinsVolumes(spec) || (pinsVolumes(before.spec) && keepsEarlierPins(spec) && !needsSeveralNodes(spec));
-  if (isJob(spec) || !isExclusive(spec) || !isPinned) return;
-  const local = [...fixedVolumesOf(spec.TaskTemplate)].flatMap(([name, isWritable]) =>
-    isWritable ? name : [],
-  );
-  // A job's replicas take turns, and those with a directory on each node stay apart.
-  const wereApart = isJob(earlier) || isScheduled(view, { spec: earlier }) || isPerNode(earlier);
-  const hadOneWriter = replicasMaxOf(earlier) === 1 || (wereApart && isExclusive(earlier));
-  const wasShared = (volume: string): boolean =>
-    !hadOneWriter &&
-    (writesData(earlier, volume) || fixedVolumesOf(earlier.TaskTemplate).get(volume) === true);
-  for (const volume of [...local, ...outsideDataOf(spec)].filter((each) => !wasShared(each)))
-    yield new EnxameError(
-      'failed-precondition',
-      `a second replica would write to volume ${volume}, which is exclusive. Keep one replica, or ${allowSharing}`,
+  const sharedBy = (each: ServiceSpec, isPinned = pinsVolumes(each)): string[] => {
+    if (replicasMaxOf(each) <= 1 || isJob(each) || isScheduled(view, { spec: each })) return [];
+    const mayPin = !isPerNode(each) && !needsSeveralNodes(each);
+    return sharableDataOf(each).flatMap(({ kind, name, isExclusive: isOwn }) =>
+      isOwn && (kind === 'shared' || (mayPin && (isPinned || homeOf(view, name)?.node !== undefined)))
+        ? name
+        : [],
     );
+  };
+  // A deployment drops the label from a service with a host path when it gets a second replica.
+  const staysPinned = before !== undefined && pinsVolumes(before.spec) && keepsEarlierPins(spec);
+  // A stop in between does not make a second replica safe.
+  const earlier = before && replicasMaxOf(before.spec) === 0 ? before.previousSpec : before?.spec;
+  for (const volume of sharedBy(spec, pinsVolumes(spec) || staysPinned))
+    if (!(earlier && sharedBy(earlier, pinsVolumes(earlier) || keepsEarlierPins(earlier)).includes(volume)))
+      yield new EnxameError(
+        'failed-precondition',
+        `a second replica would write to volume ${volume}, which is exclusive. Keep one replica, or ${allowSharing}`,
+      );
 }
 
-/** The orchestrator's `volumeRule` gives these warnings for local volumes. */
-export function* outsideWriterRule({ view, spec, before }: RuleInput): Objections {
-  const outside = isJob(spec) ? [] : outsideDataOf(spec);
-  if (outside.length === 0) return;
-  const sharedBy = (each: ServiceSpec | undefined): string[] =>
-    each?.Mode?.Replicated && replicasMaxOf(each) > 1 && isExclusive(each) ? outsideDataOf(each) : [];
-  for (const volume of sharedBy(spec))
-    if (!sharedBy(before?.spec).includes(volume))
-      yield `its replicas may write to ${volume} at the same time, although it is declared exclusive. Give it one replica, or ${allowSharing}`;
-  for (const { service, volume, isExclusive: isDeclared } of earlierWritersOf(view, spec))
-    if (isDeclared && outside.includes(volume) && writes(service.spec, volume))
-      yield `${service.spec.Name} and ${spec.Name} may write to ${volume} at the same time, although it is declared exclusive. Mount it read-only in one of them, or ${allowSharing}`;
+export function* overlappingRunsRule({ spec }: RuleInput): Objections {
+  const shared = sharableDataOf(spec).find((data) => data.isExclusive);
+  if (shared !== undefined && settingsOf(spec).cron.overlap === 'allow')
+    yield serviceLabels.cron.overlap.invalid(
+      spec,
+      `several runs would write to volume ${shared.name}, which is exclusive. Use skip or replace, or ${allowSharing}`,
+    );
 }
 
 /** A service that was stopped for a repair with `enxame run --write` must not start beside it. */
@@ -199,7 +189,7 @@ export function* repairRule({ view, spec, before }: RuleInput): Objections {
     const tasks = view.tasksOfService(id);
     if (!volume || (tasks.length > 0 && tasks.every(({ status }) => isTerminal(status.state)))) continue;
     const fact = `a command of "enxame run" still writes to volume ${volume}`;
-    yield isExclusive(spec)
+    yield isExclusiveData(spec, volume)
       ? new EnxameError(
           'failed-precondition',
           `${fact}, which is exclusive. Wait for it, or run: docker service rm ${run.Name}`,
@@ -209,8 +199,8 @@ export function* repairRule({ view, spec, before }: RuleInput): Objections {
 }
 
 /**
- * For a job that is started by hand. A deployment stops the volume's owner while a job runs that the owner waits for, so
- * that job is refused. Any other may need the owner.
+ * For a job that is started by hand. One that has worked beside the owner before gets a warning, unless a deployment
+ * would stop the owner for it.
  */
 export function* jobWriterObjections(view: ClusterView, job: ServiceSpec): Objections {
   if (!isJob(job)) return;
@@ -219,6 +209,7 @@ export function* jobWriterObjections(view: ClusterView, job: ServiceSpec): Objec
     const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.desiredState !== 'ready';
     if (volume === undefined || !view.tasksOfService(id).some(runs)) continue;
     const advice = `scale ${owner.Name} to 0 first`;
+    if (newlyShared(view, job, owner).length > 0) return yield addedWriterError(view, job, [owner])!;
     const isAwaited = jobsBefore(view, owner).some(({ spec }) => spec.Name === job.Name);
     yield isAwaited && !isScheduled(view, { spec: job })
       ? new EnxameError(

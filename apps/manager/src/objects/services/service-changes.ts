@@ -8,6 +8,7 @@ import {
   isJob,
   settingsOf,
   shownTaskSpec,
+  withGuardsOf,
   type Change,
   type ClusterView,
   type Draft,
@@ -206,7 +207,8 @@ function writeSpec(
 ): ServiceWrite {
   const { view, access, nowMs } = context;
   const { rollback, version = service.version } = intent;
-  const admission = admit(view, access, service, sent, { isRollback: rollback !== undefined });
+  const guarded = rollback ? withGuardsOf(service.spec, sent) : sent;
+  const admission = admit(view, access, service, guarded, { isRollback: rollback !== undefined });
   // Any update starts a service that a deployment has stopped.
   if ((rollback || isHalted(service)) && !intent.isWithStack)
     admission.refusals.push(

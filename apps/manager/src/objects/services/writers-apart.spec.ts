@@ -2,6 +2,7 @@ import { isWanted, type NodeId } from '#libs/model';
 import { expect } from 'chai';
 import { historyOf } from '../../releases/deployments/deployment-table.js';
 import { Stage } from '../../releases/deployments/testing/stage.js';
+import { storeAsExclusive } from '../../releases/deployments/testing/stored-exclusive.js';
 
 describe('replicas with an exclusive host path', () => {
   let stage: Stage;
@@ -39,13 +40,22 @@ describe('replicas with an exclusive host path', () => {
   });
 
   it('return to the node that they shared, if their move fails', () => {
-    play(web(1, 'replicas=2,on=n1'), `${web(2, 'replicas=2,on=n2,singly')} on-failure=rollback`);
+    play('deploy web:1,bind,replicas=2,on=n1');
+    storeAsExclusive(stage, 'web');
+    play(`${web(2, 'replicas=2,on=n2,singly')} on-failure=rollback`);
     expect(stage.run('show')).to.equal('web: demo:1 running, demo:1 running');
   });
 
+  it('do not share a node when they are created', () => {
+    play(web(1, 'replicas=3'));
+    expect(mostOnOneNode).to.equal(1);
+  });
+
   for (const replicas of [1, 2, 4])
-    it(`can be updated if ${replicas} were created together`, () => {
-      play(web(1, `replicas=${replicas}`), web(2, `replicas=${replicas}`));
+    it(`can be updated if ${replicas} were stored so`, () => {
+      play(`deploy web:1,bind,replicas=${replicas}`);
+      storeAsExclusive(stage, 'web');
+      play(web(2, `replicas=${replicas}`));
       expect([historyOf(stage.world.view, 'shop').at(-1)!.state, tasks().length]).to.deep.equal([
         'succeeded',
         replicas,

@@ -11,7 +11,7 @@ import {
 } from './alert-tables.js';
 import { concerns } from './plan-alerts.js';
 
-type Planned = Pick<Destination, 'name' | 'kind' | 'url' | 'mail' | 'stacks' | 'afterMs'>;
+type Planned = Pick<Destination, 'name' | 'kind' | 'url' | 'mail' | 'stacks' | 'afterMs' | 'withLogs'>;
 
 const alertsShownMax = 2;
 
@@ -31,7 +31,7 @@ export function describeAddition(view: ClusterView, destination: Planned, warnin
     effects: [
       `Problems of ${scope} are sent to ${placeOf(destination)}${afterMs > 0 ? `, once they have lasted ${formatSpan(afterMs)}` : ''}.`,
       `That includes the problems that exist now${open > 0 ? `, with ${open} open ${open === 1 ? 'alert' : 'alerts'}` : ''}.`,
-      "A message may quote a task's last log line.",
+      ...(destination.withLogs ? ["A message may quote a task's last log line."] : []),
     ],
     warnings,
   };

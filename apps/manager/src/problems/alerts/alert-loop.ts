@@ -73,7 +73,7 @@ export class AlertLoop extends LeaderLoop {
   /** Fetches the last log lines of the failed task in each unsent incident. Each incident is looked up only once. */
   async #addEvidence(): Promise<void> {
     const { leaderStore, history } = this;
-    const told = [...destinations.rows(leaderStore.view()).all()].filter(({ kind }) => kind !== 'heartbeat');
+    const told = [...destinations.rows(leaderStore.view()).all()].filter(({ withLogs }) => withLogs);
     const handledIndex = Math.min(...told.map((each) => each.handledIndex));
     const unsent = history.incidents.filter(
       ({ index, task, details }) => index > handledIndex && task && !details,

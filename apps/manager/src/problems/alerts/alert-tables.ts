@@ -27,6 +27,8 @@ export interface Destination extends ObjectMeta {
   mail?: { from: string; to: string };
   /** If absent, the destination covers the whole cluster. */
   stacks?: string[];
+  /** Messages may quote a task's last log line and its health check's output. */
+  withLogs?: boolean;
   /** How long a problem must last before it is sent. */
   afterMs: number;
   /** Incidents, such as rollbacks, up to this log index have been handled. Written by the alert loop. */

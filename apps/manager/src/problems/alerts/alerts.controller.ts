@@ -201,7 +201,7 @@ export class AlertsController {
 }
 
 function newDestination(view: ClusterView, body: AddAlertDestinationDto) {
-  const { name, kind, stacks, afterSeconds } = body;
+  const { name, kind, stacks, afterSeconds, withLogs } = body;
   if (destinations.find(view, 'name', name))
     throw new EnxameError(
       'conflict',
@@ -214,6 +214,7 @@ function newDestination(view: ClusterView, body: AddAlertDestinationDto) {
     kind,
     ...parseAddress(body),
     ...(stacks && { stacks }),
+    ...(withLogs && { withLogs }),
     afterMs: (afterSeconds ?? 60) * 1_000,
   };
   const unknown = (stacks ?? []).filter((stack) => !hasStack(view, stack));

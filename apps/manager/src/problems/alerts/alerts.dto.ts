@@ -25,6 +25,11 @@ export class AddAlertDestinationDto {
     description: 'How long a problem must last. The default is 60',
   })
   afterSeconds?: number;
+  @Field('boolean', {
+    optional: true,
+    description: "Quote a task's last log line and its health check's output",
+  })
+  withLogs?: boolean;
 }
 
 export class AddedAlertDestinationDto {
@@ -47,6 +52,7 @@ export class AlertDestinationDto {
   target?: string;
   @Field(['string'], { optional: true }) stacks?: string[];
   @Field('integer') afterSeconds!: number;
+  @Field('boolean', { optional: true }) withLogs?: boolean;
   @Field('integer', { description: 'The number of messages that are not delivered yet' }) waiting!: number;
   @Field('string', { optional: true, description: 'Why the last delivery failed' }) failure?: string;
 }

@@ -42,12 +42,13 @@ export function presentAlerts(view: ClusterView, access: Access, nowMs: number):
   if (access.stacks !== undefined) return { alerts, destinations: [], mutes: [] };
   return {
     alerts,
-    destinations: all.map(({ name, kind, url, mail, stacks, afterMs, queue, failure }) => ({
+    destinations: all.map(({ name, kind, url, mail, stacks, afterMs, withLogs, queue, failure }) => ({
       name,
       kind,
       target: hasRole(access, 'admin') ? (mail?.to ?? new URL(url).host) : undefined,
       stacks,
       afterSeconds: afterMs / 1_000,
+      ...(withLogs && { withLogs }),
       waiting: queue.length,
       failure,
     })),

@@ -27,21 +27,21 @@ export interface Notice extends Subject {
 
 export const reminderMs = 24 * 3_600_000;
 
-export function subjectOf({
-  key,
-  message,
-  details,
-  commands,
-  service,
-  stack,
-  object,
-  severity,
-  isEvent,
-}: Problem): Subject {
+/** Hides the password in each URL. A password may itself contain `@` or `/`. */
+export const withoutPasswords = (text: string): string => text.replace(/(:\/\/[^\s:/@]*:)\S*@/g, '$1***@');
+
+/** Leaves out what programs have printed, unless `withLogs`, because the destination's provider can read it. */
+export function subjectOf(
+  { key, message, details, quotes = [], commands, service, stack, object, severity, isEvent }: Problem,
+  withLogs = false,
+): Subject {
   return {
     key,
-    message: shortened(message, 1_000),
-    details: details.slice(0, 10).map((line) => shortened(line, 500)),
+    message: shortened(withoutPasswords(message), 1_000),
+    details: details
+      .filter((line) => withLogs || !quotes.includes(line))
+      .slice(0, 10)
+      .map((line) => shortened(withoutPasswords(line), 500)),
     commands: commands.slice(0, 10),
     service,
     stack,

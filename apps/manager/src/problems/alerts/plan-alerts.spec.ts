@@ -229,6 +229,23 @@ describe('planning alerts', () => {
     expect(mutes.rows(story.view).size).to.equal(0);
   });
 
+  it('quotes a log line only to a destination that asks, and never the password in a URL', () => {
+    const story = new Story({ ops: {}, own: { withLogs: true } });
+    const line = 'Last log line: no postgres://shop:hun@ter/2@db/shop';
+    story.incidents = [{ index: 2, key: 'rollback', message: '', details: [line], atMs: 0 } as Incident];
+    story.pass(100, broken('web', { details: ['cannot pull https://ci:hunter2@hub', line], quotes: [line] }));
+    const [error, masked] = [
+      'cannot pull https://ci:***@hub',
+      'Last log line: no postgres://shop:***@db/shop',
+    ];
+    expect(story.notices.map(({ details }) => details)).to.deep.equal([
+      [],
+      [masked],
+      [error],
+      [error, masked],
+    ]);
+  });
+
   it('reports no recovery while the cluster is being restored', () => {
     const story = new Story();
     expect(story.pass(100, broken('web'))).to.deep.equal(['60 ops problem web']);
@@ -241,7 +258,9 @@ describe('planning alerts', () => {
 
   it('sends a rollback or failed job once, and none from before the destination was added', () => {
     const story = new Story();
-    story.incidents = [1, 2].map((index) => ({ index, key: `rollback-${index}`, atMs: 0 }) as Incident);
+    story.incidents = [1, 2].map(
+      (index) => ({ index, key: `rollback-${index}`, message: '', atMs: 0 }) as Incident,
+    );
     expect(story.pass(100, broken('job', { isEvent: true }))).to.deep.equal([
       '0 ops event rollback-2',
       '60 ops event job',

@@ -14,7 +14,7 @@ import {
   type Destination,
   type OpenAlert,
 } from './alert-tables.js';
-import { reminderMs, subjectOf, type Notice, type Subject } from './notice.js';
+import { reminderMs, subjectOf, withoutPasswords, type Notice, type Subject } from './notice.js';
 import { rankOf, SeverityTrend } from './severity-trend.js';
 
 export interface AlertInput {
@@ -122,7 +122,15 @@ class Pass {
         // Queue all incidents of one log entry together, because `handledIndex` cannot tell them apart.
         if (index > handledIndex && !this.#hasRoom(destination)) break;
         handledIndex = index;
-        const subject = { key, message, details, commands, service, stack };
+        const quotes = destination.withLogs ? details.map(withoutPasswords) : [];
+        const subject = {
+          key,
+          message: withoutPasswords(message),
+          details: quotes,
+          commands,
+          service,
+          stack,
+        };
         if (concerns(subject, destination.stacks) && mutedUntilMs(view, subject, destination.name) <= atMs)
           this.#queue(destination, {
             ...subject,
@@ -176,7 +184,7 @@ class Pass {
       const standbys = affected
         .filter(({ key }) => key.startsWith('standby/'))
         .slice(0, 5)
-        .map(subjectOf);
+        .map((each) => subjectOf(each));
       this.#queue(destination, {
         ...subject,
         severity: worst.severity,
@@ -184,7 +192,7 @@ class Pass {
           ...news,
           ...affectedLine(cause, affected),
           ...standbys.map(({ message, details }) => [message, ...details].join(' ')),
-          ...subject.details,
+          ...subjectOf(cause, destination.withLogs).details,
         ],
         commands: [...new Set([...standbys, subject].flatMap(({ commands }) => commands))],
         type: cause.isEvent ? 'event' : lastMs === undefined || isWorse ? 'problem' : 'reminder',

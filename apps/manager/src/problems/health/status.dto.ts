@@ -25,6 +25,8 @@ class FindingFieldsDto {
   severity?: Severity;
   @Field('string', { description: 'What is wrong, what is affected, and why' }) message!: string;
   @Field(['string'], { description: 'Evidence, such as an error or a log line' }) details!: string[];
+  @Field(['string'], { optional: true, description: "Those of the details that quote a program's output" })
+  quotes?: string[];
   @Field('string', { optional: true, description: 'The name of the affected service' }) service?: string;
   @Field(['string'], { optional: true, description: 'The names of the affected nodes' }) nodes?: string[];
 }

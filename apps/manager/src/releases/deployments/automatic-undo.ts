@@ -1,5 +1,5 @@
 /** Nobody reviews an automatic undo, so it does not start where it could do more harm than the failure. Pure. */
-import { routeSecretsOf, serviceLabels, type ClusterView } from '#libs/model';
+import { guards, routeSecretsOf, type ClusterView } from '#libs/model';
 import { replicasMaxOf } from '#libs/compose/changes';
 import { writtenBy } from './data-history.js';
 import { specIn, historyOf, type Deployment, type Step } from './deployment-table.js';
@@ -10,7 +10,7 @@ import { servicesOf } from './route-outcome.js';
 const keptFields = [
   'force_update',
   'replicas',
-  ...[serviceLabels.http.auth, serviceLabels.http.allow].map(({ name }) => `label ${name}`),
+  ...guards.flatMap(({ group }) => group).map(({ name }) => `label ${name}`),
 ];
 
 /** Why the failed deployment must not return to `target` by itself. Worded to follow "because". */

@@ -1,10 +1,15 @@
 /** Orders the steps in which a route, a port or a volume passes from one service to another. Pure. */
-import { possibleGivers, replicasMaxOf, takesOver, takesRequestsFrom } from '#libs/compose/changes';
+import {
+  isExclusiveData,
+  possibleGivers,
+  replicasMaxOf,
+  takesOver,
+  takesRequestsFrom,
+} from '#libs/compose/changes';
 import {
   becomesExclusive,
   endsExclusive,
   EnxameError,
-  isExclusive,
   type ClusterView,
   type ServiceSpec,
 } from '#libs/model';
@@ -235,7 +240,7 @@ export function requireWritersInTurn(
         ({ spec }) =>
           writtenOnlyBy(spec, view.serviceByName(spec.Name)?.spec).includes(volume) &&
           replicasMaxOf(spec) !== 0 &&
-          [live!, spec].some(isExclusive) &&
+          [live!, spec].some((each) => isExclusiveData(each, volume)) &&
           !reachedFrom(spec.Name, after).has(giver.Name),
       );
       if (taker !== undefined) throw outOfTurn(giver.Name, taker.spec.Name, volume);

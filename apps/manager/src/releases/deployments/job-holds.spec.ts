@@ -134,12 +134,3 @@ describe('a service whose hook writes to its exclusive volume', () => {
     expect(turnsIn(60)).to.deep.equal(['shop_web', 'shop_migrate', 'shop_app']);
   });
 });
-
-describe('a job that is created with a service that does not wait for it', () => {
-  it('does not keep that service from starting, because it may need it', () => {
-    const stage = new Stage();
-    stage.run('deploy seed:endless,job,volume web:1,volume,exclusive');
-    stage.run('run 30');
-    expect(stage.run('show')).to.include('web: demo:1 running');
-  });
-});

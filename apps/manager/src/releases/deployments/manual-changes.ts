@@ -1,7 +1,7 @@
-/** Nobody reviews an automatic undo, so like a rollback it keeps the guards, labels and replica counts that were set by hand. Pure. */
+/** Nobody reviews an automatic undo, so like a rollback it keeps the labels and replica counts that were set by hand. Pure. */
 import { replicasMaxOf } from '#libs/compose/changes';
 import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
-import { withImage, withNewFields, withNewGuards } from '#libs/orchestrator';
+import { withImage, withNewFields } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 import { historyOf, pinnedSpecOf, servicesIn, type Deployment } from './deployment-table.js';
 import { differencesOf, fingerprintOf } from './stack-content.js';
@@ -36,20 +36,13 @@ export function withManualChanges(
   const live = view.serviceByName(restored.Name)?.spec;
   if (live === undefined || replicasMaxOf(live) === 0 || replicasMaxOf(restored) === 0) return restored;
   const deployed = history.flatMap(({ content }) => servicesIn(content).get(live.Name) ?? []);
-  const keepers =
-    serviceLabels.scale.range.isSetOn(live) || !restored.Mode?.Replicated
-      ? [withNewGuards]
-      : [withNewGuards, withNewFields];
   const labels = plainLabelsOf(live).filter(([name, value]) =>
     deployed.every(({ spec }) => spec.Labels?.[name] !== value),
   );
-  return keepers.reduce<ServiceSpec>(
-    (spec, keep) => {
-      const results = deployed.map((each) => keep(each.spec, live, spec));
-      return results.find((each) => isDeepStrictEqual(each, spec)) ?? results.at(-1) ?? spec;
-    },
-    { ...restored, Labels: { ...restored.Labels, ...Object.fromEntries(labels) } },
-  );
+  const spec = { ...restored, Labels: { ...restored.Labels, ...Object.fromEntries(labels) } };
+  if (serviceLabels.scale.range.isSetOn(live) || !restored.Mode?.Replicated) return spec;
+  const results = deployed.map((each) => withNewFields(each.spec, live, spec));
+  return results.find((each) => isDeepStrictEqual(each, spec)) ?? results.at(-1) ?? spec;
 }
 
 /** The service's spec in a deployment, with each way to name its image. */

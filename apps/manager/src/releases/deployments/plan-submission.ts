@@ -65,6 +65,7 @@ import { withInheritedPorts } from './taken-ports.js';
 import { Transaction } from './transaction.js';
 import { withDataNodes } from './left-data.js';
 import { withRunningImages } from './unpinned-images.js';
+import { inheritedGuardError } from '../../objects/services/admission/guard-rules.js';
 
 export interface Submission {
   record: NewDeployment;
@@ -108,8 +109,15 @@ export function* planSubmission(
   const steps = yield* stepsFor(services);
   yield;
   requireWritersInTurn(view, steps, services);
-  requireNoAddedWriter(view, stack, steps, services);
+  requireNoAddedWriter(view, steps, services);
   requireFreeRoutes(view, steps, services);
+  const removed = steps.flatMap(({ kind, name, action }) =>
+    kind === 'service' && (action === 'remove' || action === 'recreate') ? name : [],
+  );
+  for (const { spec } of services) {
+    const error = inheritedGuardError(view, spec, removed);
+    if (error !== undefined) throw error;
+  }
   for (const step of steps) requireNoUnseenRun(view, step);
   const named = new Set(steps.map(({ kind, name }) => `${kind} ${name}`));
   const stays = (kind: Step['kind'], name: string): boolean => !named.has(`${kind} ${name}`);

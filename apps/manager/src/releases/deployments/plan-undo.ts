@@ -3,6 +3,7 @@ import { replicasMaxOf, takesOver } from '#libs/compose/changes';
 import { mapInSteps } from '#libs/concurrency';
 import {
   EnxameError,
+  routeSecretsOf,
   serviceLabels,
   stackLabel,
   type Change,
@@ -520,6 +521,10 @@ function surplus(
       ),
     ...present.payloads
       .filter(({ kind, name }) => !content.payloads.some((old) => old.kind === kind && old.name === name))
+      .filter(
+        ({ kind, name }) =>
+          kind !== 'secret' || !wanted.some(({ spec }) => routeSecretsOf(spec).includes(name)),
+      )
       .map(({ kind, name, id }) => removalStep(kind, name, id)),
     ...present.networks
       .filter(({ id }) => ![...networkIds.values()].includes(id))

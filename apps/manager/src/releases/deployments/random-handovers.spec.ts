@@ -49,7 +49,8 @@ describe('deployments that hand ports, sites and volumes over at random', () => 
         script.push(line);
         stage.run(line);
       };
-      for (let tag = 1; tag <= 4; tag++) {
+      // A release with two writers of an exclusive volume is refused.
+      for (let tag = 1; tag <= 4 || (latest() === undefined && tag < 20); tag++) {
         play(tag > 2 && random.chance(0.35) ? 'undo' : releaseOf(random, stage.world.view, tag));
         play(`run ${random.below(8)}`);
         if (random.chance(0.15) && latest()?.state === 'running') play('cancel');

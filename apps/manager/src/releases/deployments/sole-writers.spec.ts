@@ -141,11 +141,9 @@ describe('making a shared volume exclusive', () => {
     expect([...volumeRule({ view, spec, before })].join()).to.include('writes beside the old one');
   });
 
-  it('warns of a writer that stays', () => {
-    const { view } = deployed('db:1,volume worker:1,volume').world;
-    const before = view.serviceByName('shop_db')!;
-    const spec = { ...before.spec, Labels: { ...before.spec.Labels, 'enxame.volumes.exclusive': 'true' } };
-    expect([...volumeRule({ view, spec, before })].join()).to.include('shop_db declares it exclusive');
+  it('is refused beside a writer that stays', () => {
+    const stage = deployed('db:1,volume worker:1,volume');
+    expect(stage.run('deploy db:1,volume,exclusive worker:1,volume')).to.include('the exclusive volume data');
   });
 
   it('lets a second writer in only after the sole one has stopped', () => {

@@ -229,7 +229,7 @@ describe('rollout records', () => {
       send(specOf('demo:1', deployed), 30);
       reportAnonymousVolume();
       const { refusals } = send(specOf('demo:2', deployed), 5);
-      expect(refusals.join()).to.include('which enxame.volumes.exclusive forbids');
+      expect(refusals.join()).to.include('which is exclusive');
       expect(tasks()).to.have.length(1);
     });
 

@@ -14,6 +14,8 @@ const volume = { Mounts: [{ Type: 'volume' as const, Source: 'data', Target: '/d
 const pinned = { Labels: { 'enxame.volumes': 'pinned' } };
 const onSsd = { Placement: { Constraints: ['node.labels.disk==ssd'] } };
 
+const perNode = { Labels: { 'enxame.volumes': 'per-node' } };
+
 describe('the plan of a change to a node', () => {
   let world: World;
 
@@ -68,12 +70,12 @@ describe('the plan of a change to a node', () => {
   });
 
   it('tells outages and volumes that stay behind from other warnings', () => {
-    start({}, volume);
+    start(perNode, volume);
     expect(wholePlan(drained)).to.deep.include({
       outages: [],
       volumesLeft: plan(drained).warnings.slice(0, 1),
     });
-    start({ Labels: { 'enxame.volumes': 'pinned' } }, volume);
+    start({}, volume);
     expect(wholePlan(drained)).to.deep.include({ outages: plan(drained).warnings, volumesLeft: [] });
   });
 
@@ -94,13 +96,7 @@ describe('the plan of a change to a node', () => {
   it('names the data that stays behind', () => {
     const without = 'service app starts on n2 without the data in';
     const cases: [object, string[]][] = [
-      [
-        volume,
-        [
-          `${without} volume data, which stays on n1. To take it along, first run: enxame volume move data --to NODE`,
-          briefly,
-        ],
-      ],
+      [volume, [`${without} volume data, which stays on n1`, briefly]],
       [
         { Mounts: [{ Type: 'bind', Source: '/uploads', Target: '/data' }] },
         [`${without} /uploads, unless the nodes share that path`, briefly],
@@ -108,7 +104,7 @@ describe('the plan of a change to a node', () => {
       [{ Env: [imageVolume] }, [`${without} its anonymous volumes`]],
     ];
     for (const [container, warnings] of cases) {
-      start({}, container);
+      start(container === volume ? perNode : {}, container);
       expect(outcome(drained)).to.deep.include({ warnings, runsOn: ['n2'] });
     }
   });

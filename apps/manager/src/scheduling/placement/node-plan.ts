@@ -3,6 +3,7 @@
  * Pure.
  */
 import {
+  isExclusive,
   isJob,
   isTerminal,
   isWanted,
@@ -232,8 +233,7 @@ function outageOf(
     return { kind: 'outage', text: `service ${name} goes down and stays down: ${reason}` };
   if (stuck.length > 0 && !isGlobal(service))
     return `service ${name} loses ${stuck.length === 1 ? 'a replica' : `${stuck.length} replicas`}: ${reason}`;
-  const mayOverlap =
-    rolloutRules(service).order === 'start-first' && !settingsOf(service.spec).volumes.isExclusive;
+  const mayOverlap = rolloutRules(service).order === 'start-first' && !isExclusive(service.spec);
   const stopsFirst = departures.every(
     ({ task, hasStandby }) => hasStandby || (!mayOverlap && isWriter(view, task)),
   );

@@ -1,6 +1,6 @@
 /** Admission rules for the gateway's own labels. Pure. */
 import { hasTraefikLabels, redirectTargetOf } from '#libs/gateway';
-import { serviceLabels, settingsOf, type Objections, type RuleInput } from '#libs/model';
+import { guards, serviceLabels, settingsOf, type Objections, type RuleInput } from '#libs/model';
 
 const labels = serviceLabels.http;
 
@@ -15,7 +15,7 @@ export function* siteRule({ spec }: RuleInput): Objections {
         `${labels.sites.name} needs a host name without "*" to redirect to`,
       );
   }
-  for (const guard of [labels.auth, labels.allow].filter((each) => each.isSetOn(spec))) {
+  for (const { label: guard } of guards.filter((each) => each.protects === 'sites' && each.isOn(spec))) {
     const limit = `protects only the host names in ${labels.sites.name}`;
     if (!labels.sites.isSetOn(spec)) yield guard.invalid(spec, `it ${limit}, which is not set`);
     else if (hasTraefikLabels(spec.Labels ?? {}) || spec.EndpointSpec?.Ports?.length)

@@ -1,9 +1,9 @@
 /** Invariants of the store that must always hold. Each checker throws an error that states the violated invariant. */
 import {
+  isExclusive,
   isTerminal,
   isWanted,
   satisfiesConstraints,
-  settingsOf,
   taskStateOrder,
   wantedReplicas,
   type Change,
@@ -126,7 +126,7 @@ export const neverTwoWriters: Checker = (before, after) => {
     const isRollback = service?.updateStatus?.state === 'rollback_started';
     const mayOverlap =
       service?.spec[isRollback ? 'RollbackConfig' : 'UpdateConfig']?.Order === 'start-first' &&
-      !settingsOf(service.spec).volumes.isExclusive;
+      !isExclusive(service.spec);
     for (const other of tasks) {
       if (mayOverlap && other.serviceId === task.serviceId) continue;
       if (other === task || !holdsPlace(other) || other.desiredState === 'ready' || !share(task, other))
@@ -153,7 +153,7 @@ export const neverTwoWriters: Checker = (before, after) => {
 /** A replica whose volumes are exclusive, named or anonymous, never has two started containers on one node. */
 export const exclusiveVolumesHaveOneWriter: Checker = (_before, after) => {
   for (const { id, spec } of after.services.all()) {
-    if (!settingsOf(spec).volumes.isExclusive) continue;
+    if (!isExclusive(spec)) continue;
     const writers = after
       .tasksOfService(id)
       .filter(({ status }) => ['starting', 'running'].includes(status.state));

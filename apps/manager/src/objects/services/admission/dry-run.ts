@@ -30,6 +30,7 @@ import type {
   ServicePlanRequestDto,
 } from './dry-run.dto.js';
 import { whyRouteIsTaken } from './held-claims.js';
+import { inheritedGuardError } from './guard-rules.js';
 
 /** Yields between services, so that a large stack does not block the manager. */
 export function* dryRun(
@@ -58,7 +59,8 @@ export function* dryRun(
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
     const taken = whyRouteIsTaken(context.view, spec, { isRecreated: remove.includes(name) });
-    if (taken !== undefined) write.deploymentRefusal = taken;
+    const refusal = taken ?? inheritedGuardError(context.view, spec, [...remove, ...removeAfter])?.message;
+    if (refusal !== undefined) write.deploymentRefusal = refusal;
     warnings.push(...ignoredTraefikWarnings(spec, view));
     // Skip the route warnings if the passwords come from a new secret, which is empty in the copy of the store.
     const { auth } = settingsOf(spec).http;

@@ -16,7 +16,7 @@ import { siteRule } from '../../../traffic/gateway/site-rules.js';
 import { passwordRule } from '../../secrets-and-configs/password-file.js';
 import {
   lingeringWriterRule,
-  outsideWriterRule,
+  overlappingRunsRule,
   repairRule,
   secondReplicaRule,
 } from '../exclusive-volumes.js';
@@ -27,12 +27,14 @@ import { ignoredLabelRule } from './label-rules.js';
 import { lastReplicaRule } from './last-replica-rule.js';
 import { ambiguousNameRule } from './name-rule.js';
 import { privatePortRule } from './port-rule.js';
+import { guardRule } from './guard-rules.js';
 
 /** Rules about a single service and the features that it combines. These never reject a rollback. */
 export const specRules: readonly ServiceRule[] = [
   ({ spec }) => labelErrors(spec),
   constraintRule,
   ignoredLabelRule,
+  guardRule,
   privatePortRule,
   siteRule,
   checkRule,
@@ -52,6 +54,7 @@ export const specRules: readonly ServiceRule[] = [
   absentNodeRule,
   lastReplicaRule,
   secondReplicaRule,
+  overlappingRunsRule,
 ];
 
 /**
@@ -64,6 +67,5 @@ export const claimRules: readonly ServiceRule[] = [
   dependencyRule,
   volumeRule,
   lingeringWriterRule,
-  outsideWriterRule,
   repairRule,
 ];

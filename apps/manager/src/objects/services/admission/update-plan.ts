@@ -1,6 +1,7 @@
 /** Describes what an update or a rollback would do, from the same write that the real request proposes. Pure. */
 import { hostPortLines, labelConsequences, secondWriterLines } from '#libs/compose/changes';
 import {
+  isExclusive,
   isJob,
   isWanted,
   plainVolumeLabel,
@@ -121,8 +122,7 @@ export function downtimeOf(view: ClusterView, next: Readonly<Service>): string |
   // A rollback that only inherits start-first from the updates does not let two tasks write to a mount.
   const isInherited = next.rollouts?.at(-1)?.order === 'start-first';
   const isSingleWriter =
-    (isInherited || settingsOf(next.spec).volumes.isExclusive) &&
-    running.some((task) => isWriter(view, task));
+    (isInherited || isExclusive(next.spec)) && running.some((task) => isWriter(view, task));
   if (running.length === 0 || parallelism < running.length || strategyOf(next) !== undefined)
     return undefined;
   if (order === 'start-first' && !isSingleWriter)

@@ -1,8 +1,7 @@
 /**
- * Finds the volumes that are declared exclusive and have several writers all the same. Admission only warns of most ways
- * to get there, and the stock CLI does not print every warning. Pure.
+ * Finds the exclusive volumes that have several writers, which admission lets go on if they are stored so. Pure.
  */
-import { sharableDataOf, writes } from '#libs/compose/changes';
+import { contestedDataOf, isExclusiveData, sharableDataOf, writes } from '#libs/compose/changes';
 import {
   isExclusive,
   isJob,
@@ -23,8 +22,9 @@ export function secondWriters(view: ClusterView): Identified[] {
     .filter(({ spec }) => !isJob(spec) && isExclusive(spec))
     .flatMap(({ id, spec }) =>
       writersByVolume(view, spec).flatMap(({ volume, writers, isRemote }) => {
+        if (!isExclusiveData(spec, volume)) return [];
         const byPlace = new Map<unknown, Readonly<Task>[]>();
-        for (const task of writers) {
+        for (const task of writers.filter((each) => contests(view, spec, each, volume))) {
           const place = isRemote || task.nodeId;
           if (!byPlace.has(place)) byPlace.set(place, []);
           byPlace.get(place)!.push(task);
@@ -36,12 +36,23 @@ export function secondWriters(view: ClusterView): Identified[] {
         reported.add(volume);
         const names = [...new Set(tasks.map(({ serviceId }) => view.services.get(serviceId)!.spec.Name))];
         const found = problem(
-          `${tasks.length} tasks of ${listed(names)} write to volume ${volume} at the same time, although ${spec.Name} declares it exclusive. That corrupts a database: keep one writer, or set ${serviceLabels.volumes.isExclusive.name}=false if sharing is safe.`,
+          `${tasks.length} tasks of ${listed(names)} write to volume ${volume} at the same time, although it is exclusive to ${spec.Name}. That corrupts a database: keep one writer, or set ${serviceLabels.volumes.isExclusive.name}=false if sharing is safe.`,
           `docker service ps ${names.join(' ')}`,
         );
         return aboutService('writers', spec.Name, found, volume);
       }),
     );
+}
+
+/** False for a task that writes to another directory of the volume. */
+function contests(
+  view: ClusterView,
+  spec: ServiceSpec,
+  { revisionId }: Readonly<Task>,
+  volume: string,
+): boolean {
+  const TaskTemplate = view.revisions.get(revisionId)!.taskTemplate;
+  return contestedDataOf(spec, { Name: '', TaskTemplate }).includes(volume);
 }
 
 interface Writers {

@@ -37,6 +37,7 @@ export function serviceOf(text: string): ServiceRequestDto {
       }),
       ...(has('path') && { 'enxame.http': `shop.example.com${values('path')[0]}`, 'enxame.http.port': '80' }),
       ...(has('private') && { 'enxame.http.allow': '192.0.2.0/24' }),
+      ...(has('public') && { 'enxame.http.allow': 'off', 'enxame.http.auth': 'off' }),
       ...(has('needs') && { 'enxame.depends-on': values('needs').join() }),
     },
     TaskTemplate: {

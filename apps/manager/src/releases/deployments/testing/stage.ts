@@ -7,6 +7,7 @@ import {
   failedAtStart,
   isEnxameError,
   isWanted,
+  settingsOf,
   supportedFeatures,
   type Change,
   type ClusterView,
@@ -75,7 +76,7 @@ const tickMs = 500;
 function routesOf(view: ClusterView): string[] {
   return presentRoutes(view, [...view.services.all()])
     .flatMap(({ rule, service, state }) => {
-      const isPrivate = view.serviceByName(service)!.spec.Labels!['enxame.http.allow'] !== undefined;
+      const isPrivate = settingsOf(view.serviceByName(service)!.spec).http.allow !== undefined;
       return state === 'refused' ? [] : `${rule} -> ${service}${isPrivate ? ' (private)' : ''}`;
     })
     .sort();
