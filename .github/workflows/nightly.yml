@@ -14,8 +14,8 @@ jobs:
     runs-on: ${{ vars.DEBIAN_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { fetch-depth: 0, persist-credentials: false }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with: { node-version: 24 }
       - run: sudo env "PATH=$PATH" npm run test:release

@@ -12,29 +12,33 @@ jobs:
     runs-on: ubuntu-24.04
     # The packages must run with Debian 12's C library.
     container: node:24-bookworm
-    environment: release
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: { fetch-depth: 0, persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: printenv RELEASE_KEY | gpg --batch --import
-        env:
-          RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
-      - run: npm run release -- --key "$FINGERPRINT"
-        env:
-          FINGERPRINT: ${{ vars.RELEASE_KEY_FINGERPRINT }}
-      - uses: actions/upload-artifact@v4
+      - run: npm run release -- --unsigned
+      - uses: actions/upload-artifact@v6
         with: { name: release, path: build/release, if-no-files-found: error }
 
+  # Only this job has the key, because the build runs other people's code.
   publish:
     needs: build
     runs-on: ubuntu-24.04
+    environment: release
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v7
         with: { name: release, path: release }
+      - run: printenv RELEASE_KEY | gpg --batch --import
+        env:
+          RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
+      - run: node deploy/package/apt-repository.mjs release "$FINGERPRINT"
+        env:
+          FINGERPRINT: ${{ vars.RELEASE_KEY_FINGERPRINT }}
       - run: gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --notes-file release/NOTES.md
         env:
           GH_TOKEN: ${{ github.token }}

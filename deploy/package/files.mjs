@@ -56,6 +56,8 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, res
   );
   for (const unit of ['enxame.service', 'enxame-shutdown.service'])
     put(join(here, unit), `usr/lib/systemd/system/${unit}`);
+  // A unit cannot name all instances of a template.
+  put(join(here, 'network/before-enxame.conf'), 'usr/lib/systemd/system/wg-quick@.service.d/enxame.conf');
   put(join(here, 'network/networkmanager.conf'), 'usr/lib/NetworkManager/conf.d/10-enxame.conf');
   put(join(here, 'needrestart.conf'), 'etc/needrestart/conf.d/enxame.conf');
   put(join(root, 'LICENSE'), 'usr/share/doc/enxame/copyright');

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * `npm run release -- --key KEY [amd64 arm64]` turns a clean commit into build/release: the packages, their checksums and a
- * signed apt repository. It publishes nothing.
+ * signed apt repository. It publishes nothing. With `--unsigned`, apt-repository.mjs must add those later.
  */
 import { copyFileSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,12 +13,14 @@ import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const output = join(root, 'build/release');
-const usage = `usage: npm run release -- --key KEY [${Object.keys(architectures).join(' ')}]`;
+const usage = `usage: npm run release -- --key KEY|--unsigned [${Object.keys(architectures).join(' ')}]`;
 const git = (...args) => run('git', args, { cwd: root }).trimEnd();
 
 function readArguments() {
-  const { values, positionals } = parseArgs({ options: { key: { type: 'string' } }, allowPositionals: true });
-  if (!values.key) throw new Error(`--key is missing: the fingerprint of the gpg key to sign with\n${usage}`);
+  const options = { key: { type: 'string' }, unsigned: { type: 'boolean' } };
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  if (!values.key && !values.unsigned)
+    throw new Error(`--key is missing: the fingerprint of the gpg key to sign with\n${usage}`);
   const unknown = positionals.find((name) => !Object.hasOwn(architectures, name));
   if (unknown !== undefined) throw new Error(`unknown architecture "${unknown}"\n${usage}`);
   return { key: values.key, wanted: positionals.length > 0 ? positionals : Object.keys(architectures) };
@@ -73,7 +75,7 @@ function release() {
   requireCleanCommit();
   const isTagged = checkTags(version);
   const notes = releaseNotes(version);
-  requireKey(key);
+  if (key) requireKey(key);
 
   const unfinished = `${output}.new`;
   for (const old of [output, unfinished]) rmSync(old, { recursive: true, force: true });
@@ -92,8 +94,10 @@ function release() {
   for (const name of [...files, `enxame-client-${version}.tgz`])
     copyFileSync(join(root, 'build/package', name), join(unfinished, name));
   writeFileSync(join(unfinished, 'NOTES.md'), notes);
-  writeAptRepository(unfinished, key);
-  writeChecksums(unfinished, key);
+  if (key) {
+    writeAptRepository(unfinished, key);
+    writeChecksums(unfinished, key);
+  }
   renameSync(unfinished, output);
   console.log(`Enxame ${version} for ${wanted.join(' and ')} is in ${output}`);
   if (!isTagged)

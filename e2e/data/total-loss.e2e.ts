@@ -38,6 +38,7 @@ describe('a cluster that loses every node', function () {
     s3.credentialsFile,
     '--key-file',
     join(project.path, keyFile),
+    '--keep-tokens',
   ];
   const docker = (line: string, on = node): Promise<string> => cluster.docker(line.split(' '), { node: on });
   const jobTasks = async (): Promise<string[]> =>

@@ -57,7 +57,11 @@ describe('the pipelines in docs/deploy/ci.md', function () {
     const token = await run(process.execPath, words, { env: cluster.dockerEnvironment() });
     expect([client.code, token.code], client.stderr + token.stderr).to.deep.equal([0, 0]);
     const url = `https://${cluster.addressOf(1)}:7443`;
-    variables = { ENXAME_TOKEN: token.stdout.trim(), ENXAME_URL: url, ENXAME_CLIENT: client.stdout.trim() };
+    variables = {
+      ENXAME_TOKEN: token.stdout.trim(),
+      ENXAME_URL: url,
+      ENXAME_CLIENT: `file://${client.stdout.trim()}`,
+    };
     await eventually(
       'the HTTPS port',
       60_000,

@@ -9,3 +9,15 @@ describe("restic's exit code 3", () => {
     expect(kinds).to.deep.equal(['incomplete', 'not-removed', 'failed']);
   });
 });
+
+describe('a write that the credentials do not allow', () => {
+  for (const [provider, text] of [
+    ['MinIO', 'Access Denied.'],
+    ['AWS', 'User: arn:aws:iam::1:user/staging is not authorized to perform: s3:PutObject on resource'],
+    ['Backblaze', 'not entitled'],
+  ])
+    it(`is recognized in the words of ${provider}`, () => {
+      const output = `Save(<lock/1a2b>) failed: client.PutObject: ${text}`;
+      expect(failureOf('s3:https://host/bucket', 1, output).kind).to.equal('denied');
+    });
+});

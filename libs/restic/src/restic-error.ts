@@ -43,7 +43,11 @@ const symptoms: readonly [ResticFailure, RegExp][] = [
   // A missing bucket counts as a missing repository, because `restic init` creates the bucket.
   ['no-repository', /bucket does not exist/],
   ['full', /no space left|quota exceeded|insufficient storage/i],
-  ['denied', /access denied|permission denied|access key|signature we calculated|read-only file system/i],
+  // AWS says "not authorized to perform", and Backblaze "not entitled".
+  [
+    'denied',
+    /access denied|not authorized to perform|not entitled|permission denied|access key|signature we calculated|read-only file system/i,
+  ],
   [
     'unreachable',
     /dial tcp|connection (refused|reset|closed|lost)|timed out|no route to|resolve hostname|is unreachable|x509:|not responding/i,

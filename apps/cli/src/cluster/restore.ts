@@ -60,6 +60,7 @@ export interface RestoreOptions extends NodeChoice {
   /** Restore even if the original cluster may still be running. */
   takeOver?: boolean;
   revokeTokens?: boolean;
+  keepTokens?: boolean;
 }
 
 /** Returns a message for the user. */
@@ -125,8 +126,11 @@ export function changed(backup: OpenBackup, changes: readonly Change[]): OpenBac
  */
 export async function adjustToPresent({ state }: OpenBackup, options: RestoreOptions): Promise<Adjustment> {
   const tokens = returningTokens(state, Date.now()).join(', ');
-  const question = `The backup has these API tokens, including any that you revoked later: ${tokens}.\nRevoke them all?`;
-  const revokeTokens = options.revokeTokens === true || (tokens !== '' && (await offer(question)));
+  const fact = `The backup has these API tokens, including any that you revoked later: ${tokens}.`;
+  const mustAsk = tokens !== '' && !options.revokeTokens && !options.keepTokens;
+  if (mustAsk && !(process.stdin.isTTY && process.stdout.isTTY))
+    throw new UserError(`${fact} Add --revoke-tokens or --keep-tokens`);
+  const revokeTokens = mustAsk ? await offer(`${fact}\nRevoke them all?`) : options.revokeTokens === true;
   return planOlderState(state, { nowMs: Date.now(), revokeTokens });
 }
 

@@ -127,6 +127,9 @@ function addRestore(parent: CliCommand): void {
       'Line to restore, if several clusters or restored copies have written to the target',
     )
     .option('--revoke-tokens', 'Revoke all API tokens in the backup', false)
+    .addOption(
+      new Option('--keep-tokens', 'Make the API tokens in the backup valid again').conflicts('revokeTokens'),
+    )
     .option('--drill', 'Only test that the backup can be restored; change nothing', false)
     .addOption(
       new Option(
