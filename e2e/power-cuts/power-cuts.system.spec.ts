@@ -14,7 +14,8 @@ const versions = [1, 2, 3];
 
 /** These source files write data that the node does not need at its next start. */
 const elsewhere: Record<string, string> = {
-  'apps/agent/src/engine/standbys/standby-store.ts':
+  'apps/agent/src/engine/standbys/standby-store.ts': 'the mark of a reboot, read only at a promotion',
+  'apps/agent/src/engine/standbys/standby-folder.ts':
     'a standby, read only at its next round or promotion; standbys.system.spec.ts replays its journal',
   'apps/agent/src/engine/system/engine-id.ts': 'an id that any other can stand for',
   'apps/cli/src/cluster/backup.ts': 'a backup, where its user wants it',

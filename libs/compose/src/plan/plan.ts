@@ -117,7 +117,7 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
   const changedPayloads = stack.payloads
     .map((payload) => ({ payload, live: payloads.get(`${payload.kind} ${payload.spec.Name}`) }))
     .filter(({ payload, live }) => live === undefined || needsUpdate(payload, live, stack));
-  refuseBlanking({ services: planned, payloads: changedPayloads });
+  refuseBlanking(planned, changedPayloads);
   const leftovers = leftoversOf(stack, planned, cluster);
   for (const { takeover } of leftovers) if (takeover) refuseSplitTakeover(takeover, cluster);
   const departed = cluster.services.filter(({ ID }) => leftovers.some(({ id }) => id === ID));

@@ -1,8 +1,13 @@
 /** A pipeline lacks the variables of the user's machine. One that is missing there must not blank a value in use. */
 import { ComposeError, type Position } from '../contract.js';
-import type { Plan } from './plan.js';
+import type { StackPayload } from '../convert/stack.js';
+import type { LivePayload } from './cluster.js';
+import type { ServicePlan } from './service-plan.js';
 
-export function refuseBlanking({ services, payloads }: Pick<Plan, 'services' | 'payloads'>): void {
+export function refuseBlanking(
+  services: readonly ServicePlan[],
+  payloads: readonly { payload: StackPayload; live: LivePayload | undefined }[],
+): void {
   for (const { service, live, differences } of services) {
     const variables = live?.Spec.TaskTemplate.ContainerSpec?.Env ?? [];
     const hasValue = (field: string): boolean =>

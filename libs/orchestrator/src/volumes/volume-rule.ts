@@ -29,6 +29,7 @@ import {
   keepsEarlierPins,
   needsSeveralNodes,
   pinsVolumes,
+  waitsForItsData,
 } from './pins.js';
 import { hasStandbyOrLease } from './standbys.js';
 import { homeOf, isSameNode, locationsOfVolume, replicaNodes, resolveNode } from './tables.js';
@@ -54,7 +55,13 @@ export function* volumeRule(input: RuleInput): Objections {
     );
     const pinner = others.find(pinsVolumes);
     if (homeOf(view, volume) === undefined && pinner === undefined && !pinsVolumes(spec)) continue;
-    if (hasPinLabel(stored) && !hasPinLabel(spec) && !isPerNode(spec) && pinner === undefined)
+    if (
+      hasPinLabel(stored) &&
+      !hasPinLabel(spec) &&
+      !isPerNode(spec) &&
+      pinner === undefined &&
+      (keepsEarlierPins(spec) || !waitsForItsData(spec))
+    )
       yield keepsEarlierPins(spec)
         ? `volume ${volume} stays pinned to its node without the label. To unpin it, add the label ${perNode}`
         : hasStandbyOrLease(view, volume)

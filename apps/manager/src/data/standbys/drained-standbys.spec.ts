@@ -559,5 +559,7 @@ describe('drains and the standby on n2 of a database on n1', () => {
     cluster.setAvailability(stateOf().standby!.node!.hostname, 'pause');
     await cluster.runFor(30_000);
     expect(stateOf()).to.include({ condition: 'needed', isStranded: true });
+    cluster.setAvailability(stateOf().standby!.node!.hostname, 'drain');
+    expect(stateOf().isStranded, 'they start on a drained node').to.equal(undefined);
   });
 });

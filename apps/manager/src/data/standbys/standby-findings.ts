@@ -110,7 +110,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
     cause === 'failover' && faultKind && faultKind !== 'reboot-awaited' ? error : undefined;
   const loss = source.state === 'missing' ? source.loss : undefined;
   const obstacle =
-    node && (isUp(node) || state.isStranded)
+    node && (state.isStranded || (isUp(node) && !(group && condition === 'needed')))
       ? whyStranded(view, group ? mainServicesOf(view, group) : usersOf(view, volumes), node)
       : undefined;
   const activate = obstacle !== undefined && isInactive(node) ? [activation(node!)] : [];

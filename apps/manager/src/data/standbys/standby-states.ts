@@ -19,7 +19,7 @@ import { ageOf } from './copy-ages.js';
 import { taskWithoutData } from './failed-disks.js';
 import { chooseSuccessor, confirmedLeaseOf, failoverMs, isTooLong, judgeFailover } from './failover-rules.js';
 import { newestFirst, stretchedIntervalMs } from './plan-standbys.js';
-import { whyStranded } from './stranded-standbys.js';
+import { strandedOutcome, whyStranded } from './stranded-standbys.js';
 import { groupsIn, mainServicesOf, type VolumeGroup } from './volume-groups.js';
 import { overlap } from './volume-sets.js';
 import { sourceOf, type Source } from './volume-sources.js';
@@ -187,10 +187,11 @@ function judge(
 ): Pick<StandbyState, 'condition' | 'reason' | 'isStranded'> {
   const { group, source, standby, unplaced, removed } = facts;
   const node = standby?.node && resolveNode(view, standby.node);
-  const stranded = node && whyStranded(view, mainServicesOf(view, group), node);
+  const services = mainServicesOf(view, group);
   if (source.state === 'down' || source.state === 'missing') {
     const state = judgeLoss(view, standby?.copy ? standby : removed, source.reason);
-    return state.condition === 'needed' && stranded ? { ...state, isStranded: true } : state;
+    const waits = node && strandedOutcome(view, { group, services }, node);
+    return state.condition === 'needed' && waits ? { ...state, isStranded: true } : state;
   }
   if (source.state === 'unclear') return { condition: 'failing', reason: source.reason };
   const [fault, noNode] = [worstFaultOf(standby), worstFaultOf(unplaced)];
@@ -209,6 +210,7 @@ function judge(
     return { condition: 'late', reason: source.state === 'busy' ? source.reason : undefined };
   const [missing] = missingImagesOf(standby, group.services);
   if (missing) return { condition: 'failing', reason: `${missing.what} is missing: ${missing.error}` };
+  const stranded = whyStranded(view, services, node!);
   if (stranded !== undefined)
     return {
       condition: 'failing',
