@@ -103,17 +103,12 @@ describe('a database with a standby', function () {
     await untilStandby('ready');
   });
 
-  it('is not handed over under a service that mounts it by its path', async () => {
+  it('refuses a service that mounts it by its path, which no handover could stop', async () => {
     const mount = 'type=bind,src=/var/lib/docker/volumes/uploads/_data,dst=/files';
-    await docker(
-      `service create -d --no-resolve-image --name sftp --stop-signal KILL --constraint node.hostname==node-${home} --mount ${mount} enxame/postgres:1 sleep 9999`,
+    const create = `service create -d --no-resolve-image --name sftp --mount ${mount} enxame/postgres:1`;
+    expect((await cluster.tryDocker(create.split(' '))).stderr).to.contain(
+      'service sftp mounts volume uploads',
     );
-    await cluster.allRunning('sftp', 1, waitMs);
-    expect((await tryEnxame('volume promote data --yes')).stderr).to.contain(
-      'service sftp, through a host path',
-    );
-    await docker('service rm sftp');
-    await untilStandby('ready');
   });
 
   it('runs on until the standby can take over, loses nothing in a drain, and reverses the direction', async () => {

@@ -199,7 +199,7 @@ describe('a database on a local volume', function () {
     expect(await sh(locations)).to.contain('shop_data');
     await expectFailure(
       'enxame volume rm --yes shop_data',
-      'several nodes (machine-2, machine-3) have a volume named',
+      /several nodes \(machine-2, machine-3\) have a volume named/,
     );
     await expectFailure('enxame volume rm shop_data --node machine-2', 'add --yes');
     expect(await sh('enxame volume rm --yes shop_data --node machine-2')).to.contain('It has no backup');

@@ -73,7 +73,7 @@ export class DataProject {
   save(): string {
     const app = { image: 'notes/app:1', volumes: ['uploads:/uploads'] };
     const fixed = {
-      db: { image: 'notes/db:1', volumes: ['rows:/data'], ports: [`${ports.db}:5432`] },
+      db: { image: 'notes/db:1', volumes: ['rows:/data'], ports: [`0.0.0.0:${ports.db}:5432`] },
       web: { ...app, command: 'httpd -f -h /www', ports: [`${ports.web}:80`] },
       worker: { ...app, command: '/work' },
     };
