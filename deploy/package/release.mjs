@@ -17,8 +17,10 @@ const usage = `usage: npm run release -- --key KEY|--unsigned [${Object.keys(arc
 const git = (...args) => run('git', args, { cwd: root }).trimEnd();
 
 function readArguments() {
-  const options = { key: { type: 'string' }, unsigned: { type: 'boolean' } };
-  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  const { values, positionals } = parseArgs({
+    options: { key: { type: 'string' }, unsigned: { type: 'boolean' } },
+    allowPositionals: true,
+  });
   if (!values.key && !values.unsigned)
     throw new Error(`--key is missing: the fingerprint of the gpg key to sign with\n${usage}`);
   const unknown = positionals.find((name) => !Object.hasOwn(architectures, name));
