@@ -23,7 +23,7 @@ export interface CronRun extends ObjectMeta {
    */
   state: (typeof runStates)[number];
   reason?: string;
-  /** A user has ended it, so it is no failure of the service. */
+  /** A user cancelled the run, so it does not count as a failure. */
   isCancelled?: true;
   /** The size of a replicated service's run, fixed when the run began. */
   size: { MaxConcurrent: number; TotalCompletions: number };

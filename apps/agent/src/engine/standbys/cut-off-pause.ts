@@ -20,7 +20,10 @@ export interface PauseDependencies {
 }
 
 const lookEveryMs = 1_000;
-/** Half of the lease, if the peers answer at once. By then the leader counts this node as down. Looks are counted, because a stall of this process is no silence of the others. */
+/**
+ * The writers are paused after half of the lease even if other machines answer, because the leader then counts this node
+ * as down. This counts looks instead of time, so that a stall of this process does not use it up.
+ */
 const looksMax = leaseMs / 2 / lookEveryMs;
 const pollMs = 100;
 /** A frozen process may die only when it is thawed, so its guard must have sent the signal by then. */

@@ -1,3 +1,4 @@
+import { eventually } from '#libs/concurrency/testing';
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -5,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { createVolumeStore, type VolumeStore } from '#libs/runtime';
 import { treeDigest } from '../volumes/tree-digest.js';
@@ -57,13 +57,11 @@ describe("a standby's source that is asked whether anything has changed", functi
   }
 
   /** The copier trusts a file's time of change only after a few seconds. */
-  async function settle(): Promise<string> {
-    for (;;) {
+  const settle = (): Promise<string> =>
+    eventually('an unchanged look', 60_000, async () => {
       const roundId = await round();
-      if ((await look()) === roundId) return roundId;
-      await sleep(300);
-    }
-  }
+      return (await look()) === roundId && roundId;
+    });
 
   before(async () => {
     for (const volumes of [home, there]) await volumes.start();
