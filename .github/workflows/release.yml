@@ -17,7 +17,9 @@ jobs:
       - uses: actions/checkout@v6
         with: { fetch-depth: 0, persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: npm run release -- --unsigned
+      - run: printenv PUBLIC_KEY > /tmp/key.asc && npm run release -- --public-key /tmp/key.asc
+        env:
+          PUBLIC_KEY: ${{ vars.RELEASE_PUBLIC_KEY }}
       - uses: actions/upload-artifact@v6
         with: { name: release, path: build/release, if-no-files-found: error }
 

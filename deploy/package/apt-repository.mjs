@@ -4,8 +4,8 @@
  * subdirectories, so any host of plain files can serve it.
  */
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { run } from './run.mjs';
@@ -15,6 +15,20 @@ const sha256Of = (content) => createHash('sha256').update(content).digest('hex')
 /** `key`: the fingerprint or user ID of a secret key in gpg's keyring. */
 export function gpg(key, args, options) {
   return run('gpg', ['--batch', '--yes', '--local-user', key, '--digest-algo', 'SHA512', ...args], options);
+}
+
+const keyLifeMsMin = 365 * 24 * 3_600_000;
+
+/** Writes an armoured public key as apt reads it. Throws if it expires too soon for servers to get a renewed one by upgrading. */
+export function writeKeyring(file, input) {
+  const listing = run('gpg', ['--batch', '--with-colons', '--show-keys'], { input });
+  const expiresAtMs = Number(/^pub:(?:[^:]*:){5}(\d+):/m.exec(listing)?.[1] ?? Infinity) * 1000;
+  if (expiresAtMs < Date.now() + keyLifeMsMin)
+    throw new Error(
+      `the key expires on ${new Date(expiresAtMs).toISOString().slice(0, 10)}, in less than a year. Extend it with: gpg --quick-set-expire FINGERPRINT 5y`,
+    );
+  mkdirSync(dirname(file), { recursive: true });
+  run('gpg', ['--batch', '--yes', '--output', file, '--dearmor'], { input });
 }
 
 function packageEntry(directory, name) {
@@ -42,7 +56,7 @@ export function writeAptRepository(directory, key) {
     ...indexes.map(([name, content]) => ` ${sha256Of(content)} ${content.length} ${name}`),
   ];
   gpg(key, ['--clearsign', '--output', join(directory, 'InRelease')], { input: `${release.join('\n')}\n` });
-  gpg(key, ['--output', join(directory, 'enxame.gpg'), '--export', key]);
+  writeKeyring(join(directory, 'enxame.gpg'), gpg(key, ['--armor', '--export', key]));
   // Verify the signature the way apt will.
   run('gpgv', ['--keyring', './enxame.gpg', 'InRelease'], { cwd: directory });
 }

@@ -1,5 +1,5 @@
 /** Lays out a package's files as they are installed on a machine. */
-import { chmodSync, copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -18,7 +18,18 @@ import { run } from './run.mjs';
 const here = dirname(fileURLToPath(import.meta.url));
 
 /** The programs find each other by relative paths, so /usr/lib/enxame has the layout of the repository. */
-export function layOutFiles({ root, files, native, node, dockerCli, haproxy, restic, demo, version }) {
+export function layOutFiles({
+  root,
+  files,
+  native,
+  node,
+  dockerCli,
+  haproxy,
+  restic,
+  demo,
+  version,
+  keyring,
+}) {
   const home = 'usr/lib/enxame';
   const put = (from, to, mode = 0o644) => {
     const target = join(files, to);
@@ -30,9 +41,7 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, res
     mkdirSync(dirname(join(files, to)), { recursive: true });
     writeFileSync(join(files, to), content, { mode: 0o644 });
   };
-  for (const path of readdirSync(node.files, { recursive: true, encoding: 'utf8' }))
-    if (path.includes('/'))
-      put(join(node.files, path), `${home}/${path}`, path === 'bin/node' ? 0o755 : 0o644);
+  put(join(node.files, 'bin/node'), `${home}/bin/node`, 0o755);
   put(join(dockerCli, 'usr/bin/docker'), `${home}/bin/docker`, 0o755);
   put(join(haproxy, 'haproxy'), `${home}/bin/haproxy`, 0o755);
   put(restic.program, `${home}/bin/restic`, 0o755);
@@ -60,10 +69,12 @@ export function layOutFiles({ root, files, native, node, dockerCli, haproxy, res
   put(join(here, 'network/before-enxame.conf'), 'usr/lib/systemd/system/wg-quick@.service.d/enxame.conf');
   put(join(here, 'network/networkmanager.conf'), 'usr/lib/NetworkManager/conf.d/10-enxame.conf');
   put(join(here, 'needrestart.conf'), 'etc/needrestart/conf.d/enxame.conf');
+  // The install page puts the key there. Upgrades replace it, so that apt learns of a later expiry date.
+  if (keyring) put(keyring, 'usr/share/keyrings/enxame.gpg');
   put(join(root, 'LICENSE'), 'usr/share/doc/enxame/copyright');
   // Next to the programs, because minimal systems do not install /usr/share/doc.
   writeNotices(join(files, home), { name: 'enxame', version }, [
-    ...node.components,
+    node.component,
     ...haproxyComponents(haproxy),
     dockerCliComponent(dockerCli),
     { ...restic.component, modules: goModulesIn(restic.program) },

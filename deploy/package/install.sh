@@ -85,8 +85,8 @@ case "${1:-}" in
       command -v "$command" >/dev/null || { echo "$command is not installed. Enxame needs nftables, iproute2, conntrack-tools and util-linux." >&2; exit 1; }
     done
     getent group docker >/dev/null || groupadd --system docker
-    # A startup snapshot works only with the Node.js that it came with, and the new archive may have none.
-    rm -f /usr/lib/enxame/lib/node.snapshot
+    # The previous release's Node.js had its libraries here.
+    rm -rf /usr/lib/enxame/lib
     install_files
     /usr/lib/enxame/bin/docker-setup install
     damaged=$(damaged_directories)

@@ -65,6 +65,7 @@ for (const name of names) {
     restic,
     demo,
     version,
+    keyring: process.env.ENXAME_KEYRING,
   });
   copyFileSync(
     join(files, 'usr/lib/enxame/sbom.cdx.json'),

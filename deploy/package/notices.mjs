@@ -34,3 +34,21 @@ export function writeNotices(directory, product, components) {
   writeFileSync(join(directory, 'sbom.cdx.json'), `${JSON.stringify(sbom, null, 1)}\n`, { mode: 0o644 });
   writeFileSync(join(directory, 'NOTICES'), noticesOf(distinct), { mode: 0o644 });
 }
+
+/**
+ * Throws if the SBOMs, by architecture, give a bundled program two versions. Debian's suffix for a rebuild of one
+ * architecture, such as `+b4`, is no difference.
+ */
+export function requireSamePrograms(sboms) {
+  const versions = new Map();
+  for (const [architecture, { components }] of Object.entries(sboms))
+    for (const { name, version } of components.filter(({ type }) => type === 'application')) {
+      const source = version.replace(/\+b\d+$/, '');
+      const first = versions.get(name) ?? { architecture, source };
+      if (first.source !== source)
+        throw new Error(
+          `${name} is ${first.source} for ${first.architecture}, but ${source} for ${architecture}. Delete its copies in ~/.cache/enxame and build/package, and try again`,
+        );
+      versions.set(name, first);
+    }
+}

@@ -1,31 +1,34 @@
 #!/usr/bin/env node
 /**
  * `npm run release -- --key KEY [amd64 arm64]` turns a clean commit into build/release: the packages, their checksums and a
- * signed apt repository. It publishes nothing. With `--unsigned`, apt-repository.mjs must add those later.
+ * signed apt repository. It publishes nothing. With `--public-key FILE` instead of a secret key, apt-repository.mjs must add
+ * the checksums and the repository later.
  */
 import { copyFileSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { gpg, writeAptRepository, writeChecksums } from './apt-repository.mjs';
+import { gpg, writeAptRepository, writeChecksums, writeKeyring } from './apt-repository.mjs';
 import { architectures } from './architectures.mjs';
+import { requireSamePrograms } from './notices.mjs';
 import { run } from './run.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const output = join(root, 'build/release');
-const usage = `usage: npm run release -- --key KEY|--unsigned [${Object.keys(architectures).join(' ')}]`;
+const usage = `usage: npm run release -- --key KEY|--public-key FILE [${Object.keys(architectures).join(' ')}]`;
 const git = (...args) => run('git', args, { cwd: root }).trimEnd();
 
 function readArguments() {
   const { values, positionals } = parseArgs({
-    options: { key: { type: 'string' }, unsigned: { type: 'boolean' } },
+    options: { key: { type: 'string' }, 'public-key': { type: 'string' } },
     allowPositionals: true,
   });
-  if (!values.key && !values.unsigned)
+  if (!values.key && !values['public-key'])
     throw new Error(`--key is missing: the fingerprint of the gpg key to sign with\n${usage}`);
   const unknown = positionals.find((name) => !Object.hasOwn(architectures, name));
   if (unknown !== undefined) throw new Error(`unknown architecture "${unknown}"\n${usage}`);
-  return { key: values.key, wanted: positionals.length > 0 ? positionals : Object.keys(architectures) };
+  const wanted = positionals.length > 0 ? positionals : Object.keys(architectures);
+  return { key: values.key, publicKey: values['public-key'], wanted };
 }
 
 function requireCleanCommit() {
@@ -72,19 +75,27 @@ function requireKey(key) {
 }
 
 function release() {
-  const { key, wanted } = readArguments();
+  const { key, publicKey, wanted } = readArguments();
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   requireCleanCommit();
   const isTagged = checkTags(version);
   const notes = releaseNotes(version);
   if (key) requireKey(key);
+  const keyring = join(root, 'build/enxame.gpg');
+  writeKeyring(keyring, key ? gpg(key, ['--armor', '--export', key]) : readFileSync(publicKey ?? ''));
 
   const unfinished = `${output}.new`;
   for (const old of [output, unfinished]) rmSync(old, { recursive: true, force: true });
   // The programs record their commit and its tag.
   run(process.execPath, ['deploy/setup/build-typescript.mjs'], { cwd: root });
-  run(process.execPath, ['deploy/package/main.mjs', ...wanted], { cwd: root });
+  run(process.execPath, ['deploy/package/main.mjs', ...wanted], {
+    cwd: root,
+    env: { ...process.env, ENXAME_KEYRING: keyring },
+  });
   requireCleanCommit();
+  const sbomOf = (name) =>
+    JSON.parse(readFileSync(join(root, `build/package/enxame_${version}_${name}.cdx.json`), 'utf8'));
+  requireSamePrograms(Object.fromEntries(wanted.map((name) => [name, sbomOf(name)])));
 
   mkdirSync(unfinished);
   const files = wanted.flatMap((name) => [

@@ -1,11 +1,15 @@
-/** The restic that stores backups: conda-forge's static build for amd64, pinned by checksum, and Debian 13's build for arm64. */
+/**
+ * The restic that stores backups: Debian 14's build, which runs on Debian 12. No other source has one version for both
+ * architectures, except Debian 13, whose 0.18.0 cannot write to CIFS mounts.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { cachedDirectory } from '../setup/cache.mjs';
 import { unpackConda } from '../setup/conda.mjs';
 import { unpackPackages } from '../setup/other-release.mjs';
 
-const amd64 = {
+/** Only conda-forge's package has the licences of the Go modules that are linked into restic. */
+const licensePackage = {
   name: 'restic',
   version: '0.18.1',
   build: 'ha8f183a_0',
@@ -14,27 +18,23 @@ const amd64 = {
 
 /** Returns the program's path, and its entry for the notices and the SBOM. */
 export function provideRestic({ debian }) {
-  const conda = cachedDirectory('restic-amd64', amd64, (result) =>
-    writeFileSync(join(result, 'purl'), unpackConda(amd64, result)),
+  const conda = cachedDirectory('restic-licenses', licensePackage, (result) =>
+    unpackConda(licensePackage, result),
   );
-  // Only conda-forge's package has the licences of the Go modules that are linked into restic, so both builds ship those.
-  const common = {
-    name: 'restic',
-    license: 'BSD-2-Clause',
-    notice: licensesIn(join(conda, 'info/licenses')),
-  };
-  if (debian === 'amd64') {
-    const purl = readFileSync(join(conda, 'purl'), 'utf8');
-    return { program: join(conda, 'bin/restic'), component: { ...common, version: amd64.version, purl } };
-  }
   // Debian drops a build from its mirrors when it rebuilds restic, so the version is not pinned. apt checks Debian's signature.
-  const directory = cachedDirectory('restic-arm64', 'trixie', (result) =>
-    writeFileSync(join(result, 'version'), unpackPackages('trixie', ['restic'], result, debian).restic),
+  const directory = cachedDirectory(`restic-${debian}`, 'forky', (result) =>
+    writeFileSync(join(result, 'version'), unpackPackages('forky', ['restic'], result, debian).restic),
   );
   const version = readFileSync(join(directory, 'version'), 'utf8');
-  const notice = `${readFileSync(join(directory, 'usr/share/doc/restic/copyright'), 'utf8')}\n${common.notice}`;
-  const purl = `pkg:deb/debian/restic@${encodeURIComponent(version)}`;
-  return { program: join(directory, 'usr/bin/restic'), component: { ...common, version, purl, notice } };
+  const copyright = readFileSync(join(directory, 'usr/share/doc/restic/copyright'), 'utf8');
+  const component = {
+    name: 'restic',
+    version,
+    license: 'BSD-2-Clause',
+    purl: `pkg:deb/debian/restic@${encodeURIComponent(version)}`,
+    notice: `${copyright}\n${licensesIn(join(conda, 'info/licenses'))}`,
+  };
+  return { program: join(directory, 'usr/bin/restic'), component };
 }
 
 /** Returns each distinct licence text once, headed by the names of the files that contain it. */

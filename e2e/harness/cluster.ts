@@ -1,6 +1,5 @@
 /** A real cluster for a test: started through the product's own command, driven by the stock docker CLI. */
 import { eventually } from '#libs/concurrency/testing';
-import { startupSnapshotFlags } from '#libs/configuration';
 import { execFile, spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get, request } from 'node:http';
@@ -38,7 +37,7 @@ export function run(
   return new Promise((resolve) => {
     const child = execFile(
       command,
-      command === process.execPath && args[0] === enxameMain ? [...startupSnapshotFlags(), ...args] : args,
+      args,
       {
         encoding: 'utf8',
         maxBuffer: 64 * 1024 * 1024,

@@ -1,5 +1,4 @@
 /** Starts the programs of a test run: static checks and mocha. */
-import { startupSnapshotFlags } from '#libs/configuration';
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -54,7 +53,7 @@ async function runNode(
   environment: Record<string, string> = {},
 ): Promise<boolean> {
   const stream = output === 'shown' ? 'inherit' : 'pipe';
-  const child = spawn(process.execPath, [...startupSnapshotFlags(), ...args], {
+  const child = spawn(process.execPath, args, {
     cwd: root,
     stdio: ['ignore', stream, stream],
     env: {

@@ -46,12 +46,10 @@ describe('package on a machine', function () {
     const versions = await machine.sh('enxame --version --verbose');
     const node = await machine.sh('/usr/lib/enxame/bin/node -p process.versions.node');
     expect(node).to.match(/^24\./);
-    for (const line of [`nodejs ${node}\n`, 'haproxy 3.0.', 'docker-cli ', 'restic 0.18.', 'libisal2 '])
+    for (const line of [`nodejs ${node}\n`, 'haproxy 3.0.', 'docker-cli ', 'restic 0.', 'libisal2 '])
       expect(versions).to.contain(`\n${line}`);
-    const agent = await machine.sh('ps -o args= $(systemctl show -p MainPID --value enxame)');
-    expect(agent).to.contain('--snapshot-blob /usr/lib/enxame/lib/node.snapshot');
     const notices = await machine.sh('cat /usr/lib/enxame/NOTICES');
-    for (const name of ['nodejs', 'openssl', 'libisal2', 'restic', '@nestjs/core', 'nodemailer', 'preact'])
+    for (const name of ['nodejs', 'libisal2', 'restic', '@nestjs/core', 'nodemailer', 'preact'])
       expect(
         new RegExp(`^${name} \\S+ \\(.+\\)\n\n[^=]{200}`, 'm').test(notices),
         `the notice of ${name}`,

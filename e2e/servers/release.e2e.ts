@@ -55,6 +55,8 @@ describe('a release', function () {
     const refusals = {
       [release]: '--key is missing',
       [`${release} --key nobody`]: 'cannot sign with the key "nobody"',
+      [`gpg -q --batch --passphrase '' --quick-generate-key brief ed25519 sign 6m; gpg -a --export brief > build/key; ${release} --public-key build/key`]:
+        'in less than a year',
       [`${signed} riscv`]: 'unknown architecture "riscv"',
       [`touch stray; ${signed}`]: '?? stray',
       [`git commit -q --allow-empty -m next; ${signed}`]: `v${version} is the tag of another commit`,
@@ -79,6 +81,9 @@ describe('a release', function () {
     const said = await machine.sh(`set -e\n${installCommands('file:///srv/release')}`, 300_000);
     expect(said).to.contain('Self-test passed').and.not.contain('Not tested');
     expect(await machine.sh('enxame --version')).to.equal(version);
+    await machine.sh(
+      'dpkg -S /usr/share/keyrings/enxame.gpg && cmp /usr/share/keyrings/enxame.gpg /srv/release/enxame.gpg',
+    );
     await machine.sh('docker load -i /root/demo.tar && docker run -d --name shop enxame/demo:1');
   });
 

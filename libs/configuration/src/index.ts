@@ -1,4 +1,4 @@
-export { findHaproxy, findRestic, startupSnapshotFlags } from './shipped-programs.js';
+export { findHaproxy, findRestic } from './shipped-programs.js';
 export { readIpv6Addresses } from './ipv6-addresses.js';
 export { ipv4Address, routedAddress } from './machine.js';
 export { machineNode, settingsFile, type MachineNode } from './machine-node.js';

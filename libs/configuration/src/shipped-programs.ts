@@ -6,15 +6,6 @@ export const findHaproxy = (): string | undefined => findShipped('haproxy');
 export const findRestic = (): string | undefined => findShipped('restic');
 
 /**
- * Flags that start this Node.js from its startup snapshot, if that is a separate file. Without it, every process and
- * thread compiles Node's own library again. An upgrade may remove the file, so ask before each start.
- */
-export function startupSnapshotFlags(): string[] {
-  const file = join(process.execPath, '../../lib/node.snapshot');
-  return existsSync(file) ? ['--snapshot-blob', file] : [];
-}
-
-/**
  * Finds a program that was shipped with this installation. Never falls back to the machine's copy, because other
  * versions behave differently.
  */

@@ -4,6 +4,7 @@ import { finished } from 'node:stream/promises';
 import { ResticError, wrongContents } from './restic-error.js';
 import { runRestic, type RepositoryAccess, type ResticOptions, type RunOptions } from './run-restic.js';
 import { abandonedIn } from './volume-snapshots.js';
+import { mkdir } from 'node:fs/promises';
 
 export interface Snapshot {
   id: string;
@@ -128,7 +129,8 @@ export class Repository {
       symptom ??= wrongContents.exec(tail)?.[0];
     };
     const args = ['restore', '--no-lock', '--quiet', '--verify', '--sparse', '--target', directory, snapshot];
-    await this.run(args, { onStderr }).catch((error: unknown) => {
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await this.run(args, { onStderr, restoresInto: directory }).catch((error: unknown) => {
       const isUnexplained = error instanceof ResticError && error.kind === 'failed';
       throw isUnexplained && symptom ? new ResticError('failed', this.location, symptom) : error;
     });
@@ -146,7 +148,7 @@ export class Repository {
   }
 
   /**
-   * Removes snapshots. `prune` frees their space afterwards. restic 0.18 exits with 0 even if the target refused, so
+   * Removes snapshots. `prune` frees their space afterwards. Some versions of restic exit with 0 even if the target refused, so
    * this checks that they are gone.
    */
   async forget(ids: readonly string[]): Promise<void> {

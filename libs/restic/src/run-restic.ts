@@ -41,6 +41,8 @@ export interface ResticOptions {
 
 export interface RunOptions extends ResticOptions {
   cwd?: string;
+  /** A directory that restic fills with files from the repository. See `confinedTo`. */
+  restoresInto?: string;
   /** If this stream fails, restic is killed before it sees the end, so it stores no snapshot. */
   stdin?: Readable;
   /** `stdout` and `onLine` receive restic's output, which is then not returned. */
@@ -102,7 +104,7 @@ async function run(
   flags: string[],
   options: RunOptions,
 ): Promise<string> {
-  const { signal, stdin, cwd, cacheDirectory } = options;
+  const { signal, stdin, cwd, cacheDirectory, restoresInto } = options;
   const location = `${access.target.address}/${access.name}`;
   const isBackground = backgroundCommands.includes(args[0] ?? '');
   const limit = transferCommands.includes(args[0] ?? '') ? limits.transfer : limits.other;
@@ -123,7 +125,15 @@ async function run(
   signal?.throwIfAborted();
   const child = spawn(
     'setpriv',
-    ['--pdeathsig', 'KILL', ...commandOf(isBackground), ...cache, ...flags, ...args],
+    [
+      '--pdeathsig',
+      'KILL',
+      ...(restoresInto ? confinedTo(restoresInto) : []),
+      ...commandOf(isBackground),
+      ...cache,
+      ...flags,
+      ...args,
+    ],
     { cwd, env },
   );
   await once(child, 'spawn');
@@ -194,6 +204,15 @@ function commandOf(isBackground: boolean): string[] {
     );
   const priority = isBackground ? ['nice', '-n10', 'ionice', '--ignore', '-c2', '-n7'] : [];
   return ['choom', '-n', '500', '--', ...priority, program];
+}
+
+/**
+ * Returns a wrapper whose program can create links and devices in the directory, but cannot follow or open them. A worker
+ * can forge its volumes' backups, and restic before 0.20 would write through such a backup's links, as root.
+ */
+export function confinedTo(directory: string): string[] {
+  const script = 'mount -n --bind -o nosymfollow,nodev "$0" "$0" && exec "$@"';
+  return ['unshare', '--mount', '--propagation', 'slave', 'sh', '-c', script, directory];
 }
 
 async function readOutput(output: Readable, { stdout, onLine }: RunOptions): Promise<string> {

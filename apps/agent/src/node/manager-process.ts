@@ -2,7 +2,6 @@
  * Keeps this node's manager process running. The manager survives a crash of the agent: the next agent finds it and
  * leaves it running. After an upgrade, a manager from another build is replaced.
  */
-import { startupSnapshotFlags } from '#libs/configuration';
 import { buildOf, LogLimiter, replaceWhole } from '#libs/files';
 import type { NodeConfig } from '#libs/model';
 import { spawn } from 'node:child_process';
@@ -146,7 +145,7 @@ export class ManagerProcess {
     // outlives this process.
     const output = isJournal() ? 1 : openSync(this.#logFile, 'a', 0o600);
     const startedAt = performance.now();
-    const flags = [...startupSnapshotFlags(), ...managerHeapFlags()];
+    const flags = managerHeapFlags();
     const child = spawn(process.execPath, [...flags, mainFile, '--config', this.#configFile], {
       // Start a new session, so that the manager does not exit with this process or its terminal.
       detached: true,

@@ -1,5 +1,4 @@
 /** Keeps one node's daemon running, as systemd would on a machine of its own. */
-import { startupSnapshotFlags } from '#libs/configuration';
 import { backoffMs } from '#libs/model';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
@@ -35,7 +34,7 @@ export class NodeProcess {
     mkdirSync(dirname(this.node.logFile), { recursive: true });
     const log = openSync(this.node.logFile, 'a');
     this.#logLimiter.start();
-    const daemon = [process.execPath, ...startupSnapshotFlags(), agentMain, '--config', this.node.configFile];
+    const daemon = [process.execPath, agentMain, '--config', this.node.configFile];
     const command = this.node.namespace
       ? ['nsenter', `--net=/run/netns/${this.node.namespace}`, '--', ...daemon]
       : daemon;

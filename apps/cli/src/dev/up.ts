@@ -1,5 +1,4 @@
 /** `enxame dev up`: starts a cluster of several nodes on this machine. */
-import { startupSnapshotFlags } from '#libs/configuration';
 import { spawn } from 'node:child_process';
 import {
   chmodSync,
@@ -199,7 +198,7 @@ async function upDetached(options: UpOptions): Promise<void> {
   const log = openSync(logFile, 'a');
   const [, main = '', ...given] = process.argv;
   const args = given.filter((arg) => arg !== '--detach' && arg !== '-d');
-  const child = spawn(process.execPath, [...startupSnapshotFlags(), main, ...args], {
+  const child = spawn(process.execPath, [main, ...args], {
     detached: true,
     stdio: ['ignore', log, log],
     env: { ...process.env, ENXAME_DETACHED: '1' },
