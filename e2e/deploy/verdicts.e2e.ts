@@ -63,6 +63,9 @@ describe('the verdict of a deployment', function () {
       .to.include('check web: GET /, expecting 200-499')
       .and.include('\nChecked: web\nOnly ran: worker.');
     await gateway.until(cart);
+    expect((await enxame('gateway ca test')).stdout)
+      .to.match(/^-----BEGIN CERT/)
+      .and.not.equal((await enxame('gateway ca')).stdout);
   });
 
   it('takes back a version that passes its check, but fails its visitors', async () => {
@@ -103,6 +106,24 @@ describe('the verdict of a deployment', function () {
     expect([code, await latestState()], stdout + stderr).to.deep.equal([1, 'succeeded']);
     expect(stdout + stderr).to.include('site_worker has 0/1 tasks running, as before this deployment');
     await gateway.until(cart, 404);
+  });
+
+  it('runs a script without "restart" once, but restarts a server that was told to stop', async () => {
+    const seed = { image: busyboxImage, command: 'true' };
+    const server = { image: busyboxImage, command: ['sh', '-c', 'trap "exit 0" TERM; sleep 1d & wait'] };
+    project.write({ 'compose.yaml': JSON.stringify({ name: 'once', services: { seed, server } }) });
+    await project.deploy('--yes');
+    const statesOf = async (name: string) =>
+      (await cluster.tasks(name)).map(({ Status }) => Status.State).sort();
+    await cluster.docker(['stop', await cluster.docker(['ps', '-q', '-f', 'name=once_server'])]);
+
+    await eventually(
+      'a second task',
+      60_000,
+      async () => (await statesOf('once_server')).join() === 'running,shutdown',
+    );
+    expect(await statesOf('once_seed')).to.deep.equal(['complete']);
+    expect((await enxame('stack status once')).code).to.equal(0);
   });
 
   it('waits until a dependency that has stopped first listens where its predecessor did', async () => {

@@ -184,6 +184,7 @@ describe('API tokens', function () {
     );
     await ci.docker(
       ...create,
+      '--network=shop_default',
       '--constraint',
       `node.hostname==node-${other}`,
       '--mount',

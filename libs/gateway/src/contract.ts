@@ -218,6 +218,8 @@ export interface GatewaySettings {
 export interface GatewayItem extends Omit<GatewaySettings, 'readsTraefikLabels'> {
   kind: 'gateway/settings';
   id: 'settings';
+  /** Requests from these addresses may choose a rollout's version without its key. */
+  nodeAddresses?: string[];
 }
 
 /**

@@ -32,3 +32,4 @@ export {
   type Reading,
 } from './table/service-facts.js';
 export { movesListeners } from './table/moved-listeners.js';
+export { rolloutKeyOf } from './haproxy/backends.js';

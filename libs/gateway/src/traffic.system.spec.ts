@@ -8,7 +8,7 @@ import { buffer, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { WebSocket, WebSocketServer } from 'ws';
-import { healthPath, renderGateway, type DesiredState } from './index.js';
+import { healthPath, renderGateway, rolloutKeyOf, type DesiredState } from './index.js';
 import { TestGateway, type Answer, type Sent } from './testing/test-gateway.js';
 
 const web = { 'enxame.http': 'a.test' };
@@ -317,6 +317,24 @@ describe('traffic through a real HAProxy', () => {
       await gateway.serve({ services: canary, tasks, percent: 0 });
       expect(await sideOf({ cookie: 'enxame_bucket=0' })).to.equal('old');
       expect((await send({ headers: { 'enxame-version': 'new' } }, '/sick')).seen?.revision).to.equal('new');
+    });
+
+    it("ignores that header from a stranger without the rollout's key, and keeps its answers out of caches", async () => {
+      const isRemote = (file: string): string => file.replaceAll('acl node src_is_local', '');
+      const ask = async (more = {}) => {
+        const { seen, headers } = await send({ headers: { 'enxame-version': 'new', ...more } });
+        return `${seen?.revision} ${headers['cache-control']}`;
+      };
+      await gateway.serve({ services: canary, tasks, percent: 0 }, isRemote);
+      for (const key of [{}, { 'enxame-key': '' }, { 'enxame-key': rolloutKeyOf('old') }])
+        expect(await ask(key)).to.equal('old undefined');
+      expect(await ask({ 'enxame-key': rolloutKeyOf('new') })).to.equal('new no-store');
+      await gateway.serve(
+        { services: canary, tasks, percent: 0, settings: { nodeAddresses: ['127.0.0.1'] } },
+        isRemote,
+      );
+      expect(await ask()).to.equal('new no-store');
+      expect(await ask({ 'x-forwarded-for': '203.0.113.7' })).to.equal('old undefined');
     });
 
     it('retries a GET that fails on the new version on the old one, and counts it against the new one', async () => {

@@ -4,7 +4,7 @@ export { isHalted } from './job.js';
 export { rebalancePatienceMs } from './moves.js';
 export { planOrchestration } from './plan.js';
 export type { Plan, PlanningInput, Term } from './planning.js';
-export { exitsOnPurpose, updateRules } from './policy.js';
+export { exitsOnPurpose, restartConditionOf, updateRules } from './policy.js';
 export * from './rollouts/index.js';
 export { StoppingWriters } from './stopping-writers.js';
 export { hasDependents, isWorker, mayExit, takesRequests } from './takes-requests.js';

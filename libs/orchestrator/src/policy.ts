@@ -2,9 +2,11 @@
 import {
   nanosecondsPerMillisecond,
   restartDefaults,
+  settingsOf,
   stopGracePeriodDefault,
   updateDefaults,
   type RestartPolicy,
+  type ServiceSpec,
   type TaskSpec,
   type UpdateConfig,
 } from '#libs/model';
@@ -42,10 +44,18 @@ export function restartRules(template: TaskSpec | undefined): RestartRules {
 /** A program that exits with 0 and has a restart delay at least this long is assumed to exit on purpose. */
 const periodicDelayMsMin = 60_000;
 
+/** The restart condition, with `enxame.restart=unless-done` read as `on-failure`. */
+export function restartConditionOf(
+  spec: ServiceSpec,
+  template = spec.TaskTemplate,
+): RestartRules['condition'] {
+  const { condition } = restartRules(template);
+  return condition === 'any' && settingsOf(spec).compose.restart === 'unless-done' ? 'on-failure' : condition;
+}
+
 /** True if exit code 0 means that the program has done its work, rather than that it has stopped working. */
-export function exitsOnPurpose(template: TaskSpec | undefined): boolean {
-  const { condition, delayMs } = restartRules(template);
-  return condition !== 'any' || delayMs >= periodicDelayMsMin;
+export function exitsOnPurpose(spec: ServiceSpec): boolean {
+  return restartConditionOf(spec) !== 'any' || restartRules(spec.TaskTemplate).delayMs >= periodicDelayMsMin;
 }
 
 export function updateRules(config: UpdateConfig | undefined): UpdateRules {

@@ -1,6 +1,6 @@
 /** Applies the restart policy to a task that ended. Source: SwarmKit `orchestrator/restart`. */
 import type { Task } from '#libs/model';
-import { restartRules } from './policy.js';
+import { restartConditionOf, restartRules } from './policy.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { ownTime } from './term.js';
 
@@ -18,13 +18,14 @@ export function restartVerdict(
   ended: Readonly<Task>,
   atMs: number,
 ): RestartVerdict {
-  const rules = restartRules(board.templateOf(ended.revisionId) ?? board.template);
+  const template = board.templateOf(ended.revisionId) ?? board.template;
+  const rules = restartRules(template);
   if (rules.condition === 'none') return { kind: 'leave' };
   // With Docker's default policy, a scheduled run that fails would be retried for ever.
   if (board.run !== undefined && rules.condition === 'any' && rules.maxAttempts === 0)
     return { kind: 'leave' };
   // A job that always restarted would never finish.
-  const onFailureOnly = rules.condition === 'on-failure' || board.isJob;
+  const onFailureOnly = restartConditionOf(board.service.spec, template) === 'on-failure' || board.isJob;
   if (onFailureOnly && ended.status.state === 'complete') return { kind: 'leave' };
   // Attempts of another version do not count: the user has changed something that may have been the cause.
   const restarts = slot.tasks.filter(

@@ -43,7 +43,7 @@ export const hasDependents = (view: ClusterView, { id }: Readonly<Service>): boo
 
 /** True if exit code 0 is no outage: the service is a worker, or takes no requests and is not restarted then. */
 export const mayExit = (view: ClusterView, service: Readonly<Service>): boolean =>
-  exitsOnPurpose(service.spec.TaskTemplate) ? !takesRequests(view, service) : isWorker(view, service);
+  exitsOnPurpose(service.spec) ? !takesRequests(view, service) : isWorker(view, service);
 
 /** The services that another one depends on. Memoized, because `isWorker` is asked for each slot and task. */
 const dependencyIdsIn = memoized(

@@ -1,11 +1,15 @@
 import { EnxameError } from '#libs/model';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { certificatesIn } from './certificate-chain.js';
 import { createRootCa, type RootCa } from './root-ca.js';
 import {
+  constrainedCaCertificate,
   coversName,
   issueSiteCertificate,
   readSiteCertificate,
@@ -23,6 +27,28 @@ describe('site certificates', () => {
     issued = await issueSiteCertificate({ ca, names: ['shop.test', '*.shop.test'], nowMs });
     leaf = certificatesIn(issued.pem)[0]!;
     key = issued.pem.slice(leaf.length);
+  });
+
+  it('are trusted through a constrained certificate of the CA only for its domains', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'enxame-ca-'));
+    writeFileSync(
+      join(directory, 'ca'),
+      await constrainedCaCertificate(ca, ['internal', 'shop.example.com']),
+    );
+    const trusted = [];
+    for (const name of [
+      'db.internal',
+      'shop.example.com',
+      '*.shop.example.com',
+      'example.com',
+      'bank.test',
+    ]) {
+      const { pem: input } = await issueSiteCertificate({ ca, names: [name], nowMs });
+      const args = ['verify', '-no_check_time', '-CAfile', join(directory, 'ca')];
+      if (spawnSync('openssl', args, { input }).status === 0) trusted.push(name);
+    }
+    rmSync(directory, { recursive: true });
+    expect(trusted).to.deep.equal(['db.internal', 'shop.example.com', '*.shop.example.com']);
   });
 
   it('are signed by the CA for their names, for a year, for servers only', () => {

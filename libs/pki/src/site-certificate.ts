@@ -8,11 +8,11 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { der, tags } from './der.js';
+import { contextTag, der, tags } from './der.js';
 import { backdateMs, type RootCa } from './root-ca.js';
 import { signCertificate } from './sign-certificate.js';
 import { randomSerialNumber } from './signing-key.js';
-import { generateKeys, loadX509, privateKeyToPem, signingAlgorithm } from './x509.js';
+import { generateKeys, loadX509, privateKeyToPem, signingAlgorithm, signingKeyFromPem } from './x509.js';
 
 export interface SiteCertificate {
   /** The chain, then the key. */
@@ -43,6 +43,33 @@ export async function issueSiteCertificate(options: {
     lifeMs: 365 * dayMs,
   });
   return siteCertificateOf([new X509Certificate(certificatePem)], privateKey);
+}
+
+/**
+ * Returns another certificate for the CA's name and key, which is valid only for these domains and the names below them
+ * (RFC 5280, 4.2.1.10). A client that trusts it accepts the CA's certificates for those names, and no others.
+ */
+export async function constrainedCaCertificate(ca: RootCa, domains: readonly string[]): Promise<string> {
+  const x509 = await loadX509();
+  const own = new x509.X509Certificate(ca.certificatePem);
+  const { key, algorithm } = await signingKeyFromPem(ca.keyPem);
+  const subtree = (tag: number, name: Buffer): Buffer => der(tags.sequence, der(tag, name));
+  const permitted = domains.map((domain) => subtree(0x82, Buffer.from(domain)));
+  // All IPv4 and IPv6 addresses, which a list of domains does not limit.
+  const excluded = [8, 32].map((bytes) => subtree(0x87, Buffer.alloc(bytes)));
+  const constraints = der(tags.sequence, der(contextTag(0), ...permitted), der(contextTag(1), ...excluded));
+  const certificate = await x509.X509CertificateGenerator.create({
+    serialNumber: randomSerialNumber().toString('hex'),
+    subject: own.subjectName,
+    issuer: own.subjectName,
+    notBefore: own.notBefore,
+    notAfter: own.notAfter,
+    publicKey: own.publicKey,
+    signingKey: key,
+    signingAlgorithm: algorithm,
+    extensions: [...own.extensions, new x509.Extension('2.5.29.30', true, new Uint8Array(constraints))],
+  });
+  return `${certificate.toString('pem')}\n`;
 }
 
 /**

@@ -5,6 +5,7 @@ import {
   leaseEnded,
   withFailureKind,
   type FailureKind,
+  type RevisionItem,
   type TaskFailure,
   type TaskItem,
 } from '#libs/model';
@@ -39,6 +40,18 @@ export function errorOfExit(
     : leasedVolume && `${leaseEnded} ${leasedVolume}`;
   const why = exit?.error ?? killed ?? cut;
   return why ? `${code}: ${why}` : code;
+}
+
+/**
+ * For a program that has exited with code 0. Without a restart policy, `enxame.restart` may take that to mean that it is done,
+ * which it is not if it was told to stop, or if the machine went down before the agent saw the exit.
+ */
+export function wasInterrupted(
+  { exit, wasStopped }: Pick<ContainerState, 'exit' | 'wasStopped'>,
+  { taskTemplate }: Pick<RevisionItem, 'taskTemplate'>,
+  bootedAtMs: number,
+): boolean {
+  return taskTemplate.RestartPolicy === undefined && (wasStopped === true || exit!.finishedAtMs < bootedAtMs);
 }
 
 export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | undefined {

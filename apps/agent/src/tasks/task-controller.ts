@@ -34,11 +34,12 @@ import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
 import { drain } from './drain.js';
 import { drainLimitsOf, isLastTask } from './drain-progress.js';
-import { errorOfExit, failingAs, failureOfExit, failureOfStart } from './failures.js';
+import { errorOfExit, failingAs, failureOfExit, failureOfStart, wasInterrupted } from './failures.js';
 import { describeFault } from './volume-guard.js';
 import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 import { Uptime } from './uptime.js';
+import { uptime } from 'node:os';
 
 /** The result of a step: run the next one, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
@@ -442,6 +443,13 @@ export class TaskController {
     this.#withdraw();
     const volume = container.exit?.exitCode === 137 ? this.#deps.endedLeaseOf?.(container) : undefined;
     const error = errorOfExit(container, this.#task, volume);
+    if (
+      error === undefined &&
+      !this.#task.isOneOff &&
+      this.#revision &&
+      wasInterrupted(container, this.#revision, this.#deps.nowMs() - uptime() * 1000)
+    )
+      return this.#report('shutdown', 'shutdown');
     return error === undefined
       ? this.#report('complete', 'finished')
       : this.#report('failed', 'started', { error, failure: failureOfExit(container.exit) });

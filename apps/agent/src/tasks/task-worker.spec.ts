@@ -12,7 +12,7 @@ import {
   type TaskItem,
   type TaskStatusReport,
 } from '#libs/model';
-import type { ContainerConfig, ContainerRuntime } from '#libs/runtime';
+import { type ContainerConfig, type ContainerExit, type ContainerRuntime } from '#libs/runtime';
 import { expect } from 'chai';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -368,13 +368,9 @@ describe('tasks of a node', () => {
     expect(withdrawn).to.deep.equal(['t1']);
   });
 
-  const exits: [
-    what: string,
-    exit: Parameters<MemoryRuntime['end']>[1],
-    state: string,
-    error: string | undefined,
-  ][] = [
-    ['ends well', { exitCode: 0 }, 'complete', undefined],
+  const exits: [what: string, exit: Partial<ContainerExit>, state: string, error?: string][] = [
+    ['ends well', { exitCode: 0, finishedAtMs: Date.now() }, 'complete', undefined],
+    ['has ended well before the machine started', { exitCode: 0, finishedAtMs: 2 }, 'shutdown', undefined],
     ['is killed', { exitCode: 137, signal: 9 }, 'failed', 'task: non-zero exit (137)'],
     [
       'runs out of memory',

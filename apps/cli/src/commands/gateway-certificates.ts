@@ -52,6 +52,7 @@ export function addCertificateCommands(gateway: CliCommand): void {
   gateway
     .command('ca')
     .description("Print the gateway's CA certificate, to install on clients")
-    .example('enxame gateway ca > enxame-ca.crt')
+    .argument('[domains...]', 'Make the certificate valid only for these domains and the names below them')
+    .example('enxame gateway ca localhost internal > enxame-ca.crt')
     .action(printGatewayCa);
 }

@@ -61,7 +61,8 @@ export async function copyFirstData(
     const params = { name: volume };
     const { node } = await api.call('planVolumeImport', { params, query: { node: beside, constraint } });
     terminal.print(`Copying ${shown} to volume ${volume} on ${node}`);
-    const archive = directoryArchive(path, { owner: parseOwner(user ?? ''), isForAnyUser: true });
+    const owner = parseOwner(user ?? '');
+    const archive = directoryArchive(path, { owner, isForAnyUser: owner === undefined });
     await upload(api, { params, query: { node, stack: stack.name } }, archive);
     placed.set(volume, node);
   }

@@ -81,8 +81,8 @@ function readCredentials(file: string): Record<string, string> {
   return variables;
 }
 
-export async function printGatewayCa(): Promise<void> {
-  process.stdout.write((await apiClient().call('getGatewayCa')).certificate);
+export async function printGatewayCa(domain: string[]): Promise<void> {
+  process.stdout.write((await apiClient().call('getGatewayCa', { query: { domain } })).certificate);
 }
 
 export async function retryOrders(host: string | undefined): Promise<void> {

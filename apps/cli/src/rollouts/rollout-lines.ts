@@ -49,6 +49,9 @@ export function rolloutLines(rollout: Rollout, nowMs: number): string[] {
       ...(record.unconfirmed ?? []).map((doubt) => ['Not confirmed:', printable(doubt)]),
       ['Tasks:', `${rollout.updatedTasks} updated, ${rollout.oldTasks} old`],
       ...(percent === undefined ? [] : [['Traffic:', `${percent}% to the new version`]]),
+      ...(rollout.key
+        ? [['To try it:', `curl -H 'Enxame-Version: new' -H 'Enxame-Key: ${rollout.key}' URL`]]
+        : []),
     ]),
     ...(rows.length === 0 ? [] : ['', ...aligned([head, ...rows])]),
     ...(state === 'waiting'

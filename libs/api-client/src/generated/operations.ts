@@ -1218,6 +1218,8 @@ export interface Rollout {
   strategy?: 'canary' | 'blue-green';
   /** The new version's share while the traffic is split */
   percent?: number;
+  /** With this in the header Enxame-Key, any client may send Enxame-Version */
+  key?: string;
   /** The number of running tasks that use the current revision */
   updatedTasks: number;
   /** The number of running tasks that use other revisions */
@@ -2382,7 +2384,12 @@ export interface Operations {
   };
   /** Get the certificate of the cluster's gateway CA */
   getGatewayCa: {
-    request: object;
+    request: {
+      query?: {
+        /** Limit the certificate to these domains and the names below them */
+        domain?: Array<string>;
+      };
+    };
     response: GatewayCa;
   };
   /** Import a certificate from another ACME client, to serve it until it is renewed */

@@ -221,9 +221,19 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
     });
   });
 
-  it('warns that a service which may be meant to run once is restarted', () => {
-    const stack = stackOf(withWeb('ports: [80:80]', '  seed: {image: a}\n  once: {image: a, restart: "no"}'));
-    expect(warningsOf(stack).join()).to.include('starts again whenever it exits: seed. Set restart: "no"');
+  it('lets exit code 0 end only a service that declares no restarts, deployment, port, check or route', () => {
+    const declarations = [
+      '',
+      'restart: always',
+      'deploy: {replicas: 1}',
+      'ports: [80:80]',
+      'healthcheck: {test: ok}',
+      'labels: [enxame.http=a.test]',
+    ];
+    const labels = declarations.map(
+      (keys) => stackOf(withWeb(keys)).services[0]!.spec.Labels?.['enxame.restart'],
+    );
+    expect(labels).to.deep.equal(['unless-done', ...Array(5).fill(undefined)]);
   });
 
   it('starts a linked service first, unless the two depend on each other', () => {

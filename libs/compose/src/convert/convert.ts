@@ -62,11 +62,11 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
     );
   });
   for (const { key, spec } of services.filter(({ key }) => dependencies.has(key))) {
-    spec.Labels = { ...defaultCheckLabels(spec), ...spec.Labels };
+    spec.Labels = { ...defaultCheckLabels(spec), ...restartLabels(spec, declared.get(key)), ...spec.Labels };
     Object.assign(spec, startFirstDefaults(spec, declared.get(key)));
   }
   checkNames(services);
-  warnOfRestarts(services, declared);
+
   resources.addUnused();
   for (const key of ['version', 'name']) root.get(key).skip();
   root.warnOfUnread();
@@ -190,20 +190,13 @@ function noteLocalKeys(service: Field): void {
 }
 
 /**
- * Warns that services without a `restart` key are restarted. Compose leaves them stopped, but a cluster must bring them
- * back after a crash or a power cut. That only harms a program that is meant to exit, so services that look like
- * servers or were written for a cluster get no warning.
+ * Compose runs a service without `restart` once, but a cluster must bring a server back after a crash or a power cut. So
+ * only exit code 0 ends it, and not even that if the file declares it a server or was written for a cluster.
  */
-function warnOfRestarts(services: readonly StackService[], declared: Field): void {
-  const signs = ['restart', 'deploy', 'ports', 'expose', 'healthcheck'];
-  const keys = services
-    .filter(({ spec }) => !isJob(spec) && !hasRoute(spec) && !serviceLabels.cron.schedule.isSetOn(spec))
-    .map(({ key }) => key)
-    .filter((key) => !signs.some((sign) => declared.get(key).get(sign).isSet));
-  if (keys.length > 0)
-    declared.warn(
-      `unlike in Compose, a service without "restart" starts again whenever it exits: ${keys.join(', ')}. Set restart: "no" to run it once, or restart: always to confirm`,
-    );
+function restartLabels(spec: ServiceSpec, service: Field): Record<string, string> {
+  const isDeclared = ['restart', 'deploy', 'ports', 'healthcheck'].some((key) => service.get(key).isSet);
+  const isExempt = isJob(spec) || hasRoute(spec) || serviceLabels.cron.schedule.isSetOn(spec);
+  return isDeclared || isExempt ? {} : { [serviceLabels.compose.restart.name]: 'unless-done' };
 }
 
 function checkNames(services: readonly StackService[]): void {

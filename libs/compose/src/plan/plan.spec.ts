@@ -30,7 +30,7 @@ describe('planning a stack', () => {
       return summary(next, cluster, { ...imagesOf(next), unmoved: new Set(unmoved) });
     };
     expect(planOf('user: a', [pinned])).to.deep.equal(['unchanged']);
-    expect(planOf('user: a\ndeploy: {replicas: 2}', [pinned])).to.deep.equal(['update, replicas']);
+    expect(planOf('user: a\nscale: 2', [pinned])).to.deep.equal(['update, replicas']);
     expect(planOf('user: b', [pinned])).to.deep.equal(['update, image, user']);
     expect(planOf('user: a', [])).to.deep.equal(['update, image']);
     const keepsImage = (unmoved: string[]) =>

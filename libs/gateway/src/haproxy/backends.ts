@@ -26,6 +26,13 @@ export const bucketCount = 10_000;
 export const failingMark = '.failing';
 /** `new` or `old` picks a side, which is how a version without traffic is tested. */
 export const versionHeader = 'enxame-version';
+/** A client that is not a node must send the rollout's key with `versionHeader`. */
+export const keyHeader = 'enxame-key';
+/** Added to a route's name in `mapFiles.picks` for that key. */
+export const keyMark = '.key';
+
+/** Nobody without access to the API can know it, because a revision's ID is random. */
+export const rolloutKeyOf = (revisionId: string): string => digest(['rollout', revisionId]);
 
 /**
  * Offers HTTP/2 to tasks with TLS, because gRPC needs it. The backend for `Upgrade` requests omits this option, because
@@ -83,6 +90,8 @@ function targetLines(target: Target): (string | false | undefined)[] {
     ...errorRules(503, '{ nbsrv eq 0 }'),
     target.splits &&
       `http-after-response add-header set-cookie ${word(cookie)} if { var(txn.drawn) -m found }`,
+    // A cache would give the version that a tester has chosen to everybody.
+    target.splits && 'http-after-response set-header cache-control no-store if { var(txn.chosen) -m found }',
     target.host && `http-request set-header host ${formatWord(target.host)}`,
     check && 'option httpchk',
     check &&
@@ -189,7 +198,10 @@ export function renderRoute(
   if (revisionId === undefined || old.length === 0) return { backends };
   return {
     backends,
-    picks: picked.map((server, index) => [`${name}${newSide}.${index}`, server.name]),
+    picks: [
+      [name + keyMark, rolloutKeyOf(revisionId)],
+      ...picked.map((server, index): [string, string] => [`${name}${newSide}.${index}`, server.name]),
+    ],
     splits: [
       [name + newSide, String(picked.length)],
       [name, String(isSplit ? Math.round((percent * bucketCount) / 100) : 0)],

@@ -1,7 +1,7 @@
 /** The sections that every gateway has: they accept a request and choose its backend. */
 import { clientLeftStatus, type GatewayHost, type GatewayItem, type Scheme } from '../contract.js';
 import { pathBytesMax } from '../rules/values.js';
-import { bucketCookie, bucketCount, failingMark, versionHeader } from './backends.js';
+import { bucketCookie, bucketCount, failingMark, keyHeader, keyMark, versionHeader } from './backends.js';
 import { choiceRules } from './choice-rules.js';
 import { errorRules, taskFailurePages } from './error-pages.js';
 import { logRules } from './log-line.js';
@@ -279,6 +279,15 @@ function splittingRules(): string[] {
   return [
     `http-request set-var(req.share) var(txn.route),map_str_int(${mapFiles.splits})`,
     'http-request allow unless { var(req.share) -m found }',
+    `http-request set-var(req.secret) var(txn.route),concat(${keyMark}),map_str(${mapFiles.picks})`,
+    `acl keyed req.fhdr(${keyHeader}),secure_memcmp(req.secret) -m bool`,
+    `acl node src,map_ip(${mapFiles.nodeAddresses}) -m found`,
+    'acl node src_is_local',
+    // A proxy on a node passes on the headers of strangers.
+    'acl proxied req.fhdr(x-forwarded-for) -m found',
+    `http-request del-header ${versionHeader} unless keyed || node !proxied !trusted`,
+    `http-request del-header ${keyHeader}`,
+    `http-request set-var(txn.chosen) bool(1) if { req.fhdr(${versionHeader}) -m found }`,
     `http-request set-var(req.bucket) req.cook_val(${bucketCookie}),mod(${bucketCount})`,
     `http-request set-var(req.failing) var(txn.route),concat(${failingMark}),map_str(${mapFiles.splits})`,
     `http-request set-var(req.bucket) rand(${bucketCount}) if { var(req.failing) -m found }`,

@@ -22,7 +22,7 @@ export const mapFiles = {
   paused: 'paused.map',
   /**
    * While traffic is split, `splits` has the new revision's share of the buckets and its number of tasks, and `picks`
-   * has its servers by index.
+   * has its servers by index, and the rollout's key.
    */
   splits: 'splits.map',
   picks: 'picks.map',
@@ -30,6 +30,7 @@ export const mapFiles = {
   originals: 'originals.map',
   /** Has the key `shutting-down` while the machine shuts down. */
   node: 'node.map',
+  nodeAddresses: 'node-addresses.map',
   certified: 'certified.map',
   challenged: 'challenged.map',
 } as const;

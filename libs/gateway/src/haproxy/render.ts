@@ -71,6 +71,7 @@ export function renderGateway(given: GatewayInput, previous?: DesiredState): Des
     ],
     ...layout.maps,
     [mapFiles.node, new Map(input.isShuttingDown ? [['shutting-down', '1']] : [])],
+    [mapFiles.nodeAddresses, new Map(input.settings.nodeAddresses?.map((address) => [address, '1']))],
     [mapFiles.picks, picks],
     [mapFiles.splits, splits],
     [mapFiles.certified, hostMap(input.certifiedNames, previous?.maps.get(mapFiles.certified))],

@@ -1,5 +1,5 @@
 import { label, type LabelGroup } from './label.js';
-import { names } from './values.js';
+import { names, oneOf } from './values.js';
 
 /** `enxame deploy` writes these. They are service labels, so changing them does not replace any task. */
 export const compose = {
@@ -12,6 +12,15 @@ export const compose = {
         'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links` in the Compose file.',
       parse: names('host names', /^[\w.-]{1,253}$/, 1_000),
       samples: ['postgres,database'],
+      scope: 'service',
+      role: 'deployer',
+    }),
+    restart: label({
+      name: 'enxame.restart',
+      summary:
+        'With `unless-done`, a task whose program exits with code 0 by itself is not restarted. One that is stopped, or goes down with its node, is. `enxame deploy` sets this label on [some services without `restart`](../deploy/deploy.md#safe-defaults).',
+      parse: oneOf('unless-done'),
+      samples: ['unless-done'],
       scope: 'service',
       role: 'deployer',
     }),

@@ -66,6 +66,17 @@ describe('manager: admission of nodes', () => {
     await store.propose([{ op: 'patch', table: 'clusters', id: cluster().id, fields }]);
   }
 
+  it('refuses a node that would talk in clear text over a public address, unless encryption is off', async () => {
+    const { requestPem } = await createCertificateRequest();
+    const facts = { hostname: 'far', address: '203.0.113.7', availability: '', features: supportedFeatures };
+    const joinFar = () => membership.join({ requestPem, token: cluster().joinTokens.worker, ...facts });
+    const error = await joinFar().catch((thrown: Error) => thrown);
+    expect(error).to.have.property('message').that.includes('because far lacks WireGuard');
+    await patch({ spec: { ...cluster().spec, EncryptionConfig: { DataPath: 'off' } } });
+    const { nodeId } = await joinFar();
+    expect(store.view().nodes.get(nodeId)?.status.address).to.equal(facts.address);
+  });
+
   for (const role of ['worker', 'manager'] as const) {
     it(`lets a ${role} in by its token, with a certificate that says so`, async () => {
       const issued = await join(cluster().joinTokens[role]);

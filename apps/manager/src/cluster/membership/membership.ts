@@ -37,7 +37,14 @@ import type { Clock } from '../../timing/clock.js';
 import type { Random } from '../random.js';
 import { bootstrapChanges, type NewNodeFacts } from './bootstrap.js';
 import { NewNodes } from './new-nodes.js';
-import { checkAddress, checkLinkKey, checkPort, isLinkKeyTaken, requireOwnAddresses } from './node-claims.js';
+import {
+  checkAddress,
+  checkLinkKey,
+  checkPort,
+  isLinkKeyTaken,
+  requireEncryptedLinks,
+  requireOwnAddresses,
+} from './node-claims.js';
 import { OwnCertificate } from './own-certificate.js';
 import { roleOf } from './role.js';
 
@@ -234,6 +241,7 @@ export class Membership {
     requireOwnAddresses(view, { nodeId, remote }, { address, ...hidden });
     const linked =
       link === undefined || isLinkKeyTaken(view, { nodeId, remote }, link.linkKey) ? {} : { link };
+    requireEncryptedLinks(view, hostname, { address, ...linked.link });
     // Get the certificate before creating the node: an external CA may be unreachable.
     const issued = await this.#issue(request, nodeId, role);
     await this.#newNodes.add({

@@ -2,7 +2,17 @@
  * Validates the network details that a node reports when it joins and in every session. Other nodes put these values
  * into their routes, firewall and WireGuard configuration, so a wrong value breaks those nodes, not the sender. Pure.
  */
-import { EnxameError, type ClusterView, type Node, type NodeId } from '#libs/model';
+import {
+  canLink,
+  EnxameError,
+  isLinkEncrypted,
+  isPublicAddress,
+  trafficEncryptionOf,
+  type ClusterView,
+  type Linked,
+  type Node,
+  type NodeId,
+} from '#libs/model';
 import { BlockList, isIP, SocketAddress } from 'node:net';
 
 type Place = Pick<Node['status'], 'address' | 'dataPathAddress' | 'site' | 'linkKey'>;
@@ -104,4 +114,19 @@ export function isLinkKeyTaken(
   if (view.nodes.get(nodeId)?.status.linkKey === linkKey) return false;
   for (const { status } of othersOf(view, nodeId, remote)) if (status.linkKey === linkKey) return true;
   return false;
+}
+
+/** With `auto`, throws if the new node and another would talk in clear text over a public address. */
+export function requireEncryptedLinks(view: ClusterView, hostname: string, joining: Linked): void {
+  if (trafficEncryptionOf(view.cluster) !== 'auto') return;
+  for (const { description, status } of view.nodes.all()) {
+    if (status.state === 'down' || ![joining, status].some(({ address }) => isPublicAddress(address)))
+      continue;
+    if (isLinkEncrypted(joining, status)) continue;
+    throw new EnxameError(
+      'failed-precondition',
+      `${hostname} and ${description.hostname} would talk unencrypted over a public address, because ${canLink(joining) ? description.hostname : hostname} lacks WireGuard. ` +
+        'Install wireguard-tools and the kernel module there, and restart enxame. To allow clear text, run "enxame up --encryption off localhost" on a manager',
+    );
+  }
 }

@@ -19,12 +19,13 @@ import {
   type TaskImage,
 } from '#libs/model';
 import {
-  isHalted,
   dependenciesOf,
   findDependency,
+  isHalted,
   isScheduled,
   mayBeRunning,
   resolveNode,
+  restartConditionOf,
   withDigest,
   type HeldService,
   type NodeReference,
@@ -423,8 +424,7 @@ function hasExitedForGood(view: ClusterView, version: ServiceSpec): boolean {
 
 /** True if this version, which is no job, had run once and exited, as its tasks or the deployments that saw it show. */
 export function hasCompletedBefore(view: ClusterView, version: ServiceSpec | undefined): boolean {
-  if (version === undefined || (version.TaskTemplate.RestartPolicy?.Condition || 'any') === 'any')
-    return false;
+  if (version === undefined || restartConditionOf(version) === 'any') return false;
   const program = programOf(version);
   if (version.Labels?.[stackLabel] && hasExitedForGood(view, version)) return true;
   for (const { content, steps } of historyOf(view, version.Labels?.[stackLabel] ?? '').reverse()) {

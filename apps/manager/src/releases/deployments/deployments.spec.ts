@@ -12,7 +12,10 @@ describe('the deployments API', () => {
     spec: {
       Name,
       Mode: { Replicated: { Replicas: 0 } },
-      TaskTemplate: { ContainerSpec: { Image: 'web:1', ...container } },
+      TaskTemplate: {
+        ContainerSpec: { Image: 'web:1', ...container },
+        Networks: [{ Target: 'shop_default' }],
+      },
     },
   });
   const call = async (token: string, line: string, body?: object) => {
@@ -23,6 +26,7 @@ describe('the deployments API', () => {
   beforeEach(async () => {
     api = await new TokenApi().start();
     shop = await api.token('deployer', { name: 'ci', stacks: ['shop'] });
+    await api.networkOf('shop');
   });
   afterEach(() => api.close());
 

@@ -6,7 +6,7 @@ import { settingsOf, stackLabel, type ClusterView, type ServiceSpec } from '#lib
 import { dependenciesOf, exitsOnPurpose, findDependency } from '#libs/orchestrator';
 import type { ServiceWrite } from '../../objects/services/service-changes.js';
 import { attempt } from './attempt.js';
-import type { DeployedService, Deployment, Step } from './deployment-table.js';
+import { hasCompletedBefore, type DeployedService, type Deployment, type Step } from './deployment-table.js';
 import { markDeployed, plainly, writeService } from './service-steps.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 import { networksOf, sharesNetwork, hasStoppingUser } from './step-waits.js';
@@ -35,7 +35,7 @@ export function withOldNetworks(
   if (
     live === undefined ||
     runsOnce(view, spec) ||
-    exitsOnPurpose(spec.TaskTemplate) ||
+    (spec.TaskTemplate.RestartPolicy ? exitsOnPurpose(spec) : hasCompletedBefore(view, live)) ||
     settingsOf(spec).rollout.promote === 'manual'
   )
     return undefined;

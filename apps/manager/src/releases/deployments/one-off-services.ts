@@ -7,6 +7,7 @@ import {
   dependenciesOf,
   findDependency,
   isScheduled,
+  restartConditionOf,
   stableVersion,
   takesRequests,
 } from '#libs/orchestrator';
@@ -20,8 +21,6 @@ import {
   type Step,
 } from './deployment-table.js';
 import { replicasOf } from './replicas.js';
-
-const conditionOf = ({ TaskTemplate }: ServiceSpec): string => TaskTemplate.RestartPolicy?.Condition || 'any';
 
 /** True if even exit code 0 is an outage. A migration may share a health check with its site, but nobody waits for that. */
 function isServer(view: ClusterView, spec: ServiceSpec): boolean {
@@ -37,10 +36,10 @@ function isServer(view: ClusterView, spec: ServiceSpec): boolean {
 }
 
 const mayRunOnce = (view: ClusterView, spec: ServiceSpec): boolean =>
-  !isJob(spec) && conditionOf(spec) !== 'any' && !isScheduled(view, { spec }) && !isServer(view, spec);
+  !isJob(spec) && restartConditionOf(spec) !== 'any' && !isScheduled(view, { spec }) && !isServer(view, spec);
 
 const neverRestarts = (view: ClusterView, spec: ServiceSpec): boolean =>
-  !isJob(spec) && conditionOf(spec) === 'none' && !isScheduled(view, { spec });
+  !isJob(spec) && restartConditionOf(spec) === 'none' && !isScheduled(view, { spec });
 
 /** A server's broken version may exit with code 0 too, but is never proven. */
 export function completionOf(
@@ -97,14 +96,16 @@ export function withLateCompletions(view: ClusterView, content: StackContent): S
   });
 }
 
-/** A program that was never seen to exit cannot be told from a server, so an undo's plan warns of it. */
+/** A program that was never seen to exit cannot be told from a server, so an undo's plan warns of those whose file says that they may. */
 export function rerunWarnings(
   view: ClusterView,
   steps: readonly Step[],
   services: readonly DeployedService[],
 ): string[] {
   return services.flatMap(({ spec }) =>
-    (mayRunOnce(view, spec) || neverRestarts(view, spec) || hasCompletedBefore(view, spec)) &&
+    ((spec.TaskTemplate.RestartPolicy && mayRunOnce(view, spec)) ||
+      neverRestarts(view, spec) ||
+      hasCompletedBefore(view, spec)) &&
     steps.some(({ name, action }) => name === spec.Name && action !== 'keep')
       ? `Service ${spec.Name} is not a job, so its earlier command runs again. If that is a migration or a seed, it may change the data.`
       : [],

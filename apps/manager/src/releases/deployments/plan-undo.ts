@@ -504,7 +504,7 @@ function surplus(
     const old = servicesIn(content).get(spec.Name);
     if (old === undefined) return true;
     if (runsOnce(view, spec)) return false;
-    return old.hasCompleted ? !exitsOnPurpose(spec.TaskTemplate) : runsOnce(view, old.spec);
+    return old.hasCompleted ? !exitsOnPurpose(spec) : runsOnce(view, old.spec);
   };
   const isInTheWay = (added: ServiceSpec): boolean =>
     wanted.some(({ spec }) =>

@@ -1,6 +1,6 @@
 /** Warns a deployment's step of a program that runs more than once, or whose run was cut short. Pure. */
 import { isJob, isWanted, type ClusterView } from '#libs/model';
-import { hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
+import { exitsOnPurpose, hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
 import type { Step } from './deployment-table.js';
 import { hasCompletedTask } from './judge-service.js';
 
@@ -12,7 +12,8 @@ export function withRerunWarning(view: ClusterView, step: Step): Step {
   const service = view.services.get(step.objectId ?? '');
   const warning =
     'it exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm';
-  if (service === undefined || service.spec.TaskTemplate.RestartPolicy !== undefined) return step;
+  if (service === undefined || service.spec.TaskTemplate.RestartPolicy || exitsOnPurpose(service.spec))
+    return step;
   // A program with a health check is a server, which has only been restarted.
   if (service.spec.TaskTemplate.ContainerSpec?.Healthcheck !== undefined) return step;
   if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;

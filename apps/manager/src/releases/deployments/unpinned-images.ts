@@ -21,7 +21,7 @@ const isRunning = (task: Readonly<Task>): boolean => isWanted(task) && task.stat
 /** A worker that exits with code 0 and is started again has no task between its runs. */
 const isPeriodic = (view: ClusterView, service: Readonly<Service>): boolean =>
   mayExit(view, service) &&
-  !exitsOnPurpose(service.spec.TaskTemplate) &&
+  !exitsOnPurpose(service.spec) &&
   view.tasksOfService(service.id).some(({ status }) => status.state === 'complete');
 
 /** Adds the images that the tasks run. A service that sleeps or waits for its schedule counts with its last task. */

@@ -124,6 +124,11 @@ export class RolloutDto {
   @Field('string', { optional: true, values: ['canary', 'blue-green'] }) strategy?: string;
   @Field('integer', { optional: true, description: "The new version's share while the traffic is split" })
   percent?: number;
+  @Field('string', {
+    optional: true,
+    description: 'With this in the header Enxame-Key, any client may send Enxame-Version',
+  })
+  key?: string;
   @Field('integer', { description: 'The number of running tasks that use the current revision' })
   updatedTasks!: number;
   @Field('integer', { description: 'The number of running tasks that use other revisions' })

@@ -1,4 +1,5 @@
 /** A service's rollout and history as the API shows them. Pure. */
+import { rolloutKeyOf } from '#libs/gateway';
 import {
   isUndecided,
   isWanted,
@@ -116,6 +117,7 @@ function progressOf(view: ClusterView, service: Readonly<Service>): Partial<Roll
   return {
     strategy: rollout.strategy,
     percent,
+    key: rolloutKeyOf(traffic.revisionId),
     steps: rollout.results,
     ...(isUndecided(rollout) && { undecided: true }),
     ...(isCounting && {

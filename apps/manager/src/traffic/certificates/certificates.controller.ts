@@ -8,8 +8,8 @@ import {
   type IdSource,
   type NodeConfig,
 } from '#libs/model';
-import { coversName, createCertificateRequest } from '#libs/pki';
-import { Body, Controller, Delete, Get, HttpCode, Inject, Post, Put } from '@nestjs/common';
+import { constrainedCaCertificate, coversName, createCertificateRequest } from '#libs/pki';
+import { Body, Controller, Delete, Get, HttpCode, Inject, Post, Put, Query } from '@nestjs/common';
 import { join } from 'node:path';
 import { domainToASCII } from 'node:url';
 import { clockToken, configToken, idSourceToken, storeToken } from '../../api/edge/providers.js';
@@ -30,6 +30,7 @@ import {
 import {
   AcmeDto,
   GatewayCaDto,
+  GatewayCaQueryDto,
   ImportCertificateDto,
   ImportedCertificateDto,
   RetriedOrdersDto,
@@ -53,14 +54,16 @@ export class CertificatesController {
   @Get('ca')
   @Permission('viewer', { scoped: true })
   @Operation({ summary: "Get the certificate of the cluster's gateway CA", response: GatewayCaDto })
-  getGatewayCa(): GatewayCaDto {
+  async getGatewayCa(@Query() { domain = [] }: GatewayCaQueryDto): Promise<GatewayCaDto> {
     const ca = gatewayCaOf(this.store.view());
     if (ca === undefined)
       throw new EnxameError(
         'not-found',
         'the gateway has no CA yet: the CA is created with the first route. To add a route, give a service the label enxame.http=HOST',
       );
-    return { certificate: ca.certificatePem };
+    return {
+      certificate: domain.length > 0 ? await constrainedCaCertificate(ca, domain) : ca.certificatePem,
+    };
   }
 
   @Get('acme')

@@ -1,5 +1,18 @@
-import { Matches, MaxLength } from 'class-validator';
+import { ArrayMaxSize, Matches, MaxLength } from 'class-validator';
 import { Field } from '../../api/routing/index.js';
+
+export class GatewayCaQueryDto {
+  @Field(['string'], {
+    optional: true,
+    description: 'Limit the certificate to these domains and the names below them',
+  })
+  @ArrayMaxSize(100)
+  @Matches(/^(?=.{1,253}$)[a-z\d-]+(\.[a-z\d-]+)*$/, {
+    each: true,
+    message: 'must be a domain in lower case, such as internal or shop.example.com',
+  })
+  domain?: string[];
+}
 
 export class GatewayCaDto {
   @Field('string', { description: "The gateway CA's certificate, in PEM format" }) certificate!: string;

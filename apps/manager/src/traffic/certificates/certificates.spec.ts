@@ -86,6 +86,7 @@ describe('certificates in the manager', function () {
     const token = await api.token('deployer', { stacks: ['shop'] });
     await createSecret('blog_tls', 'blog.test');
     await create('secrets', { Name: 'shop_of_blog', Data: 'eA==', Labels: { [stackLabel]: 'blog' } });
+    const Networks = await api.networkOf('shop');
     const statuses = {
       blog_tls: 403,
       blog_later: 403,
@@ -95,7 +96,10 @@ describe('certificates in the manager', function () {
       shop_tls: 201,
     };
     for (const [secret, status] of Object.entries(statuses)) {
-      const reply = await api.call(token, 'POST /services/create', service('shop_web', 'shop.test', secret));
+      const reply = await api.call(token, 'POST /services/create', {
+        ...service('shop_web', 'shop.test', secret),
+        Networks,
+      });
       expect(reply.status, `${secret}: ${reply.text}`).to.equal(status);
     }
   });

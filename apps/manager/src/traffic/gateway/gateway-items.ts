@@ -81,12 +81,18 @@ export function gatewayItemKinds(): ItemKind[] {
         trustedPeers,
         expectsProxyProtocol,
         writesAccessLog,
+        nodeAddresses: Array.from(view.nodes.all(), ({ status }) => status.address)
+          .filter(Boolean)
+          .sort(),
       };
     },
     onChange(change, view, rebuild) {
       const hadRoutes = table.hasRoutes;
       affected = follow(change, view);
-      if (change.table === settingsTable.name || hadRoutes !== table.hasRoutes) rebuild(settingsId);
+      const hasMoved =
+        change.table === 'nodes' && change.before?.status.address !== change.after?.status.address;
+      if (change.table === settingsTable.name || hasMoved || hadRoutes !== table.hasRoutes)
+        rebuild(settingsId);
     },
   };
 

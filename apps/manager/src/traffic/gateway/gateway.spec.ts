@@ -42,7 +42,8 @@ describe('the gateway on a manager', function () {
   async function deploy(Name: string, Labels: Labels, token = tokens.admin, more: object = {}) {
     const known = view().serviceByName(Name);
     const path = known ? `${known.id}/update?version=${known.version}` : 'create';
-    const spec = { Name, Labels, TaskTemplate: { ContainerSpec: { Image: 'demo:1' } }, ...more };
+    const Networks = token === tokens.shop ? [{ Target: 'shop_default' }] : [];
+    const spec = { Name, Labels, Networks, TaskTemplate: { ContainerSpec: { Image: 'demo:1' } }, ...more };
     const { status, text } = await api.call(token, `POST /v1.50/services/${path}`, spec);
     return { status, ...(JSON.parse(text) as { Warnings?: string[] | null; message?: string }) };
   }
@@ -92,6 +93,7 @@ describe('the gateway on a manager', function () {
     api = await new TokenApi().start();
     const [admin, deployer] = [await api.token('admin'), await api.token('deployer')];
     tokens = { admin, deployer, shop: await api.token('deployer', { stacks: ['shop'] }) };
+    await api.networkOf('shop');
   });
   after(() => api.close());
   afterEach(async () => {

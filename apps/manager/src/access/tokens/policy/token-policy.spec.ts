@@ -16,7 +16,11 @@ import { TokenApi, type Reply } from '../testing/token-api.js';
 function spec(container: object = {}, task: object = {}, top: object = {}): object {
   return {
     Name: 'shop_web',
-    TaskTemplate: { ContainerSpec: { Image: 'demo:1', ...container }, ...task },
+    TaskTemplate: {
+      ContainerSpec: { Image: 'demo:1', ...container },
+      Networks: [{ Target: 'shop_default' }],
+      ...task,
+    },
     ...top,
   };
 }
@@ -57,7 +61,7 @@ const reserved: [string, object][] = [
   ['the ulimit rtprio', spec({ Ulimits: [{ Name: 'rtprio', Soft: 9, Hard: 9 }] })],
   ['a negative OOM score', spec({ OomScoreAdj: -1_000 })],
   ['the network host', spec({}, { Networks: [{ Target: 'host' }] })],
-  ['the network host', spec({}, {}, { Networks: [{ Target: 'host' }] })],
+  ['the network host', spec({}, { Networks: [] }, { Networks: [{ Target: 'host' }] })],
   ['the network shop_lan', spec({}, { Networks: [{ Target: 'shop_lan' }] })],
   ['the log driver syslog', spec({}, { LogDriver: { Name: 'syslog' } })],
   [
@@ -79,6 +83,7 @@ describe('what a token may write', function () {
     api = await new TokenApi().start();
     deployer = await api.token('deployer');
     ofShop = await api.token('deployer', { stacks: ['shop'] });
+    await api.networkOf('shop');
   });
   afterEach(() => api.close());
 
@@ -192,40 +197,14 @@ describe('what a token may write', function () {
     expect(stored().Labels).to.deep.equal({ [tokenStackLabel]: 'shop' });
   });
 
-  it("refuses a stack's token a new domain name as a hostname on the ingress network", async () => {
-    const Hostname = 'api.example.com';
-    for (const name of [Hostname, '{{index .Service.Labels "a"}}', '{{printf "a%ccom" 46}}'])
-      expectRefusal(await create(ofShop, spec({ Hostname: name })), 'on the ingress network');
-    expect((await create(ofShop, spec({ Hostname: '{{.Node.Hostname}}-{{ .Task.Slot }}' }))).status).to.equal(
-      201,
-    );
-    await asRoot('/networks/create', { Name: 'shop_net', Driver: 'overlay' });
-    expect(
-      (await update(ofShop, spec({ Hostname }, { Networks: [{ Target: 'shop_net' }] }))).status,
-    ).to.equal(200);
-    expectRefusal(await update(ofShop, spec({ Hostname })), 'on the ingress network');
-    expect((await update(deployer, spec({ Hostname }))).status).to.equal(200);
-    expect((await update(ofShop, spec({ Hostname, Image: 'demo:2' }))).status).to.equal(200);
-    expect(stored().TaskTemplate.ContainerSpec).to.include({ Hostname, Image: 'demo:2' });
-  });
-
-  it("refuses a stack's token the hostname of another stack on the ingress network", async () => {
-    for (const [at, Hostname] of [
-      'db',
-      'mq-{{.Task.Slot}}',
-      'kv1',
-      '{{.Service.Name}}',
-      '{{.Task.ID}}',
-    ].entries())
-      await asRoot('/services/create', spec({ Hostname }, {}, { Name: `blog_${at}` }));
-    await asRoot('/services/create', owned(spec({ Hostname: 'ours' }, {}, { Name: 'shop_db' })));
-    await create(ofShop, spec());
-    for (const Hostname of ['db', 'DB', 'mq-2', 'mq-{{ .Task.Slot }}', 'kv{{.Task.Slot}}', 'blog_3'])
-      expectRefusal(await update(ofShop, spec({ Hostname })), "outside the token's stacks has it");
-    for (const Hostname of ['ours', 'kv2', '{{.Service.Name}}', '{{.Task.ID}}'])
-      expect((await update(ofShop, spec({ Hostname }))).status, Hostname).to.equal(200);
-    await asRoot(updatePath(), owned(spec({ Hostname: 'db' })));
-    expect((await update(ofShop, spec({ Hostname: 'db', Image: 'demo:2' }))).status).to.equal(200);
+  it("keeps a stack's token off the ingress network, unless its service is there already", async () => {
+    const shared = (container = {}): object => spec(container, { Networks: [] });
+    expectRefusal(await create(ofShop, shared()), 'docker network create -d overlay shop_default');
+    expect((await create(ofShop, spec())).status).to.equal(201);
+    expectRefusal(await update(ofShop, shared()), 'without a network');
+    expect((await update(deployer, shared())).status).to.equal(200);
+    expect((await update(ofShop, shared({ Image: 'demo:2' }))).status).to.equal(200);
+    expectRefusal(await update(ofShop, shared({ Hostname: 'api.example.com' })), 'without a network');
   });
 
   const onPort80 = spec({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 80 }] } });
@@ -438,8 +417,11 @@ describe('what a token may write', function () {
     await asRoot('/networks/create', { Name: 'shop_eu_net', Driver: 'overlay', Labels });
     await asRoot('/services/create', { ...volume('shop_shared'), Name: 'shop_eu_db', Labels });
     await addTask('shop_eu_db');
-    for (const list of ['services', 'tasks', 'secrets', 'configs', 'networks'])
+    for (const list of ['services', 'tasks', 'secrets', 'configs'])
       expect((await api.call(ofShop, `GET /${list}`)).text, list).to.equal('[]');
+    expect((await api.call(ofShop, 'GET /networks')).text)
+      .to.include('shop_default')
+      .and.not.include('shop_eu');
     for (const list of ['services', 'tasks'])
       expect((await api.call(ofShop, `GET /enxame/v1/${list}`)).text).to.include('"items":[]');
     for (const line of [

@@ -20,7 +20,6 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   forbidden,
   hasRole,
-  inScope,
   requireInScope,
   shownTo,
   type Access,
@@ -33,8 +32,8 @@ import { routeRefusal, withLimitedMiddlewares } from '../../../traffic/gateway/r
 import type { Token } from '../token-table.js';
 import { takenGatewayPort } from './gateway-ports.js';
 import { imagesOf, Ownership } from './ownership.js';
-import { takenDomainName, takenHostname } from './shared-hostname.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
+import { entersIngress } from './ingress-access.js';
 
 /** For one request. */
 export function accessOfToken({
@@ -133,18 +132,6 @@ class TokenPolicy implements WritePolicy {
         access,
         `may not publish port ${port}, where the gateway serves the sites of all stacks. Route a host name with the label ${serviceLabels.http.sites.name}, or ask an admin to publish the port`,
       );
-    const hostname = access.stacks && takenDomainName(view, spec, stored);
-    if (hostname !== undefined)
-      throw forbidden(
-        access,
-        `may not use the hostname ${hostname} on the ingress network, where it could answer other stacks' lookups of a domain. Attach the service to a network of its stack, or use a hostname without a dot`,
-      );
-    const taken = access.stacks && takenHostname(view, spec, stored, (other) => inScope(access, other));
-    if (taken !== undefined)
-      throw forbidden(
-        access,
-        `may not use the hostname ${taken} on the ingress network, where a service outside the token's stacks has it. Attach the service to a network of its stack, or use another hostname`,
-      );
     const { Networks = [], ContainerSpec: container } = spec.TaskTemplate;
     const labelSecrets = certificateSecretsOf(spec).concat(settingsOf(spec).http.auth ?? []);
     const used = [
@@ -175,6 +162,11 @@ class TokenPolicy implements WritePolicy {
     }
     const refusal = routeRefusal(view, spec, ownership.routeScope());
     if (refusal !== undefined) throw forbidden(access, `may not ${refusal}`);
+    if (access.stacks && entersIngress(spec, stored))
+      throw forbidden(
+        access,
+        `may not run a service without a network, because it would reach other stacks' services. Attach it to a network of its stack, such as one from "docker network create -d overlay ${ownerStackOf(spec.Labels)}_default"`,
+      );
   }
 
   checkNetwork(view: ClusterView, spec: NetworkSpec): void {

@@ -1,5 +1,5 @@
 /** The real API with its HTTPS port open on loopback. The node's agent is a server that records what reaches it. */
-import { clusterHealth, EnxameError, type NodeConfig } from '#libs/model';
+import { clusterHealth, EnxameError, stackLabel, type NodeConfig } from '#libs/model';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -75,6 +75,17 @@ export class TokenApi {
     await this.local.close();
     this.#agent.close().closeAllConnections();
     rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  /** Gives a stack the network that its token's services need, and returns their `Networks`. */
+  async networkOf(stack: string): Promise<{ Target: string }[]> {
+    const Name = `${stack}_default`;
+    await this.local.call('POST', '/networks/create', {
+      Name,
+      Driver: 'overlay',
+      Labels: { [stackLabel]: stack },
+    });
+    return [{ Target: Name }];
   }
 
   async token(role: Role, more: object = {}): Promise<string> {

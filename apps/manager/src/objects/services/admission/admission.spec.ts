@@ -139,13 +139,14 @@ describe('admission', function () {
 
   it('takes into account what a deployment creates and removes first', async () => {
     const token = await api.token('deployer', { stacks: ['shop'] });
-    await write(token, specOf('shop_old', publishing(8080)));
-    await write(token, specOf('shop_job'));
+    const task = { Networks: await api.networkOf('shop') };
+    await write(token, specOf('shop_old', publishing(8080), {}, task));
+    await write(token, specOf('shop_job', {}, {}, task));
     const Secrets = [{ SecretName: 'shop_key', File: { Name: 'key' } }];
     const request = {
       services: [
         specOf('shop_web', publishing(8080), { Secrets }, { Networks: [{ Target: 'shop_net' }] }),
-        specOf('shop_job', { Mode: { ReplicatedJob: {} }, Labels: { 'enxame.cron': '@daily' } }),
+        specOf('shop_job', { Mode: { ReplicatedJob: {} }, Labels: { 'enxame.cron': '@daily' } }, {}, task),
       ],
       remove: ['shop_old', 'shop_job'],
       networks: [{ Name: 'shop_net', Driver: 'overlay' }],
