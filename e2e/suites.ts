@@ -76,6 +76,7 @@ export const releaseFiles = [
   'package',
   'plugins',
   'podman',
+  'postgresql-recipes',
   'quorum-alerts',
   'readme',
   'reboot-alerts',

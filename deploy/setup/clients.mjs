@@ -3,10 +3,12 @@
  * the reason is recorded in missing.json, and the client's test reports it.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
-import { aptOptionsOf, downloadedFile } from './other-release.mjs';
+import { cachedDirectory } from './cache.mjs';
+import { unpackConda } from './conda.mjs';
+import { downloadedFile } from './other-release.mjs';
 
 export const npmClients = ['dockerode@5.0.1', '@docker/node-sdk@0.0.17', 'testcontainers@11.14.0'];
 const debianClients = [
@@ -15,9 +17,27 @@ const debianClients = [
 ];
 /** Image tools. Their shared libraries come with skopeo, which setup installs. */
 const imageTools = ['buildah', 'umoci'];
-/** Plugins of the docker CLI. Each package is named after its program. Debian 12 has none of them. */
-const cliPlugins = ['docker-compose', 'docker-buildx'];
-const pluginRelease = 'trixie';
+/** The newest docker CLI and plugins of conda-forge, by their paths in the clients' folder. */
+const dockerPrograms = {
+  'bin/docker': {
+    name: 'docker-cli',
+    version: '29.5.2',
+    build: 'h280c20c_0',
+    sha256: '6b952a650bc9e75b03146765cad68dae96c2adc05b29485ce677bdf430826c86',
+  },
+  'cli-plugins/docker-compose': {
+    name: 'docker-compose',
+    version: '5.5.1',
+    build: 'hfc2019e_0',
+    sha256: '3e0d851dd1a79de75ae7b07d4821179dac2724d870a76b207a6832670bec1bc0',
+  },
+  'cli-plugins/docker-buildx': {
+    name: 'docker-buildx',
+    version: '0.34.1',
+    build: 'hfc2019e_0',
+    sha256: '513866761c507bf6f74fa658f8b6ac20e4a91d83ac4bd0eb8bec54d217e60dc4',
+  },
+};
 
 function run(command, args, options = {}) {
   const result = spawnSync(command, args, { encoding: 'utf8', timeout: 300_000, ...options });
@@ -37,24 +57,14 @@ function provideDebian({ probe, packages }, aptUpdate) {
   });
 }
 
-/**
- * Unpacks the plugins from the next Debian release without installing them. That release's apt lists stay in a separate
- * directory.
- */
-function providePlugins(folder) {
-  const plugins = join(folder, 'cli-plugins');
-  const missing = cliPlugins.filter((name) => !existsSync(join(plugins, name)));
-  if (missing.length === 0) return;
-  const apt = join(folder, 'apt');
-  const options = aptOptionsOf(pluginRelease, 'deb', apt);
-  run('apt-get', [...options, 'update', '-q']);
-  run('apt-get', [...options, 'download', '-q', ...missing], { cwd: apt });
-  mkdirSync(plugins, { recursive: true });
-  for (const file of readdirSync(apt).filter((name) => name.endsWith('.deb')))
-    run('dpkg', ['-x', join(apt, file), join(apt, 'root')]);
-  for (const name of missing)
-    run('cp', [join(apt, 'root/usr/libexec/docker/cli-plugins', name), join(plugins, name)]);
-  rmSync(apt, { recursive: true, force: true });
+function provideDocker(folder) {
+  for (const [path, conda] of Object.entries(dockerPrograms)) {
+    const unpacked = cachedDirectory(conda.name, conda, (result) => unpackConda(conda, result));
+    const program = readdirSync(unpacked, { recursive: true, withFileTypes: true }).find(
+      (entry) => entry.isFile() && entry.name === basename(path),
+    );
+    cpSync(join(program.parentPath, program.name), join(folder, path));
+  }
 }
 
 /** Unpacks one program of a Debian package without installing it. */
@@ -114,7 +124,7 @@ export async function provideClients(folder, aptUpdate, { forRelease }) {
       missing[client] = error.message;
     }
   };
-  attempt('cli-plugins', () => providePlugins(folder));
+  attempt('cli-plugins', () => provideDocker(folder));
   for (const name of imageTools)
     attempt(name, () => provideUnpacked(join(folder, 'images'), name, aptUpdate));
   if (forRelease) {

@@ -112,6 +112,8 @@ export const testPackages = [
   { name: 'btrfs-progs', commands: ['mkfs.btrfs'], why: 'tests snapshots with reflinks' },
   { name: 'wireguard-tools', commands: ['wg'], why: 'tests encrypted networks' },
   { name: 'gnupg', commands: ['gpg', 'gpg-agent'], why: 'signs test releases' },
+  { name: 'age', commands: ['age', 'age-keygen'], why: 'decrypts secrets for a deployment' },
+  { name: 'pass', commands: ['pass'], why: 'keeps secrets for a deployment' },
   { name: 'procps', commands: ['ps'], why: 'lets tests see that nothing is left behind' },
   { name: 'python3', commands: ['python3'], why: 'sets extended attributes, and writes files through mmap' },
   { name: 'libcap2-bin', commands: ['getcap'], why: "reads the capabilities of an image's files" },
@@ -280,6 +282,16 @@ export const slowTestTools = [
 
 /** Like `testTools`, but only for the release tests. */
 export const releaseTestTools = [
+  {
+    command: 'postgres',
+    keepsFiles: true,
+    conda: {
+      name: 'postgresql',
+      version: '14.5',
+      build: 'h3248436_5',
+      sha256: 'ddcce36f7acd4845d828ac60873f8d9f49a9759bbfa37af49945b6f3dea4be6d',
+    },
+  },
   {
     // Checks .github/workflows.
     command: 'actionlint',

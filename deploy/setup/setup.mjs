@@ -212,6 +212,7 @@ function provideTool(tool) {
     const directory = cachedDirectory(tool.conda.name, tool.conda, (result) =>
       unpackConda(tool.conda, result),
     );
+    if (tool.keepsFiles) cpSync(directory, join(buildDir, 'tools', tool.command), { recursive: true });
     installProgram(join(directory, 'bin', tool.command));
     return;
   }

@@ -11,7 +11,7 @@ import { buildRules, contextFiles, rulesDockerfile, rulesIn, rulesScript } from 
 import { expectBuildLimits } from '../harness/build-limits.js';
 import { busyboxImage } from '../harness/busybox-image.js';
 import { buildsOfSuite } from '../harness/builds.js';
-import { clientsFolder, configWithPlugins, missing } from '../harness/clients.js';
+import { clientsFolder, configWithPlugins, missing, useNewestDocker } from '../harness/clients.js';
 import { testOutputs } from '../harness/buildx-outputs.js';
 import { eventually, run, type CommandResult } from '../harness/cluster.js';
 import { GitServer } from '../harness/git-server.js';
@@ -20,6 +20,7 @@ const debiansPackages = join(clientsFolder, '../machine/opt/docker.io');
 
 describe('docker buildx', function () {
   this.timeout(120_000);
+  useNewestDocker();
   const { cluster, folder, context, sh, configOf } = buildsOfSuite('e2e-buildkit');
   let config: string;
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { busyboxArchive } from '../harness/busybox-image.js';
-import { clientsFolder as clients, configWithPlugins, missing } from '../harness/clients.js';
+import { clientsFolder as clients, configWithPlugins, missing, useNewestDocker } from '../harness/clients.js';
 import { run, TestCluster, type CommandResult } from '../harness/cluster.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -44,6 +44,7 @@ networks: { back: {} }
 
 describe('other clients of Docker’s API', function () {
   this.timeout(120_000);
+  useNewestDocker();
   const cluster = new TestCluster('e2e-clients', 0);
   const folder = mkdtempSync(join(tmpdir(), 'enxame-clients-'));
 
@@ -150,7 +151,7 @@ describe('other clients of Docker’s API', function () {
     });
   }
 
-  composeCase('docker compose 2', { key: 'compose-2', needs: 'cli-plugins' }, (file) => {
+  composeCase('docker compose', { key: 'compose-5', needs: 'cli-plugins' }, (file) => {
     return ['docker', ['--config', configWithPlugins(folder), 'compose', '-f', file]];
   });
   composeCase('docker-compose 1', { key: 'compose-1', needs: 'compose-1' }, (file) => [

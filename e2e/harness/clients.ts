@@ -12,6 +12,13 @@ export function missing(client: string): string | undefined {
   return (JSON.parse(readFileSync(file, 'utf8')) as Record<string, string>)[client];
 }
 
+/** Puts the newest docker CLI first in this process's path while the suite runs. */
+export function useNewestDocker(): void {
+  const path = process.env['PATH'];
+  before(() => void (process.env['PATH'] = `${join(clientsFolder, 'bin')}:${path}`));
+  after(() => void (process.env['PATH'] = path));
+}
+
 /** Creates a directory for `docker --config` below `folder`, in which the CLI finds the buildx and compose plugins. */
 export function configWithPlugins(folder: string): string {
   const config = join(folder, 'docker-config');

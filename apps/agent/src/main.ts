@@ -7,7 +7,7 @@ import { ProcessFaults } from '#libs/faults';
 import { isServed } from '#libs/files';
 import { createLog, isJournal, sourcePositions } from '#libs/log';
 import { containerTable, describeError, EnxameError } from '#libs/model';
-import { createContainerRuntime, nameRuntimes, NodePlugins } from '#libs/runtime';
+import { createContainerRuntime, nameDeviceDirectories, nameRuntimes, NodePlugins } from '#libs/runtime';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -59,6 +59,7 @@ async function main(): Promise<void> {
   process.on('uncaughtException', fail);
   const resolverSocket = join(config.runDir, 'names.sock');
   nameRuntimes(config.runtimes);
+  nameDeviceDirectories(config.deviceDirectories);
   const plugins = new NodePlugins();
   const runtime = createContainerRuntime({
     stateDir: config.stateDir,

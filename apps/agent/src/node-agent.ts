@@ -20,7 +20,13 @@ import {
   type SwarmCounts,
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
-import { nameRuntimes, type ContainerRuntime, type NodePlugins, type VolumeStore } from '#libs/runtime';
+import {
+  nameDeviceDirectories,
+  nameRuntimes,
+  type ContainerRuntime,
+  type NodePlugins,
+  type VolumeStore,
+} from '#libs/runtime';
 import type { Telemetry } from '#libs/telemetry';
 import { channelRoute, wakeRoute } from './commands/command-routes.js';
 import { RunningCommands } from './commands/running-commands.js';
@@ -60,6 +66,7 @@ import { Swarm } from './swarm/swarm.js';
 import { clearWorkload, idleProgram } from './swarm/workload.js';
 import { TaskRecords } from './tasks/task-records.js';
 import { TrafficCounter } from './traffic/traffic-counter.js';
+import { watchDevices } from './node/description.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
@@ -336,6 +343,7 @@ export class NodeAgent {
     void this.#selfTest.removeLeftovers();
     this.#metricsServer?.start();
     this.#links.start();
+    watchDevices(() => this.#swarm.rejoin());
     log('info', 'agent started', { socket: config.apiSocket });
   }
 
@@ -347,6 +355,7 @@ export class NodeAgent {
     // Reconnect, because labels and generic resources are read for the leader only when the node connects.
     if (changed.includes('labels') || changed.includes('genericResources')) this.#swarm.rejoin();
     if (changed.includes('runtimes')) nameRuntimes(config.runtimes);
+    nameDeviceDirectories(config.deviceDirectories);
     this.#events.notice({
       type: 'daemon',
       action: 'reload',

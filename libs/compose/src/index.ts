@@ -11,3 +11,4 @@ export type { Difference } from './plan/differences.js';
 export { pinnedImageOf, runsSameImage, type Images, type ResolvedImage } from './plan/images.js';
 export * from './plan/plan.js';
 export type { ServicePlan } from './plan/service-plan.js';
+export { payloadBytesMax } from './convert/resources.js';

@@ -52,6 +52,12 @@ export function nodeConfigOf(settings: Settings, machine: Machine): NodeConfig {
     cgroupParent: '/enxame/node',
     network: { ...network, ...present('own', ownNetworksOf(settings)) },
     labels: (settings.labels as string[] | undefined) ?? [],
+    ...present(
+      'deviceDirectories',
+      (settings['features'] as { cdi?: boolean } | undefined)?.cdi === false
+        ? []
+        : (settings['cdi-spec-dirs'] as string[] | undefined),
+    ),
     ...present('genericResources', settings['node-generic-resources'] as string[] | undefined),
     insecureRegistries: (settings['insecure-registries'] as string[] | undefined) ?? [],
     registryMirrors: (settings['registry-mirrors'] as string[] | undefined) ?? [],

@@ -8,16 +8,16 @@ const semanticVersion =
 describe('versions', () => {
   it('differ between builds, and are valid semantic versions', () => {
     const table = [
-      { build: { version: '0.2.0' }, product: '0.2.0', engine: '29.0.0+enxame.0.2.0' },
+      { build: { version: '0.2.0' }, product: '0.2.0', engine: '29.10.0+enxame.0.2.0' },
       {
         build: { version: '0.2.0', commit: '65787ba' },
         product: '0.2.0+65787ba',
-        engine: '29.0.0+enxame.0.2.0.65787ba',
+        engine: '29.10.0+enxame.0.2.0.65787ba',
       },
       {
         build: { version: '0.2.0', commit: '65787ba-dirty' },
         product: '0.2.0+65787ba-dirty',
-        engine: '29.0.0+enxame.0.2.0.65787ba-dirty',
+        engine: '29.10.0+enxame.0.2.0.65787ba-dirty',
       },
     ];
     for (const { build, product, engine } of table) {

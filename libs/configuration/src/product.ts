@@ -11,7 +11,7 @@ export const productName = 'Enxame';
  * The Docker Engine version whose API Enxame implements. Clients check it: Ansible requires at least 1.3, and
  * Testcontainers for Java 1.6.
  */
-export const dockerVersion = '29.0.0';
+export const dockerVersion = '29.10.0';
 
 /** The content of `dist/programs/build.json`. A released build has no commit. */
 interface Build {

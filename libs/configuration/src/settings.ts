@@ -215,6 +215,11 @@ export const settings = {
     'Labels of this node. Placement constraints refer to them as `engine.labels.KEY`, and `docker info` shows them',
     reloads,
   ),
+  'cdi-spec-dirs': works(
+    texts,
+    'Directories with the CDI files that describe [GPUs and other devices](../deploy/gpus.md). Default: `/etc/cdi` and `/var/run/cdi`',
+    reloads,
+  ),
   'node-generic-resources': works(
     genericResources,
     'Resources that `docker service create --generic-resource` can reserve',
@@ -342,11 +347,9 @@ export const settings = {
   'firewall-backend': always(oneOf('nftables'), 'Firewall rules are written with nftables'),
   'userland-proxy': always(flag, 'The kernel forwards published ports, without a proxy', () => undefined),
   'userland-proxy-path': always(path, 'There is no userland proxy'),
-  features: always(
+  features: works(
     flagsByName,
-    '`buildkit` has no effect, because the client chooses the builder. `containerd-snapshotter` has no effect, because Enxame has only one image store',
-    (value) =>
-      (value as Record<string, boolean>)['cdi'] ? 'requests CDI devices, which are not supported' : undefined,
+    '`"cdi": false` hides all CDI devices. `buildkit` has no effect, because the client chooses the builder. `containerd-snapshotter` has no effect, because Enxame has only one image store',
   ),
   builder: {
     ...works(

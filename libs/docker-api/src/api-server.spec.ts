@@ -159,7 +159,7 @@ describe('ApiServer', () => {
         '/v1.99/images/json',
         undefined,
         400,
-        'client version 1.99 is too new. Maximum supported API version is 1.52',
+        'client version 1.99 is too new. Maximum supported API version is 1.57',
       ],
       ['GET', '/nothing', undefined, 404, 'page not found'],
       ['PUT', '/images/json', undefined, 404, 'page not found'],

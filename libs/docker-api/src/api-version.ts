@@ -1,7 +1,7 @@
 /** The range of Engine API versions this server speaks, and the rules of the `/v1.NN` path prefix. */
 import { EnxameError } from '#libs/model';
 
-export const apiVersion = '1.52';
+export const apiVersion = '1.57';
 export const apiVersionMin = '1.24';
 /**
  * Accepted despite the minimum, because Debian 12's skopeo, buildah and podman use it (containers/image before 5.30).
@@ -39,12 +39,9 @@ export function splitVersion(path: string): { version: Version; path: string } {
   return { version, path: path.slice(match[0].length) || '/' };
 }
 
-/**
- * Removes a 1.51 or 1.52 prefix, because a node that runs an earlier release rejects versions after 1.50. The cluster
- * routes behave the same in all of these versions.
- */
+/** Lowers a later version to 1.52, the last that a node of the previous release accepts. */
 export function forEarlierNode(url: string): string {
-  return url.replace(/^\/v1\.5[12](?=\/)/, '');
+  return url.replace(/^\/v1\.5[3-7](?=\/)/, '/v1.52');
 }
 
 function compare(a: Version, b: Version): number {

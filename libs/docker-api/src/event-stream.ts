@@ -56,7 +56,8 @@ function contentTypeFor({ version, headers }: ApiRequest): string {
   const accepted =
     version[1] < 52 ? [] : (headers.accept ?? '').split(',').map((type) => type.split(';')[0]!.trim());
   return (
-    accepted.find((type) => type === jsonSequence || type === 'application/x-ndjson') ?? 'application/json'
+    accepted.find((type) => [jsonSequence, 'application/x-ndjson', 'application/jsonl'].includes(type)) ??
+    'application/json'
   );
 }
 

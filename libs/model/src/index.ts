@@ -59,3 +59,5 @@ export * from './node-volumes.js';
 export * from './standbys.js';
 export * from './volume-backups.js';
 export * from './well-known.js';
+export * from './devices.js';
+export * from './task-hooks.js';

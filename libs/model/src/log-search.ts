@@ -15,7 +15,11 @@ export interface LogSearch {
   serviceIds: string[];
   /** Only lines with a later time. */
   after?: string;
+  /** Only lines with an earlier time. */
+  before?: string;
   grep?: string;
+  /** The number of a task's lines to add before and after each match. */
+  context?: number;
   ignoreCase?: boolean;
   tail?: number;
   follow?: boolean;

@@ -148,6 +148,8 @@ export interface NodeConfig {
   /** Mirrors that are tried before Docker Hub: `https://host`, `http://host:5000/path`. */
   registryMirrors?: string[];
   transfers?: TransferLimits;
+  /** The directories with CDI files. */
+  deviceDirectories?: string[];
   /** The programs of external OCI runtimes, by name. A program without a path is searched for. */
   runtimes?: Record<string, string>;
   /** The longest that a container may take to stop when the node shuts down with all its containers. */

@@ -385,6 +385,8 @@ export interface Task extends ObjectMeta {
    * ends, however this one ended. A promotion sets it too, with the cause `drain`, on the former home's failed tasks.
    */
   isHalted?: true;
+  /** Writer: orchestrator. The task must not run twice and was cut short, so its slot stays empty until an update. */
+  isFinal?: true;
   /** Writer: orchestrator. Explains a wait for a dependency, or for an earlier writer that is taking unusually long. */
   waitsFor?: string | undefined;
   /**

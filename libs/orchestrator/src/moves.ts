@@ -7,6 +7,7 @@ import { isWanted, type Task } from '#libs/model';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { hasEnded, isLive, isUnplaceable } from './task-predicates.js';
 import { ownTime } from './term.js';
+import { endForGood, mustNotRepeat } from './run-once.js';
 
 /** Time to pull an image and pass a health check. */
 export const rebalancePatienceMs = 5 * 60_000;
@@ -20,6 +21,10 @@ export function planMoves(board: ServiceBoard): void {
     const leaving = live.filter((task) => board.mustLeave(task));
     const last = leaving.at(-1);
     if (last === undefined) continue;
+    if (live.length === 1 && mustNotRepeat(board, last) && !board.isCutOff(last)) {
+      endForGood(board, last);
+      continue;
+    }
     // If a successor has ended, the restart planner replaces it after the restart delay.
     const succeeded = slot.tasks.some((task) => isWanted(task) && hasEnded(task));
     if (!succeeded && !live.some((task) => board.mayStay(slot, task))) {

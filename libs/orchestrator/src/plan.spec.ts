@@ -132,6 +132,7 @@ function linesOf(changes: readonly Change[]): string[] {
   });
 }
 
+const runOnce: TaskSpec = { RestartPolicy: { Condition: 'none' } };
 const noDelay: TaskSpec = { RestartPolicy: { Delay: 0 } };
 
 describe('planning what tasks should exist', () => {
@@ -181,6 +182,39 @@ describe('planning what tasks should exist', () => {
       changes: ['patch tasks a {"desiredState":"shutdown"}'],
     },
     {
+      what: 'a drain stops a task that must not be repeated, and starts no other',
+      given: { template: runOnce, nodes: { n1: 'ready', n2: 'ready' }, drained: 'n1', tasks: [{ id: 'a' }] },
+      changes: ['patch tasks a {"desiredState":"shutdown","isFinal":true}'],
+    },
+    {
+      what: 'nor does one start after it has stopped',
+      given: {
+        template: runOnce,
+        tasks: [{ id: 'a', state: 'shutdown', desiredState: 'shutdown', isFinal: true }],
+      },
+      changes: [],
+    },
+    {
+      what: 'such a task is awaited while its node is down',
+      given: { template: runOnce, nodes: { n1: 'down', n2: 'ready' }, tasks: [{ id: 'a' }] },
+      changes: [],
+    },
+    {
+      what: 'scaling down removes a replica that has just crashed, although it runs again',
+      given: {
+        tasks: [
+          { id: 'a', state: 'failed', desiredState: 'shutdown', createdAtMs: nowMs - 70_000 },
+          { id: 'b', cause: 'restart' },
+          { id: 'c', slot: 2 },
+        ],
+      },
+      changes: [
+        'patch tasks a {"desiredState":"remove"}',
+        'patch tasks b {"desiredState":"remove"}',
+        'delete tasks a',
+      ],
+    },
+    {
       what: 'a finished slot is not filled again, and its last task is kept',
       given: {
         template: { RestartPolicy: { Condition: 'none' } },
@@ -215,9 +249,9 @@ describe('planning what tasks should exist', () => {
       changes: ['patch tasks b {"desiredState":"shutdown"}'],
     },
     {
-      what: 'a task on a down node is replaced at once, whatever the delay or the condition',
+      what: 'a task on a down node is replaced at once, whatever the delay',
       given: {
-        template: { RestartPolicy: { Condition: 'none' } },
+        template: { RestartPolicy: { Condition: 'on-failure' } },
         nodes: { n1: 'down', n2: 'ready' },
         tasks: [{ id: 'a' }],
       },

@@ -4,6 +4,7 @@ import { slotsOnTrial } from './rollouts/first-tasks.js';
 import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { isLive, isUnplaceable } from './task-predicates.js';
+import { limits } from './rollouts/limits.js';
 
 /**
  * Limits the new slots per pass, so that the first tasks of a very large service start early and the leader stays
@@ -63,7 +64,7 @@ function firstNewSlots(board: ServiceBoard, occupied: readonly Slot[]): Slot[] {
 
 /**
  * Sorts slots so that those to keep come first: running, then starting, then ended. Among running slots, every node's
- * first slot comes before any node's second. So scaling down first removes tasks that are not running, then tasks on
+ * first slot comes before any node's second. So scaling down first removes tasks that are not running, then those that have just crashed, then tasks on
  * the nodes with the most replicas, highest slot first. Old tasks stay if the new version has failed.
  * Otherwise new ones do, because replacing the last old task may cost requests.
  */
@@ -73,17 +74,26 @@ function inOrderOfWorth(board: ServiceBoard, slots: readonly Slot[]): Slot[] {
   const hasFailed =
     revisionId !== stableRevisionId &&
     rollouts.some(({ state, to }) => state === 'failed' && to.revisionId === revisionId);
-  const ranked = slots.map((slot) => {
-    const running = slot.tasks.findLast((task) => isWanted(task) && board.isRunning(task));
-    const nodeId = running?.nodeId;
-    const copy = nodeId === undefined ? 0 : (copiesOnNode.get(nodeId) ?? 0);
-    if (nodeId !== undefined) copiesOnNode.set(nodeId, copy + 1);
-    const worth =
-      running !== undefined
-        ? 2 + Number(hasFailed !== board.isCurrent(running))
-        : Number(slot.tasks.some(isLive));
-    return { slot, worth, copy };
-  });
-  ranked.sort((a, b) => b.worth - a.worth || a.copy - b.copy);
+  const crashes = (slot: Slot): number =>
+    Number(
+      slot.tasks.some(
+        ({ status, updatedAtMs }) =>
+          status.state === 'failed' && board.input.nowMs - updatedAtMs < limits.crashLoopMs,
+      ),
+    );
+  const ranked = slots
+    .toSorted((a, b) => crashes(a) - crashes(b))
+    .map((slot) => {
+      const running = slot.tasks.findLast((task) => isWanted(task) && board.isRunning(task));
+      const nodeId = running?.nodeId;
+      const copy = nodeId === undefined ? 0 : (copiesOnNode.get(nodeId) ?? 0);
+      if (nodeId !== undefined) copiesOnNode.set(nodeId, copy + 1);
+      const worth =
+        running !== undefined
+          ? 2 + Number(hasFailed !== board.isCurrent(running))
+          : Number(slot.tasks.some(isLive));
+      return { slot, worth, copy };
+    });
+  ranked.sort((a, b) => b.worth - a.worth || crashes(a.slot) - crashes(b.slot) || a.copy - b.copy);
   return ranked.map(({ slot }) => slot);
 }

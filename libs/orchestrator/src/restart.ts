@@ -2,7 +2,7 @@
  * Replaces tasks that have ended, and tasks whose node is down or removed, in their slots. A task is never started
  * twice: its successor is created at once and prepared during the restart delay. A task on a lost node did not exit, so
  * neither the condition nor the delay of the restart policy applies to it. The delay exists to slow down a crashing
- * program, and does not help when a machine has died.
+ * program, and does not help when a machine has died. `run-once.ts` has the exception.
  */
 import { isWanted, type Task } from '#libs/model';
 import { mayFinish } from './deployed-job.js';
@@ -12,8 +12,17 @@ import { needsStandIn } from './rollouts/stand-ins.js';
 import { isRolloutActive } from './rollouts/status.js';
 import type { ServiceBoard, Slot } from './service-board.js';
 import { nodeAvailability } from './node-availability.js';
-import { endedByItself, hasEnded, hasLostLease, isDone, isLive, isLost } from './task-predicates.js';
+import {
+  endedByItself,
+  hasEnded,
+  hasLostLease,
+  isDone,
+  isLive,
+  isLost,
+  mayRunUnseen,
+} from './task-predicates.js';
 import { hasWaited, ownTime } from './term.js';
+import { endForGood, mustNotRepeat } from './run-once.js';
 
 export function planRestarts(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) planSlot(board, slot);
@@ -23,11 +32,16 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
   const { view } = board.input;
   const out = slot.tasks.filter(
     (task) =>
-      isWanted(task) && !isDone(task) && (hasEnded(task) || (isLost(view, task) && !mayFinish(board, task))),
+      isWanted(task) &&
+      !isDone(task) &&
+      (hasEnded(task) || (isLost(view, task) && !mayRunOn(board, slot, task))),
   );
   const last = out.at(-1);
   if (last === undefined) return;
   const survivors = slot.tasks.filter((task) => isLive(task) && !isLost(view, task));
+  const isCutShort = !endedByItself(last) && !isRolloutActive(board.service);
+  if (isCutShort && out.length === 1 && survivors.length === 0 && mustNotRepeat(board, last))
+    return endForGood(board, last);
   if (waitsForPreparation(board, slot, last)) {
     for (const task of out) if (task !== last) retire(board, task);
     return;
@@ -41,6 +55,13 @@ function planSlot(board: ServiceBoard, slot: Slot): void {
       standIn(board, slot, last, successor);
   }
   for (const task of out) retire(board, task);
+}
+
+/** A node that is down may only be cut off, so a task that must not run twice is awaited until its node is removed. */
+function mayRunOn(board: ServiceBoard, slot: Slot, task: Readonly<Task>): boolean {
+  const isAwaited =
+    mustNotRepeat(board, task) && board.isCurrent(task) && slot.tasks.filter(isLive).length === 1;
+  return mayFinish(board, task) || (isAwaited && mayRunUnseen(board.input.view, task));
 }
 
 function standIn(board: ServiceBoard, slot: Slot, old: Readonly<Task>, successor: Readonly<Task>): void {

@@ -293,7 +293,7 @@ export class ServiceBoard {
   }
 
   /**
-   * True if the slot's last task ended by itself and will not be restarted. Such a slot is done, and is not refilled.
+   * True if the slot's last task ended by itself or for good, and will not be restarted. Such a slot is done, and is not refilled.
    */
   isFinished(slot: Slot): boolean {
     const newest = this.lastTask(slot);
@@ -301,7 +301,8 @@ export class ServiceBoard {
       newest !== undefined &&
       !newest.isHalted &&
       newest.desiredState === 'shutdown' &&
-      (newest.status.state === 'complete' ||
+      (newest.isFinal === true ||
+        newest.status.state === 'complete' ||
         newest.status.state === 'failed' ||
         newest.status.state === 'rejected')
     );
@@ -384,6 +385,7 @@ export class ServiceBoard {
         | 'startGate'
         | 'waited'
         | 'isHalted'
+        | 'isFinal'
       >
     >,
   ): void {

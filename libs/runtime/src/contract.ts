@@ -45,6 +45,10 @@ export interface ContainerConfig {
   userNamespace?: UserNamespace;
   /** The node's devices that the container may use in addition to the default ones. */
   devices?: ContainerDevice[];
+  /** The names of CDI devices, such as `nvidia.com/gpu=0`. */
+  cdiDevices?: string[];
+  /** For all of its processes. The default is 022. */
+  umask?: number;
   /** `c 1:3 rwm` lines of Docker's DeviceCgroupRules. */
   deviceRules?: string[];
   /** The parent cgroup, as `/a/b` from the hierarchy's root. Defaults to the parent of all containers. */
@@ -432,7 +436,7 @@ export type RuntimeEvent =
   /** The container has joined or left a network. */
   | { type: 'networks'; id: ContainerId; atMs: number }
   | { type: 'rename'; id: ContainerId; atMs: number; oldName: string }
-  | { type: 'die'; id: ContainerId; atMs: number; exit: ContainerExit }
+  | { type: 'die'; id: ContainerId; atMs: number; exit: ContainerExit; restarts?: true }
   | { type: 'oom'; id: ContainerId; atMs: number }
   | { type: 'kill'; id: ContainerId; atMs: number; signal: string }
   /** A health check has run once. */

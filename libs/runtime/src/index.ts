@@ -40,3 +40,10 @@ export { sameOrConflict, volumeSource } from './volumes/volume-options.js';
 export { containerHealthOf } from './health/container-health.js';
 export { userIn } from './container/launch-inputs.js';
 export { sealedAtMs, setSealed } from './volumes/seals.js';
+export {
+  deviceDirectories,
+  deviceUnitsOf,
+  nameDeviceDirectories,
+  readNodeDevices,
+} from './devices/device-files.js';
+export { requestedDevices } from './devices/device-requests.js';

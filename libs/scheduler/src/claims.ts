@@ -8,7 +8,8 @@ const nameKey = (kind: string, name: string): string => `${kind}=${name}`;
 
 export function hasFree(load: NodeLoad, wanted: Wanted): boolean {
   for (const [kind, count] of wanted) {
-    const has = load.node.description.resources.generic?.[kind] ?? 0;
+    const has = load.node.description.resources.generic?.[kind];
+    if (has === undefined) return false;
     const free =
       typeof has === 'number' ? has - (load.claimed.get(kind) ?? 0) : freeNames(load, kind, has).length;
     if (free < count) return false;
@@ -20,10 +21,12 @@ export function hasFree(load: NodeLoad, wanted: Wanted): boolean {
 export function claimFrom(load: NodeLoad, wanted: Wanted): GenericResources {
   const has = load.node.description.resources.generic ?? {};
   return Object.fromEntries(
-    [...wanted].map(([kind, count]) => {
-      const pieces = has[kind];
-      return [kind, Array.isArray(pieces) ? freeNames(load, kind, pieces).slice(0, count) : count];
-    }),
+    [...wanted]
+      .filter(([, count]) => count > 0)
+      .map(([kind, count]) => {
+        const pieces = has[kind];
+        return [kind, Array.isArray(pieces) ? freeNames(load, kind, pieces).slice(0, count) : count];
+      }),
   );
 }
 

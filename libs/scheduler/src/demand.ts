@@ -3,6 +3,7 @@ import {
   bridgeNetwork,
   isNodeLocal,
   isWhollyEncrypted,
+  sharedDeviceClassesOf,
   type ClusterView,
   type Placement,
   type Revision,
@@ -91,7 +92,8 @@ function volumePluginsOf({ taskTemplate }: Readonly<Revision>): string[] {
 }
 
 function genericResourcesOf({ taskTemplate }: Readonly<Revision>): Map<string, number> {
-  const wanted = new Map<string, number>();
+  // A device that tasks share must exist, but need not be free.
+  const wanted = new Map(sharedDeviceClassesOf(taskTemplate).map((kind) => [kind, 0]));
   for (const resource of taskTemplate.Resources?.Reservations?.GenericResources ?? []) {
     const { Kind = '', Value = 0 } = resource.DiscreteResourceSpec ?? {};
     if (Value > 0) wanted.set(Kind, (wanted.get(Kind) ?? 0) + Value);

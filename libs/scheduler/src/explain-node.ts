@@ -84,7 +84,11 @@ function missingResources(demand: Demand, load: NodeLoad): string {
   const cpus = (nanos: number): number => Math.max(Math.floor(nanos / 1e6), 0) / 1e3;
   const missing = [...demand.genericResources]
     .filter((wanted) => !hasFree(load, new Map([wanted])))
-    .map(([kind]) => `not enough free ${kind}`);
+    .map(([kind]) =>
+      load.node.description.resources.generic?.[kind] === undefined
+        ? `it has no ${kind}`
+        : `not enough free ${kind}`,
+    );
   if (demand.nanoCpus > Math.max(load.freeNanoCpus, 0))
     missing.push(`the task reserves ${cpus(demand.nanoCpus)} CPUs, ${cpus(load.freeNanoCpus)} available`);
   if (demand.memoryBytes > Math.max(load.freeMemoryBytes, 0))

@@ -157,6 +157,7 @@ const container = {
     Cgroup: 'c',
     Links: ['db:store'],
     OomScoreAdj: 1,
+    Umask: 0o22,
     PidMode: 'container:db',
     Privileged: false,
     PublishAllPorts: true,

@@ -40,7 +40,8 @@ const keyOf = ({ taskId, first }: Segment): string => `${taskId} ${first}`;
 export class Scan {
   readonly #root: string;
   readonly #search: LogSearch;
-  readonly #filter: ReturnType<typeof lineFilter>;
+  /** By segment, because a filter remembers the lines around a match. */
+  readonly #filters = new Map<string, ReturnType<typeof lineFilter>>();
   /** How far earlier passes got in each segment. */
   readonly #positions = new Map<string, { last: string; bytes: number }>();
   readonly #announced = new Set<string>();
@@ -52,7 +53,6 @@ export class Scan {
   constructor(root: string, search: LogSearch) {
     this.#root = root;
     this.#search = search;
-    this.#filter = lineFilter(search);
   }
 
   cancel(): void {
@@ -61,7 +61,7 @@ export class Scan {
 
   /** Yields the lines that no earlier pass has seen, oldest first. */
   async *pass(live: readonly LiveLog[]): AsyncGenerator<LogBatch, void> {
-    const { after = '', tail } = this.#search;
+    const { after = '', before: until, tail } = this.#search;
     try {
       const { services, segments } = this.#open(live);
       const fresh = services.filter(({ id }) => !this.#announced.has(id));
@@ -72,7 +72,7 @@ export class Scan {
         if (before?.last === segment.last && (segment.size ?? 0) <= before.bytes) return [];
         // Set now, so that a segment that is too old to be read also has a position.
         this.#positions.set(keyOf(segment), { last: segment.last, bytes: segment.size ?? 0 });
-        if (segment.last <= after) return [];
+        if (segment.last <= after || (until !== undefined && segment.first >= until)) return [];
         return [
           { from: segment.first, time: segment.last, batches: this.#read(segment, before?.bytes ?? 0) },
         ];
@@ -130,10 +130,12 @@ export class Scan {
     const { serviceId, taskId, slot, last } = segment;
     const position = { last, bytes: from };
     this.#positions.set(keyOf(segment), position);
+    const filter = this.#filters.get(keyOf(segment)) ?? lineFilter(this.#search);
+    this.#filters.set(keyOf(segment), filter);
     try {
       for await (const records of wholeRecords(segment.chunks(from))) {
         position.bytes += records.length;
-        yield this.#filter(records).map(({ time, stream, text }) => ({
+        yield filter(records).map(({ time, stream, text }) => ({
           time,
           serviceId,
           taskId,

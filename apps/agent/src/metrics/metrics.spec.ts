@@ -154,7 +154,7 @@ describe('metrics', () => {
         counts: { containers: 3, running: 2, paused: 0, stopped: 1, images: 1 },
         status: { state: 'active', nodeId: 'n1', managers: [] },
         machine: readMachine(),
-        version: '29.0.0',
+        version: '29.10.0',
       }),
     );
     expect(found.get('engine_daemon_container_actions_seconds_count{action="create"}')).to.equal(1);

@@ -9,6 +9,7 @@ const followed = [
   'registryMirrors',
   'transfers',
   'runtimes',
+  'deviceDirectories',
   'containerDefaults',
   'publishAddress',
   'logLevel',

@@ -4,14 +4,17 @@
  */
 import {
   EnxameError,
-  serviceStackLabel,
-  stackLabel,
   genericResourceVariables,
   hostConfigLabel,
   hostNetwork,
   isCommandRun,
+  isHookVariable,
   nanosecondsPerMillisecond,
+  parseDeviceName,
   runTerminalLabel,
+  serviceStackLabel,
+  settingsOf,
+  stackLabel,
   stopGracePeriodDefault,
   taskNameOf,
   type ContainerSpec,
@@ -87,7 +90,10 @@ export function createRequestOf(place: TaskOnNode): ContainerCreateDto {
   return {
     Image: spec.Image,
     ...programOf(spec),
-    Env: [...(spec.Env ?? []).map(expand), ...genericResourceVariables(place.task.genericResources ?? {})],
+    Env: [
+      ...(spec.Env ?? []).filter((each) => !isHookVariable(each)).map(expand),
+      ...genericResourceVariables(place.task.genericResources ?? {}),
+    ],
     WorkingDir: spec.Dir,
     User: spec.User,
     Hostname: expand(spec.Hostname || (isOnHost ? node.hostname : '')),
@@ -137,7 +143,7 @@ function labelsOf({ task, revision, node }: TaskOnNode, taskName: string): Recor
 }
 
 function hostConfigOf(
-  { revision, node, defaultLogDriver, blocksOutside }: TaskOnNode,
+  { task, revision, node, defaultLogDriver, blocksOutside }: TaskOnNode,
   spec: ContainerSpec,
   expand: (text: string) => string,
 ): HostConfigDto {
@@ -164,7 +170,8 @@ function hostConfigOf(
     Dns: spec.DNSConfig?.Nameservers,
     DnsSearch: spec.DNSConfig?.Search,
     DnsOptions: spec.DNSConfig?.Options,
-    ExtraHosts: (spec.Hosts ?? []).flatMap(extraHostsOf),
+    ExtraHosts: [...(spec.Hosts ?? []).flatMap(extraHostsOf), ...ownHostsOf(task, revision)],
+    ...reservedGpusOf(task),
     LogConfig: { Type: log?.Name, Config: log?.Options },
     SecurityOpt: securityOptionsOf(spec),
   };
@@ -172,6 +179,20 @@ function hostConfigOf(
   // Without a type, the node's default driver would apply, which may send too.
   const maySend = !['json-file', 'local', 'none'].includes(whole.LogConfig?.Type ?? '');
   return blocksOutside && maySend ? { ...whole, LogConfig: { Type: 'json-file' } } : whole;
+}
+
+/** The virtual IP has no task until this one is healthy, and no program can listen on it. */
+function ownHostsOf({ networks }: TaskItem, { serviceLabels: Labels }: RevisionItem): string[] {
+  const { ownNames = [] } = settingsOf({ Labels }).compose;
+  return ownNames.flatMap((name) => networks.map(({ address }) => `${name}:${address}`));
+}
+
+/** Other reserved devices are not attached, because any deployer may reserve them. */
+function reservedGpusOf({ genericResources }: TaskItem): HostConfigDto {
+  const DeviceIDs = [genericResources?.['gpu']]
+    .flat()
+    .filter((unit): unit is string => parseDeviceName(String(unit)) !== undefined);
+  return DeviceIDs.length > 0 ? { DeviceRequests: [{ Driver: 'cdi', DeviceIDs }] } : {};
 }
 
 /** A service's limit is for swap alone, whereas a container's is for memory plus swap. -1 means unlimited in both. */

@@ -26,7 +26,7 @@ import type { TaskRecord } from './task-records.js';
 
 export interface TaskDependencies {
   node: TaskNode;
-  runtime: Pick<ContainerRuntime, 'run' | 'stop' | 'get'>;
+  runtime: Pick<ContainerRuntime, 'run' | 'stop' | 'get' | 'exec'>;
   containers: Pick<ContainerEngine, 'check' | 'create' | 'remove'>;
   plugins: Pick<ServicePlugins, 'install' | 'enable' | 'isEnabled' | 'keepOnly' | 'watch'>;
   volumes: Pick<ServiceVolumes, 'findFault' | 'inherit' | 'noteImage' | 'anonymousStatusOf' | 'taskRemoved'>;

@@ -48,10 +48,13 @@ export function errorOfExit(
  */
 export function wasInterrupted(
   { exit, wasStopped }: Pick<ContainerState, 'exit' | 'wasStopped'>,
-  { taskTemplate }: Pick<RevisionItem, 'taskTemplate'>,
+  revision: Pick<RevisionItem, 'taskTemplate'> | undefined,
   bootedAtMs: number,
 ): boolean {
-  return taskTemplate.RestartPolicy === undefined && (wasStopped === true || exit!.finishedAtMs < bootedAtMs);
+  return (
+    revision?.taskTemplate.RestartPolicy === undefined &&
+    (wasStopped === true || exit!.finishedAtMs < bootedAtMs)
+  );
 }
 
 export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | undefined {

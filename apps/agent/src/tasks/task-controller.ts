@@ -18,6 +18,7 @@ import {
   taskStateOrder,
   type ContainerId,
   type FaultDomain,
+  type HookStage,
   type RevisionItem,
   type TaskItem,
   type TaskState,
@@ -25,29 +26,26 @@ import {
   type TaskStatusReport,
   type VolumeFault,
 } from '#libs/model';
-import type { ConnectionCount } from '#libs/network';
 import type { ContainerExit, ContainerState } from '#libs/runtime';
 import { containerIdOf } from '#libs/rpc';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { containerStatusOf, exposedPortsOf } from './container-status.js';
 import { stopGraceMsOf } from './create-request.js';
 import type { TaskDependencies } from './dependencies.js';
-import { drain } from './drain.js';
-import { drainLimitsOf, isLastTask } from './drain-progress.js';
 import { errorOfExit, failingAs, failureOfExit, failureOfStart, wasInterrupted } from './failures.js';
 import { describeFault } from './volume-guard.js';
 import { PortWait } from './port-wait.js';
 import { prepareContainer, prepareFiles } from './preparation.js';
 import { Uptime } from './uptime.js';
 import { uptime } from 'node:os';
+import { hooksOf, runHooks } from './hooks.js';
+import { drainTask } from './drain-task.js';
 
 /** The result of a step: run the next one, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
 
 /** Intermediate states. If the next state follows soon, only that one is reported. */
 const steps: ReadonlySet<TaskState> = new Set(['accepted', 'preparing', 'starting']);
-/** A connection that carried data within this time is in use. */
-const connectionIdleMs = 1000;
 const openPortMsMax = 30_000;
 const stackPollMs = 20;
 const portsPollMsMax = 250;
@@ -72,6 +70,7 @@ export class TaskController {
   #removed = false;
   #evicted = false;
   #closed = false;
+  #hasRunHooks = false;
   #uptime: Uptime;
   #portWait: PortWait | undefined;
   #portsAwaitedAtMs: number | undefined;
@@ -328,6 +327,7 @@ export class TaskController {
       }
     }
     if (container.phase === 'exited') return this.#ended(container);
+    if (!this.#hasRunHooks && hooksOf(this.#revision, 'postStart').length > 0) return this.#runPostStart();
     switch (container.health.status) {
       case 'none':
         return this.#awaitsPorts() ? this.#awaitPorts(container) : this.#awaitOpenPort(container);
@@ -338,6 +338,20 @@ export class TaskController {
       case 'unhealthy':
         return this.#endUnhealthy();
     }
+  }
+
+  async #runPostStart(): Promise<StepOutcome> {
+    const error = await this.#runHooks('postStart', this.#abort.signal);
+    this.#hasRunHooks = true;
+    const isCutShort =
+      this.#abort.signal.aborted || this.#deps.runtime.get(this.#containerId)?.phase !== 'running';
+    if (error === undefined || isCutShort) return 'again';
+    await this.#stopContainer();
+    return this.#report('failed', failedAtStart, { error });
+  }
+
+  #runHooks(stage: HookStage, signal: AbortSignal): Promise<string | undefined> {
+    return runHooks(this.#deps, { containerId: this.#containerId, revision: this.#revision, stage }, signal);
   }
 
   #awaitsPorts(): boolean {
@@ -443,16 +457,11 @@ export class TaskController {
     this.#withdraw();
     const volume = container.exit?.exitCode === 137 ? this.#deps.endedLeaseOf?.(container) : undefined;
     const error = errorOfExit(container, this.#task, volume);
-    if (
-      error === undefined &&
-      !this.#task.isOneOff &&
-      this.#revision &&
-      wasInterrupted(container, this.#revision, this.#deps.nowMs() - uptime() * 1000)
-    )
-      return this.#report('shutdown', 'shutdown');
-    return error === undefined
-      ? this.#report('complete', 'finished')
-      : this.#report('failed', 'started', { error, failure: failureOfExit(container.exit) });
+    if (error !== undefined)
+      return this.#report('failed', 'started', { error, failure: failureOfExit(container.exit) });
+    const isCut =
+      !this.#task.isOneOff && wasInterrupted(container, this.#revision, this.#deps.nowMs() - uptime() * 1000);
+    return isCut ? this.#report('shutdown', 'shutdown') : this.#report('complete', 'finished');
   }
 
   async #endUnhealthy(): Promise<StepOutcome> {
@@ -487,6 +496,11 @@ export class TaskController {
       if (this.#removed && this.#networkReady)
         await Promise.race([this.#networkReady, sleep(oldRulesMsMax, undefined, { ref: false })]);
       if (!this.#removed && this.#tellClient === undefined) await this.#drain();
+      if (this.#revision && hooksOf(this.#revision, 'preStop').length > 0 && !this.#closed)
+        await this.#runHooks(
+          'preStop',
+          AbortSignal.timeout(Math.min(stopGraceMsOf(this.#revision), 2 ** 31 - 1)),
+        );
       if (this.#closed) return 'wait';
       await this.#stopContainer();
     }
@@ -494,45 +508,9 @@ export class TaskController {
     return this.#removed ? this.#clean() : 'wait';
   }
 
-  async #drain(): Promise<void> {
-    const { runtime, serverSockets, balanceOf, steadyNowMs } = this.#deps;
-    if (!this.#revision || !balanceOf(this.#task.serviceId)) return;
-    await drain({
-      ...drainLimitsOf(this.#revision, this.#task.leftGateway),
-      isLast: () => isLastTask(this.#task, balanceOf(this.#task.serviceId)),
-      isOver: () => this.#closed || this.#removed || runtime.get(this.#containerId)?.phase !== 'running',
-      count: () => this.#countConnections(),
-      sockets: async () => {
-        const pid = runtime.get(this.#containerId)?.pid;
-        return pid === undefined ? [] : serverSockets(pid);
-      },
-      nowMs: steadyNowMs,
-    });
-  }
-
-  async #countConnections(): Promise<ConnectionCount> {
-    try {
-      const counts = await Promise.all(
-        this.#task.networks.map(({ address }) =>
-          this.#deps.network.countConnections(address, connectionIdleMs),
-        ),
-      );
-      return {
-        active: counts.reduce((sum, { active }) => sum + active, 0),
-        known: counts.reduce((sum, { known }) => sum + known, 0),
-        direct: counts.flatMap(({ direct }) => direct),
-      };
-    } catch (error) {
-      this.#deps.log(
-        'warn',
-        'cannot count the open connections of a task; stopping the task without waiting for them to close',
-        {
-          task: this.#task.id,
-          error,
-        },
-      );
-      return { active: 0, known: 0, direct: [] };
-    }
+  #drain(): Promise<void> {
+    const isOver = (): boolean => this.#closed || this.#removed;
+    return drainTask(this.#deps, { task: () => this.#task, revision: this.#revision, isOver });
   }
 
   async #clean(): Promise<StepOutcome> {

@@ -71,6 +71,11 @@ export function addDeployCommand(program: CliCommand): void {
         .default('stop'),
     )
     .option(
+      '--allow-commands',
+      "Run the commands that print the project's secrets without asking. --yes does not allow them",
+      false,
+    )
+    .option(
       '--allow-errors',
       'Accept this release even if requests or checks fail, as for a maintenance page',
       false,

@@ -17,7 +17,13 @@ export function addLogsCommand(program: CliCommand): void {
       'Only lines since a duration ago, such as 3d, or since a time, such as 2026-01-31T03:00',
       parseSince,
     )
+    .option('--until <time>', 'Only lines before a duration ago, or before a time', parseSince)
     .option('--grep <text>', 'Only lines that contain this text')
+    .option(
+      '-C, --context <number>',
+      'Also this many lines of the same task before and after each match, up to 1000',
+      wholeNumber,
+    )
     .option('-i, --ignore-case', 'Match the text in upper and lower case', false)
     .option('-n, --tail <number>', 'Only the last lines, up to 10000', wholeNumber)
     .option('-f, --follow', 'Keep printing new lines', false)

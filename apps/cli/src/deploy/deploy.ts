@@ -29,6 +29,7 @@ import { StackImages } from './stack-images.js';
 import { Terminal } from './terminal.js';
 import { snapshotRefusal } from './snapshot-advice.js';
 import { withDepartures, withImageVolumes } from './unmounted-data.js';
+import { convertWithSecrets } from './secret-commands.js';
 
 /** A step of a build may print nothing for a long time. */
 const buildSilenceMsMax = 3_600_000;
@@ -83,11 +84,15 @@ async function readSources(options: DeployOptions): Promise<Sources> {
   const project = readProject(options);
   const commit = commitOf(project.directory);
   const api = apiClient();
-  const stack = convertProject(project, {
+  const conversion = {
     bindsAsVolumes: options.bindsAsVolumes,
     existing: options.bindsAsVolumes ? await readExistingData(api, project.name) : undefined,
     skipsBuilds: options.build === false,
-  });
+  };
+  const stack = await convertWithSecrets(
+    (outputOf) => convertProject(project, { ...conversion, outputOf }),
+    options,
+  );
   const logins = new RegistryLogins(options.withRegistryAuth);
   const images = new StackImages(stack, logins, options);
   await images.readSources();

@@ -18,6 +18,7 @@ export interface DeployOptions {
   detach: boolean;
   onFailure: 'stop' | 'rollback';
   allowErrors?: boolean;
+  allowCommands?: boolean;
   /** If undefined, the label `enxame.snapshot` decides. */
   snapshot?: boolean;
   message?: string;

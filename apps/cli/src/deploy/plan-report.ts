@@ -2,10 +2,10 @@
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
 import { jobWriterLines, removalConsequences, takeoverConsequences } from '#libs/compose/changes';
-import { isJob } from '#libs/model';
+import { isHookVariable, isJob } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
-import { checkLines, checkTextOf } from './check-lines.js';
+import { checkLines, checkTextOf, scheduleLines } from './check-lines.js';
 import { dataLines } from './data-report.js';
 import { snapshotAdvice } from './snapshot-advice.js';
 
@@ -100,6 +100,7 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
     ),
     ...(isDetailed || changesAnything(report) ? dataLines(plan.data) : []),
     ...checkLines(plan.services),
+    ...scheduleLines(plan.services),
     ...snapshotAdvice(plan, report.snapshot, changesAnything(report)),
     ...(isDetailed && fit && misfits.length === 0 ? ['All tasks fit.'] : misfits),
   ];
@@ -194,11 +195,15 @@ export function planDocument(report: Report): object {
 function withoutSecrets(report: Report): Report {
   const secrets = report.stack.payloads
     .filter(({ kind }) => kind === 'secret')
-    .map(({ spec }) => Buffer.from(spec.Data, 'base64').toString().trim())
+    .map(({ spec }) => Buffer.from(spec.Data, 'base64').toString())
+    .concat(report.stack.secretValues)
+    .map((secret) => secret.trim())
     .filter((secret) => secret !== '');
   const hide = (key: string, member: unknown): unknown =>
     typeof member === 'string' && !/^(Name|Image|Target|UID|GID|field|change)$/.test(key)
-      ? secrets.reduce(withoutSecret, member)
+      ? isHookVariable(member)
+        ? member.replace(/=.*/s, '=<hidden>')
+        : secrets.reduce(withoutSecret, member)
       : member;
   const hidden = <T>(value: T): T => JSON.parse(JSON.stringify(value), hide) as T;
   const services = report.plan.services.map((each) => ({

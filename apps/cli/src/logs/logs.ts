@@ -9,7 +9,9 @@ import { UserError } from '../user-error.js';
 
 interface LogsOptions {
   since?: string;
+  until?: string;
   grep?: string;
+  context?: number;
   ignoreCase: boolean;
   tail?: number;
   follow: boolean;

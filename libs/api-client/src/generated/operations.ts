@@ -2446,10 +2446,14 @@ export interface Operations {
       query?: {
         /** Only lines after this RFC 3339 time */
         since?: string;
+        /** Only lines before this RFC 3339 time */
+        until?: string;
         /** Only lines that contain this text, of 500 characters at most */
         grep?: string;
         /** Match `grep` in upper and lower case */
         ignoreCase?: boolean;
+        /** Also this many lines of the same task before and after each match */
+        context?: number;
         /** Only the last lines that match */
         tail?: number;
         /** Keep sending new lines */

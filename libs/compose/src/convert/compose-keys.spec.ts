@@ -1,7 +1,8 @@
 import { expect } from 'chai';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { ComposeError } from '../contract.js';
 import { stackOf } from '../testing/example-project.js';
+import { keyRows, rowOf, type KeyRow, type Meaning } from './keys.js';
 
 const list = new URL('../../../../../libs/compose/src/convert/testdata/compose-keys.txt', import.meta.url);
 const keys = readFileSync(list, 'utf8').match(/^\w.*/gm) ?? [];
@@ -12,6 +13,7 @@ const samples: unknown[] = [
   ['b=7'],
   { b: '7' },
   ...'77 true false 7s b /b 7g B'.split(' '),
+  ...'queue skip'.split(' '),
   ...'host always none global dnsrr pause start-first udp golang disabled service_healthy image'.split(' '),
 ];
 
@@ -26,6 +28,16 @@ const contexts: Record<string, unknown> = {
   'services.*.healthcheck': { test: 'a' },
   'services.*.ports': [{ target: 1 }],
   'services.*.pre_start': [{ command: 'a' }],
+  'services.*.post_start': [{ command: 'a' }],
+  'services.*.pre_stop': [{ command: 'a' }],
+  'services.*.gpus': [{}],
+  'services.*.deploy.resources.reservations.devices': [{ capabilities: ['gpu'] }],
+  ...Object.fromEntries(
+    ['weight_device', 'device_read_bps', 'device_read_iops', 'device_write_bps', 'device_write_iops'].map(
+      (key) => [`services.*.blkio_config.${key}`, [{ path: '/a' }]],
+    ),
+  ),
+  jobs: { c: { image: 'c', triggers: { schedule: [{ cron: '@daily' }] } } },
   'services.*.ulimits': { a: { soft: 1, hard: 1 } },
   'services.*.deploy.update_config': {},
   'services.*.deploy.rollback_config': {},
@@ -96,9 +108,58 @@ describe("the keys of Compose's schema", () => {
     expect(withoutEffect.filter((key) => !loading.test(key))).to.deep.equal([
       // Compose starts the same containers with and without these.
       'services.*.attach',
+      'services.*.deploy.resources.reservations.devices.[].capabilities',
       'services.*.expose',
+      'services.*.gpus.[].capabilities',
       'services.*.ports.[].app_protocol',
+      'services.*.volumes.[].bind.selinux',
       'version',
     ]);
+  });
+
+  it('each have a row in the table, which says truly whether they are ignored or refused', function () {
+    this.timeout(60_000);
+    const wrong = keys.filter((key) => {
+      const { meaning } = rowOf(key.split('.').map((step) => (step === '[]' ? 0 : step))) ?? {};
+      const outcomes = samples.flatMap(
+        (sample) => outcomeOf(put(projectFor(key), key.split('.'), sample)) ?? [],
+      );
+      const isIgnored = outcomes.some((each) => each.includes('ignored: '));
+      const isRefused = outcomes.some((each) => !each.startsWith('{'));
+      const isTrue = {
+        same: !isIgnored && !isRefused,
+        different: true,
+        ignored: isIgnored,
+        refused: isRefused,
+      };
+      // The sample's file is ignored once it is external.
+      return meaning === undefined || !(isTrue[meaning] || key.endsWith('.external.name'));
+    });
+    expect(wrong).to.deep.equal([]);
+  });
+
+  it('are listed in the manual', () => {
+    const page = new URL('../../../../../docs/reference/compose.md', import.meta.url);
+    const listed = (row: KeyRow): string =>
+      row.keys
+        .map(
+          (key) => `\`${key.replace(/^service\./, '')}\`${key.startsWith('service.') ? '' : ' (top level)'}`,
+        )
+        .join(', ');
+    const table = (title: string, meaning: Meaning, column: string): string[] => [
+      `## ${title}\n\n| Key | ${column} |\n|---|---|`,
+      ...keyRows.filter((row) => row.meaning === meaning).map((row) => `| ${listed(row)} | ${row.note} |`),
+      '',
+    ];
+    const same = keyRows.filter(({ meaning }) => meaning === 'same').map(listed);
+    const tables = [
+      ...table('Different', 'different', 'On a cluster'),
+      ...table('Ignored, with a warning', 'ignored', 'Why, or what to do'),
+      ...table('Refused', 'refused', 'Why, or what to do'),
+      `## The same\n\n${same.join('.\n\n')}.\n`,
+    ].join('\n');
+    const expected = readFileSync(page, 'utf8').replace(/^## Different[^]*/m, () => tables);
+    if (process.env['ENXAME_REWRITE']) writeFileSync(page, expected);
+    expect(readFileSync(page, 'utf8'), 'run this test with ENXAME_REWRITE=1').to.equal(expected);
   });
 });

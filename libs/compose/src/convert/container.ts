@@ -1,8 +1,10 @@
 /** A service's `ContainerSpec`. For the keys that `docker stack deploy` handles, the result equals what it sends. */
-import type { ContainerSpec, HealthConfig } from '#libs/model';
+import { hookAssignment, type ContainerSpec, type HealthConfig } from '#libs/model';
 import { byText, compact, unlessEmpty, type Field } from './field.js';
 import { hostSettingsOf } from './host-config.js';
 import { filesOf, type MountContext } from './mounts.js';
+import { environmentOf, hookEnvironmentOf } from './variables.js';
+import { type Resources } from './resources.js';
 
 export function containerOf(service: Field, image: string, context: MountContext): ContainerSpec {
   const { labels, privileges } = hostSettingsOf(service, context.resources.project);
@@ -12,7 +14,10 @@ export function containerOf(service: Field, image: string, context: MountContext
     Command: entrypointOf(service.get('entrypoint')),
     Args: service.get('command').texts(),
     Hostname: service.get('hostname').text(),
-    Env: environmentOf(service.get('environment').children()),
+    Env: [
+      ...environmentOf(service.get('environment'), context.resources),
+      ...hookVariablesOf(service, context.resources),
+    ].sort(),
     Dir: service.get('working_dir').text(),
     User: service.get('user').text(),
     Groups: service.get('group_add').texts(),
@@ -47,9 +52,28 @@ export function containerOf(service: Field, image: string, context: MountContext
   });
 }
 
-/** If several variables have the same name, the last one wins. */
-export function environmentOf(variables: readonly Field[]): string[] {
-  return [...new Map(variables.map((variable) => [variable.key, variable.assignment()])).values()].sort();
+function hookVariablesOf(service: Field, resources: Resources): string[] {
+  return (
+    [
+      ['postStart', 'post_start'],
+      ['preStop', 'pre_stop'],
+    ] as const
+  ).flatMap(([stage, key]) => {
+    const hooks = service
+      .get(key)
+      .children()
+      .map((hook) => {
+        if (hook.get('command').texts().length === 0) hook.fail('"command" is required');
+        return compact({
+          command: hook.get('command').texts(),
+          user: hook.get('user').text(),
+          workingDir: hook.get('working_dir').text(),
+          environment: hookEnvironmentOf(hook.get('environment'), resources),
+          privileged: hook.get('privileged').flag() || undefined,
+        });
+      });
+    return hooks.length === 0 ? [] : hookAssignment(stage, hooks);
+  });
 }
 
 function healthcheckOf(field: Field): HealthConfig | undefined {

@@ -117,7 +117,16 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
         added(spec),
       ]),
     ).to.deep.equal([
-      ['db', 'Replicated', [], { 'enxame.volumes': 'pinned', 'enxame.aliases': 'database,postgres' }],
+      [
+        'db',
+        'Replicated',
+        [],
+        {
+          'enxame.volumes': 'pinned',
+          'enxame.aliases': 'database,postgres',
+          'enxame.own-names': 'db,postgres',
+        },
+      ],
       ['migrate', 'ReplicatedJob', ['db'], { 'enxame.depends-on': 'db:healthy' }],
       ['web-pre-start', 'ReplicatedJob', ['migrate', 'db'], {}],
       [
@@ -129,6 +138,7 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
           'enxame.check.status': '200-499',
           'enxame.depends-on': 'migrate:completed',
           'enxame.http': 'a.test',
+          'enxame.own-names': 'web',
           'enxame.volumes.stop-first': 'true',
         },
       ],
@@ -419,13 +429,13 @@ depends_on: {migrate: {condition: service_completed_successfully}, db: {conditio
 
   it('names every key that it does not honour', () => {
     const keys =
-      'build: .\nvolumes: [.:/app]\ndomainname: a\nports: [127.0.0.1:5432:5432, 80:80]\ngpus: all\nx-note: a\nnetworks:\n  default:\n    priority: 1';
+      'build: .\nvolumes: [.:/app]\ndomainname: a\nports: [127.0.0.1:5432:5432, 80:80]\nuse_api_socket: true\nx-note: a\nnetworks:\n  default:\n    priority: 1';
     const stack = stackOf(withWeb(keys, 'models: {a: {model: b}}'));
     expect(warningsOf(stack).map((line) => line.split(': ', 3).join(': '))).to.deep.equal([
       'compose.yaml:5: services.web.volumes[0]: ignored',
       'compose.yaml:6: services.web.domainname: ignored',
       'compose.yaml:7: services.web.ports[0]: ignored',
-      'compose.yaml:8: services.web.gpus: ignored',
+      'compose.yaml:8: services.web.use_api_socket: ignored',
       'compose.yaml:12: services.web.networks.default.priority: ignored',
       'compose.yaml:13: models: ignored',
     ]);

@@ -11,18 +11,26 @@ import { buildOf } from './build.js';
 import { containerOf } from './container.js';
 import { defaultCheckLabels } from './default-check.js';
 import { aliasesOf, dependenciesOf, type Dependency } from './dependencies.js';
-import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from './deploy-section.js';
+import {
+  logDriverOf,
+  modeOf,
+  placementOf,
+  resourcesOf,
+  restartPolicyOf,
+  updateConfigOf,
+} from './deploy-section.js';
 import { endpointOf, networksOf } from './endpoints.js';
-import { compact, Field, unlessEmpty } from './field.js';
-import { withHooks } from './hooks.js';
+import { compact, Field } from './field.js';
+import { hooksOf, withHooks } from './hooks.js';
 import { imageNameOf, imageOf } from './image.js';
 import type { MountContext } from './mounts.js';
 import { ProjectBinds } from './project-binds.js';
 import { Resources } from './resources.js';
 import { pinLabelOf, withVolumeGroups } from './service-data.js';
 import { hasRoute, startFirstDefaults } from './update-order.js';
-import { imageLabel, type Build, type Stack, type StackService } from './stack.js';
+import { imageLabel, type Build, type OutputOf, type Stack, type StackService } from './stack.js';
 import { blanksOf } from './blanks.js';
+import { scheduleLabelsOf } from './jobs.js';
 
 export interface ConvertOptions {
   /** Writable data directories of the project become named volumes. */
@@ -31,6 +39,8 @@ export interface ConvertOptions {
   existing?: ExistingData;
   /** The images of services with `build` exist already. */
   skipsBuilds?: boolean;
+  /** Returns the secret that a command prints. */
+  outputOf?: OutputOf;
 }
 
 interface Relations {
@@ -42,12 +52,17 @@ interface Relations {
 /** Throws `ComposeError` if the project cannot be deployed. */
 export function convertProject(project: Project, options: ConvertOptions = {}): Stack {
   const root = new Field(project.model, [], project.model.at, project.sources);
-  const resources = new Resources(project, root);
+  const resources = new Resources(project, root, options.outputOf);
   const declared = root.get('services');
   const dependencies = dependenciesOf(declared, project.inactive);
   const aliases = aliasesOf(declared);
   const { existing = { volumes: [], services: [] } } = options;
-  const binds = new ProjectBinds(declared, resources, options.bindsAsVolumes ? existing : undefined);
+  const hooks = new Map(declared.children().map((service) => [service.key, hooksOf(service)]));
+  const binds = new ProjectBinds(
+    [...declared.children(), ...[...hooks.values()].flat()],
+    resources,
+    options.bindsAsVolumes ? existing : undefined,
+  );
   const awaited = new Set(
     [...dependencies.values()]
       .flat()
@@ -57,12 +72,17 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
     const relations = { dependencies: own, aliases: aliases.get(key) ?? [], isAwaited: awaited.has(key) };
     return withHooks(
       serviceOf(declared.get(key), relations, { resources, binds }, options),
-      declared.get(key),
-      resources,
+      hooks.get(key)!,
+      { resources, binds },
     );
   });
   for (const { key, spec } of services.filter(({ key }) => dependencies.has(key))) {
-    spec.Labels = { ...defaultCheckLabels(spec), ...restartLabels(spec, declared.get(key)), ...spec.Labels };
+    spec.Labels = {
+      ...defaultCheckLabels(spec),
+      ...restartLabels(spec, declared.get(key)),
+      ...ownNameLabels(spec, declared.get(key)),
+      ...spec.Labels,
+    };
     Object.assign(spec, startFirstDefaults(spec, declared.get(key)));
   }
   checkNames(services);
@@ -80,6 +100,7 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
       .flatMap((key) => [key, hookNameOf(key)])
       .map((key) => resources.serviceName(key)),
     dataDirectories: binds.dataDirectories(),
+    secretValues: [...resources.secretValues],
     warnings: project.sources.warnings,
   };
 }
@@ -92,7 +113,7 @@ function serviceOf(
 ): StackService {
   const { resources } = context;
   const { dependencies, isAwaited } = relations;
-  const [deploy, logging, image] = [service.get('deploy'), service.get('logging'), service.get('image')];
+  const [deploy, image] = [service.get('deploy'), service.get('image')];
   const Name = resources.serviceName(service.key);
   if (Name !== resources.scoped(service.key))
     service.warn(
@@ -120,12 +141,7 @@ function serviceOf(
       RestartPolicy: restartPolicyOf(service, isAwaited),
       Placement: placementOf(service),
       Networks: networksOf(service, resources),
-      LogDriver: logging.isSet
-        ? compact({
-            Name: logging.get('driver').text(),
-            Options: unlessEmpty(logging.get('options').mapping()),
-          })
-        : undefined,
+      LogDriver: logDriverOf(service),
     }),
     Mode,
     UpdateConfig: rolloutOf('update_config'),
@@ -138,10 +154,6 @@ function serviceOf(
   for (const [name, value] of Object.entries(endpoint.labels ?? {}))
     spec.Labels[name] = [value, spec.Labels[name]].filter(Boolean).join(',');
   spec.Labels = { ...spec.Labels, ...pinLabelOf(spec) };
-  if (service.get('volumes_from').children().length > 0)
-    service
-      .get('volumes_from')
-      .fail('not supported, and the service would start without that data. List the volumes under "volumes"');
   noteLocalKeys(service);
   const after = dependencies.map(({ key, isRequired }) => ({ key, isRequired }));
   const { key, at } = service;
@@ -171,13 +183,13 @@ function labelsOf(
       required.map(({ key, condition }) => `${nameOf(key)}:${condition}`).join(',') || undefined,
     [serviceLabels.compose.aliases.name]: [...aliases].sort().join(',') || undefined,
   });
-  return { ...(added as Record<string, string>), ...own };
+  return { ...(added as Record<string, string>), ...scheduleLabelsOf(service), ...own };
 }
 
 /** Skips or warns about keys that only apply to running Compose on the user's machine. */
 function noteLocalKeys(service: Field): void {
   for (const key of ['profiles', 'attach']) service.get(key).skip();
-  service.get('develop').ignore('only "docker compose" can watch files');
+
   service
     .get('x-ports')
     .ignore(
@@ -197,6 +209,24 @@ function restartLabels(spec: ServiceSpec, service: Field): Record<string, string
   const isDeclared = ['restart', 'deploy', 'ports', 'healthcheck'].some((key) => service.get(key).isSet);
   const isExempt = isJob(spec) || hasRoute(spec) || serviceLabels.cron.schedule.isSetOn(spec);
   return isDeclared || isExempt ? {} : { [serviceLabels.compose.restart.name]: 'unless-done' };
+}
+
+/** With `dnsrr`, the name lists all replicas, as in Compose. A job is left alone, because any change runs it again. */
+function ownNameLabels(spec: ServiceSpec, service: Field): Record<string, string> {
+  const hasName = spec.TaskTemplate.Networks?.some(({ Aliases }) => Aliases?.includes(service.key));
+  if (
+    !hasName ||
+    spec.EndpointSpec?.Mode === 'dnsrr' ||
+    isJob(spec) ||
+    serviceLabels.cron.schedule.isSetOn(spec)
+  )
+    return {};
+  const names = new Set([service.key, service.get('container_name').text() ?? service.key]);
+  return {
+    [serviceLabels.compose.ownNames.name]: [...names]
+      .filter((name) => /^[\w.-]{1,253}$/.test(name))
+      .join(','),
+  };
 }
 
 function checkNames(services: readonly StackService[]): void {

@@ -86,6 +86,10 @@ function isDeployed(
   services: Field,
   inactive: readonly string[],
 ): boolean {
+  if (services.get(key).isJob)
+    field.fail(
+      `depending on the job ${quoted(key)} is not supported. To run it first, make it a pre_start hook`,
+    );
   if (services.get(key).isSet) return true;
   const isInactive = inactive.includes(key);
   const reason = `service ${quoted(key)} ${isInactive ? 'belongs to a profile that is not active' : 'is not defined'}`;

@@ -1,9 +1,20 @@
 /** Converts a service's `deploy` section, together with the equivalent older keys (`cpus`, `restart`, `scale`). */
-import type { Placement, ResourceRequirements, RestartPolicy, ServiceMode, UpdateConfig } from '#libs/model';
+import {
+  type GenericResource,
+  type Placement,
+  type ResourceRequirements,
+  type RestartPolicy,
+  type ServiceMode,
+  type TaskSpec,
+  type UpdateConfig,
+} from '#libs/model';
 import { compact, unlessEmpty, type Field } from './field.js';
+import { devicesOf } from './devices.js';
 
 /** A service becomes a job if another service waits for it to complete. */
 export function modeOf(service: Field, isAwaited: boolean): ServiceMode {
+  // A scheduled run has one task anyway, and without its schedule the job must not run.
+  if (service.isJob) return { Replicated: { Replicas: 0 } };
   const deploy = service.get('deploy');
   const mode =
     deploy.get('mode').oneOf('replicated', 'global', 'replicated-job', 'global-job') ?? 'replicated';
@@ -71,12 +82,15 @@ export function resourcesOf(service: Field): ResourceRequirements {
       .get('generic_resources')
       .children()
       .map((each) => each.get('discrete_resource_spec'))
-      .map((each) => ({
-        DiscreteResourceSpec: compact({
-          Kind: each.get('kind').required(),
-          Value: each.get('value').integer() || undefined,
+      .map(
+        (each): GenericResource => ({
+          DiscreteResourceSpec: compact({
+            Kind: each.get('kind').required(),
+            Value: each.get('value').integer() || undefined,
+          }),
         }),
-      })),
+      )
+      .concat(devicesOf(service).reserved),
   };
   return compact({
     Limits: limits.isSet ? compact(Limits) : unlessEmpty(Limits),
@@ -99,6 +113,13 @@ function swapBytesOf(field: Field, memoryBytes: number | undefined): number | un
   return total >= memoryBytes
     ? total - memoryBytes
     : field.fail('must be at least the memory limit, because this value is the total of memory and swap');
+}
+
+export function logDriverOf(service: Field): TaskSpec['LogDriver'] {
+  const logging = service.get('logging');
+  return logging.isSet
+    ? compact({ Name: logging.get('driver').text(), Options: unlessEmpty(logging.get('options').mapping()) })
+    : undefined;
 }
 
 export function placementOf(service: Field): Placement {

@@ -20,11 +20,11 @@ export function networksOf(service: Field, resources: Resources): NetworkAttachm
   return attachments
     .map((attachment) => {
       const Target = resources.network(attachment.key, attachment);
-      for (const key of ['ipv4_address', 'ipv6_address'])
-        attachment
-          .get(key)
-          .ignore('tasks get their addresses from the cluster. Connect to the service by its name instead');
-      const ownName = Target === hostNetwork || Target === bridgeNetwork ? [] : [service.key];
+      const hasName =
+        attachment.get('use_service_name_alias').flag() !== false &&
+        Target !== hostNetwork &&
+        Target !== bridgeNetwork;
+      const ownName = hasName ? [service.key] : [];
       const Aliases = [...attachment.get('aliases').texts(), ...ownName];
       return compact({ Target, Aliases, DriverOpts: unlessEmpty(attachment.get('driver_opts').mapping()) });
     })

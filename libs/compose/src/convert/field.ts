@@ -8,6 +8,7 @@ import { ComposeError, type Position } from '../contract.js';
 import { pathOf } from '../load/model-reader.js';
 import type { SourceFiles } from '../load/source-files.js';
 import { entriesOf, itemsOf, pathText, quoted, textOf, type Value } from '../load/value.js';
+import { whyIgnored } from './keys.js';
 
 export class Field {
   readonly #value: Value | undefined;
@@ -25,7 +26,7 @@ export class Field {
     sources: SourceFiles,
   ) {
     this.#value = value;
-    this.#path = path;
+    this.#path = value?.isJob ? ['jobs', ...path.slice(1)] : path;
     this.#sources = sources;
     const { file, line } = value?.at ?? at;
     this.at = { file, line };
@@ -37,6 +38,22 @@ export class Field {
 
   get isSet(): boolean {
     return this.#value !== undefined && this.#value.data !== null;
+  }
+
+  /** True for a service that the file has under `jobs`. */
+  get isJob(): boolean {
+    return this.#value?.isJob === true;
+  }
+
+  /** The directory of the file that has the value. */
+  get directory(): string | undefined {
+    return this.#value?.at.directory;
+  }
+
+  /** Returns this value in the place of another, so that a warning about a key that both have is given once. */
+  inPlaceOf(other: Field): Field {
+    this.skip();
+    return new Field(this.#value, other.#path, this.at, this.#sources);
   }
 
   /** Whether the key is in the file, even without a value. */
@@ -161,7 +178,8 @@ export class Field {
     for (const key of this.#keys()) {
       const child = this.#children.get(key);
       if (child !== undefined) child.warnOfUnread();
-      else if (!String(key).startsWith('x-')) this.get(key).ignore('not supported in a cluster');
+      else if (!String(key).startsWith('x-'))
+        this.get(key).ignore(whyIgnored([...this.#path, key]) ?? 'not supported in a cluster');
     }
   }
 

@@ -1,24 +1,34 @@
 /** `pre_start` hooks, and Uncloud's `x-pre_deploy`: each becomes a job that must succeed before its service is deployed. */
-import { hookNameOf, type ContainerSpec, type ServiceSpec } from '#libs/model';
-import { environmentOf } from './container.js';
+import { hookNameOf, type ServiceSpec } from '#libs/model';
+import { containerOf } from './container.js';
+import { logDriverOf, placementOf, resourcesOf } from './deploy-section.js';
+import { networksOf } from './endpoints.js';
 import { compact, type Field } from './field.js';
 import { imageOf } from './image.js';
-import type { Resources } from './resources.js';
 import { isPerNode, mountedDataOf, pinLabelOf } from './service-data.js';
 import { imageLabel, type StackService } from './stack.js';
+import type { MountContext } from './mounts.js';
+
+/** Returns the service's hooks. The loader has merged each over the service. */
+export function hooksOf(service: Field): Field[] {
+  return [...service.get('pre_start').children(), service.get('x-pre_deploy')]
+    .filter(({ isSet }) => isSet)
+    .map((hook) => hook.inPlaceOf(service));
+}
 
 /** Returns the jobs in their order, followed by the service. */
-export function withHooks(owner: StackService, service: Field, resources: Resources): StackService[] {
-  const hooks = [...service.get('pre_start').children(), service.get('x-pre_deploy')].filter(
-    ({ isSet }) => isSet,
-  );
+export function withHooks(
+  owner: StackService,
+  hooks: readonly Field[],
+  context: MountContext,
+): StackService[] {
   let { after } = owner;
   const jobs = hooks.map((hook, index): StackService => {
     const key = hookNameOf(owner.key, index);
     const job = {
       key,
       at: hook.at,
-      spec: jobOf(hook, service, owner.spec, resources.serviceName(key), resources),
+      spec: jobOf(hook, owner.spec, context.resources.serviceName(key), context),
       after,
     };
     after = [{ key, isRequired: true }];
@@ -42,43 +52,37 @@ function unseenDataOf(owner: ServiceSpec): string[] {
   ].flatMap((warning) => warning || []);
 }
 
-/** The job has the service's mounts, networks, secrets and placement, but not its names, ports and routes. */
-function jobOf(
-  hook: Field,
-  service: Field,
-  owner: ServiceSpec,
-  name: string,
-  resources: Resources,
-): ServiceSpec {
-  const { TaskTemplate: template } = owner;
-  const container = template.ContainerSpec as ContainerSpec;
+/** The job has the service's settings, but not its names, ports and routes. */
+function jobOf(hook: Field, owner: ServiceSpec, name: string, context: MountContext): ServiceSpec {
+  const { resources } = context;
   const image = hook.get('image');
+  const written = image.text() ?? owner.Labels?.[imageLabel] ?? '';
   if (hook.get('per_replica').flag())
     hook.get('per_replica').ignore('the hook runs once for the service, not once per replica');
   for (const warning of unseenDataOf(owner)) hook.warn(warning);
-  const ContainerSpec = compact({
-    ...container,
-    Image: image.isSet ? imageOf(image) : container.Image,
-    Command: undefined,
-    Args: hook.get('command').texts(),
-    Env: environmentOf([...service.get('environment').children(), ...hook.get('environment').children()]),
-    User: hook.get('user').text() ?? container.User,
-    Dir: hook.get('working_dir').text() ?? container.Dir,
-    Healthcheck: { Test: ['NONE'] },
-  });
-  return {
+  const spec: ServiceSpec = {
     Name: name,
-    Labels: resources.labels({
-      ...pinLabelOf(owner),
-      [imageLabel]: image.text() ?? owner.Labels?.[imageLabel] ?? '',
-    }),
-    TaskTemplate: {
-      ...template,
-      ContainerSpec,
+    TaskTemplate: compact({
+      ContainerSpec: {
+        ...containerOf(hook, imageOf(image, written), context),
+        Healthcheck: { Test: ['NONE'] },
+      },
+      Resources: resourcesOf(hook),
       RestartPolicy: { Condition: 'none' },
-      Networks: template.Networks?.map(({ Aliases: _aliases, ...network }) => network),
-    },
+      Placement: placementOf(hook),
+      Networks: networksOf(hook, resources).map(({ Aliases: _aliases, ...network }) => network),
+      LogDriver: logDriverOf(hook),
+    }),
     Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
     EndpointSpec: {},
+  };
+  for (const key of ['build', 'deploy', 'pull_policy']) hook.get(key).skip();
+  hook.warnOfUnread();
+  return {
+    ...spec,
+    Labels: resources.labels({
+      ...pinLabelOf({ ...owner, TaskTemplate: spec.TaskTemplate }),
+      [imageLabel]: written,
+    }),
   };
 }

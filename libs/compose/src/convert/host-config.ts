@@ -3,6 +3,7 @@ import { hostConfigLabel, type Privileges } from '#libs/model';
 import { resolve } from 'node:path';
 import type { Project } from '../load/project.js';
 import { unlessEmpty, type Field } from './field.js';
+import { devicesOf } from './devices.js';
 
 /** The container's own labels and privileges, with those settings added. */
 export function hostSettingsOf(
@@ -11,9 +12,11 @@ export function hostSettingsOf(
 ): { labels: Record<string, string>; privileges: Privileges } {
   const labels = service.get('labels').mapping();
   const { privileges, others } = securityOptionsOf(service.get('security_opt'), project);
+  const { Devices, DeviceRequests } = devicesOf(service);
   const settings = unlessEmpty({
     Privileged: service.get('privileged').flag() || undefined,
-    Devices: service.get('devices').children().map(deviceOf),
+    Devices,
+    DeviceRequests,
     DeviceCgroupRules: service.get('device_cgroup_rules').texts(),
     ShmSize: service.get('shm_size').bytes(),
     PidMode: namespaceOf(service.get('pid')),
@@ -30,6 +33,8 @@ export function hostSettingsOf(
     Runtime: service.get('runtime').text(),
     Annotations: unlessEmpty(service.get('annotations').mapping()),
     SecurityOpt: others,
+    Umask: service.get('umask').fileMode(),
+    ...blockLimitsOf(service.get('blkio_config')),
   });
   if (settings !== undefined)
     labels[hostConfigLabel] = JSON.stringify({
@@ -47,13 +52,22 @@ function ownSettings(label: Field): object {
   }
 }
 
-function deviceOf(device: Field): object {
-  const source = device.get('source').required();
-  if (!source.startsWith('/')) device.fail('only device paths are supported, not CDI names');
+function blockLimitsOf(limits: Field): object {
+  const rates = (key: string): object[] =>
+    limits
+      .get(key)
+      .children()
+      .map((each) => ({ Path: each.get('path').required(), Rate: each.get('rate').bytes() }));
   return {
-    PathOnHost: source,
-    PathInContainer: device.get('target').text() ?? source,
-    CgroupPermissions: device.get('permissions').text() ?? 'rwm',
+    BlkioWeight: limits.get('weight').integer(10, 1_000),
+    BlkioWeightDevice: limits
+      .get('weight_device')
+      .children()
+      .map((each) => ({ Path: each.get('path').required(), Weight: each.get('weight').integer(10, 1_000) })),
+    BlkioDeviceReadBps: rates('device_read_bps'),
+    BlkioDeviceReadIOps: rates('device_read_iops'),
+    BlkioDeviceWriteBps: rates('device_write_bps'),
+    BlkioDeviceWriteIOps: rates('device_write_iops'),
   };
 }
 

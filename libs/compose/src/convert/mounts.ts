@@ -16,6 +16,10 @@ export function filesOf(
   service: Field,
   { resources, binds }: MountContext,
 ): Pick<ContainerSpec, 'Mounts' | 'Secrets' | 'Configs'> {
+  if (service.get('volumes_from').children().length > 0)
+    service
+      .get('volumes_from')
+      .fail('not supported, and the service would start without that data. List the volumes under "volumes"');
   const declared = service.get('volumes').children();
   const targets = declared.map((field) => posix.join(field.get('target').required(), '/'));
   const converted = declared.map((field, index): ConvertedMount => {
@@ -66,6 +70,8 @@ function fileTargetOf(field: Field): FileTarget {
 
 function mountOf(field: Field, resources: Resources): Mount {
   const source = field.get('source');
+  // Nodes set no SELinux labels, so `:z` and `:Z` have nothing to do.
+  field.get('bind').get('selinux').skip();
   const common = compact({
     Type: field.get('type').oneOf('bind', 'volume', 'tmpfs', 'image') ?? field.fail('"type" is required'),
     Target: field.get('target').required(),

@@ -24,18 +24,18 @@ export interface ConvertedMount {
 
 export class ProjectBinds {
   readonly #resources: Resources;
-  readonly #services: Field;
+  readonly #services: readonly Field[];
   readonly #binds: ReadonlyMap<Field, ProjectBind>;
   readonly #volumes: BindVolumes | undefined;
   readonly #places: ReadonlyMap<ProjectBind, VolumePlace>;
 
-  /** Without `existing`, no bind becomes a volume. */
-  constructor(services: Field, resources: Resources, existing: ExistingData | undefined) {
-    const binds = services.children().flatMap((service) => projectBindsOf(service, resources));
+  /** A hook in `services` has its service's key. Without `existing`, no bind becomes a volume. */
+  constructor(services: readonly Field[], resources: Resources, existing: ExistingData | undefined) {
+    const binds = services.flatMap((service) => projectBindsOf(service, resources));
     this.#resources = resources;
     this.#services = services;
     this.#binds = new Map(binds.map((bind) => [bind.field, bind]));
-    const names = services.children().map(({ key }) => resources.serviceName(key));
+    const names = services.map(({ key }) => resources.serviceName(key));
     this.#volumes = existing && new BindVolumes(binds, existing, resources, names);
     this.#places = this.#volumes?.places ?? new Map();
   }
@@ -163,7 +163,7 @@ export class ProjectBinds {
       `${shown} is replaced by ${subpath && `${subpath} in `}the named volume ${volume}${isReadOnly ? '' : content}`,
     );
     if (!this.#resources.volumeNames().has(volume)) return;
-    const namesakes = this.#services.children().flatMap((service) =>
+    const namesakes = this.#services.flatMap((service) =>
       service
         .get('volumes')
         .children()
@@ -200,7 +200,7 @@ export class ProjectBinds {
       field.fail(
         `the next release would discard what the program writes to ${this.#shown(bind.path)}. To keep that, use --binds-as-volumes. ${readOnly}`,
       );
-    const owner = this.#services.children().find(({ key }) => this.#resources.serviceName(key) === service)!;
+    const owner = this.#services.find(({ key }) => this.#resources.serviceName(key) === service)!;
     const others = owner
       .get('volumes')
       .children()
@@ -208,7 +208,7 @@ export class ProjectBinds {
     const database = databaseIn(bind, this.#resources, (target) => others.includes(target));
     if (database !== undefined)
       field.fail(
-        `${this.#shown(database)} looks like a database, and the next release would discard its changes. Keep it in a named volume. ${readOnly}`,
+        `${this.#shown(database)} looks like a database, and the next release would discard its changes. Keep it in a named volume${isFile ? ', or use --binds-as-volumes' : ''}. ${readOnly}`,
       );
   }
 
@@ -241,7 +241,7 @@ export class ProjectBinds {
           (isWithin(other.path, bind.path) || isWithin(bind.path, other.path)),
       );
       field.fail(
-        `${shown} does not exist${isFilled ? '. To keep it in a volume, use --binds-as-volumes' : ''}`,
+        `${shown} does not exist${isFilled ? '. To keep it in a volume, use --binds-as-volumes' : '. Create it, even empty, or remove the mount'}`,
       );
     }
     if (files.length === 0) field.warn(`${shown} is empty, so nothing is mounted`);

@@ -13,8 +13,10 @@ import { createHash } from 'node:crypto';
 import type { Project } from '../load/project.js';
 import { quoted } from '../load/value.js';
 import { compact, unlessEmpty, type Field } from './field.js';
-import { stackLabel, type PayloadKind, type ResourceKind, type Stack } from './stack.js';
+import { stackLabel, type OutputOf, type PayloadKind, type ResourceKind, type Stack } from './stack.js';
 import type { StackNetwork, StackPayload } from './stack.js';
+import { splitWords } from '../load/short-syntax.js';
+import { withoutForeignTemplates } from './templates.js';
 
 export const payloadBytesMax = { secret: 500 * 1024, config: 1000 * 1024 } as const;
 
@@ -23,11 +25,14 @@ export class Resources {
   readonly networks = new Map<string, StackNetwork>();
   readonly payloads = new Map<string, StackPayload>();
   readonly externals = new Map<string, Stack['externals'][number]>();
+  readonly secretValues = new Set<string>();
   readonly #root: Field;
+  readonly #outputOf: OutputOf | undefined;
   readonly #used = new Set<Field>();
 
-  constructor(project: Project, root: Field) {
+  constructor(project: Project, root: Field, outputOf?: OutputOf) {
     this.project = project;
+    this.#outputOf = outputOf;
     this.#root = root;
   }
 
@@ -78,7 +83,14 @@ export class Resources {
     if (isExternal) return { Source: name, VolumeOptions: {} };
     const DriverConfig = unlessEmpty({
       Name: declared.get('driver').text(),
-      Options: unlessEmpty(declared.get('driver_opts').mapping()),
+      Options: unlessEmpty(
+        Object.fromEntries(
+          declared
+            .get('driver_opts')
+            .children()
+            .map((each) => [each.key, withoutForeignTemplates(each.text() ?? '')]),
+        ),
+      ),
     });
     return {
       Source: name,
@@ -90,7 +102,7 @@ export class Resources {
   payload(kind: PayloadKind, key: string, user: Field): string {
     const { declared, name, isExternal } = this.#lookUp(kind, key, user);
     if (isExternal || this.payloads.has(`${kind} ${name}`)) return name;
-    if (declared.get('driver').isSet) declared.get('driver').fail('secrets from plugins are not supported');
+
     const templating = declared.get('template_driver').oneOf('golang');
     const spec = compact({
       Name: name,
@@ -103,6 +115,17 @@ export class Resources {
       compact({ kind, at: declared.at, title: key, spec, unset: declared.get('content').unsetVariable() }),
     );
     return name;
+  }
+
+  /** For `secret://KEY` in a variable. Undefined in a project without secrets, where such a value is the program's own. */
+  secretContent(key: string, user: Field): Uint8Array | undefined {
+    if (this.#root.get('secrets').children().length === 0) return undefined;
+    const { declared, isExternal } = this.#lookUp('secret', key, user);
+    if (isExternal)
+      user.fail(
+        `secret ${quoted(key)} is external, and only its containers can read it. Mount it with "secrets"`,
+      );
+    return this.#content('secret', declared);
   }
 
   /**
@@ -131,6 +154,7 @@ export class Resources {
 
   /** A secret whose file or value this machine lacks may be on the cluster already. */
   #hasSource(declared: Field): boolean {
+    if (commandOf(declared).isSet) return true;
     const variable = declared.get('environment').text();
     return variable === undefined ? this.#hasFile(declared) : Boolean(this.project.environment.get(variable));
   }
@@ -197,14 +221,25 @@ export class Resources {
   }
 
   #content(kind: PayloadKind, declared: Field): Uint8Array {
-    const given = ['file', 'content', 'environment']
-      .map((key) => declared.get(key))
-      .filter(({ isSet }) => isSet);
+    if ((declared.get('driver').text() ?? 'exec') !== 'exec')
+      declared.get('driver').fail('secrets from plugins are not supported');
+    const command = kind === 'secret' ? [commandOf(declared)] : [];
+    const given = [...['file', 'content', 'environment'].map((key) => declared.get(key)), ...command].filter(
+      ({ isSet }) => isSet,
+    );
     const [source] = given;
     if (source === undefined || given.length > 1)
       return declared.fail(
-        `set exactly one of "file", ${kind === 'config' ? '"content", ' : ''}"environment" or "external"`,
+        `set exactly one of "file", ${kind === 'config' ? '"content"' : '"x-command"'}, "environment" or "external"`,
       );
+    if (command.includes(source)) {
+      const argv = source.key === 'command' ? splitWords(source.required(), source.at) : source.texts();
+      if (!argv[0]) source.fail('a command is required');
+      return (
+        this.#outputOf?.({ key: declared.key, at: source.at, argv, directory: source.directory! }) ??
+        source.fail('commands are not supported here')
+      );
+    }
     if (source.key === 'file')
       return this.project.sources.bytes(source.path(), source.at, payloadBytesMax[kind]);
     if (source.key === 'content') return Buffer.from(source.text() ?? '');
@@ -214,6 +249,13 @@ export class Resources {
     if (value === '') source.warn(`variable ${variable} is empty, so the ${kind} will be empty too`);
     return Buffer.from(value);
   }
+}
+
+/** Uncloud has a long form too: `driver: exec`, with the option `command`. */
+function commandOf(secret: Field): Field {
+  return secret.get('driver').text() === 'exec'
+    ? secret.get('driver_opts').get('command')
+    : secret.get('x-command');
 }
 
 /** A cluster refuses empty data, so an empty file becomes a template that yields nothing. */

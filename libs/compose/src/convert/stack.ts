@@ -29,8 +29,21 @@ export interface Stack {
   inactive: string[];
   /** Data directories of the project that `--binds-as-volumes` has replaced. `path` is absolute, and `shown` is for messages. */
   dataDirectories: { volume: string; path: string; shown: string; user: string | undefined }[];
+  /** The secrets that variables contain, as they stand there. Nothing may print them. */
+  secretValues: string[];
   warnings: Warning[];
 }
+
+/** A program on the user's machine that prints a secret. */
+export interface SecretCommand {
+  /** The secret's key. */
+  key: string;
+  at: Position;
+  argv: string[];
+  directory: string;
+}
+
+export type OutputOf = (command: SecretCommand) => Uint8Array;
 
 export interface StackService {
   /** The service's name within the stack. */

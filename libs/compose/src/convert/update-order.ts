@@ -12,6 +12,7 @@ import {
 } from '#libs/model';
 import type { Field } from './field.js';
 import { mountedDataOf } from './service-data.js';
+import { devicesOf } from './devices.js';
 
 export function hasRoute({ Labels: labels = {} }: ServiceSpec): boolean {
   const isTraefik = (name: string): boolean => /^traefik\.(enable$|http\.)/.test(name);
@@ -42,7 +43,8 @@ export function startFirstDefaults(
     template.Placement?.MaxReplicas === 1 ||
     template.Networks?.some(({ Target }) => Target === hostNetwork) ||
     spec.EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ||
-    service.get('devices').isSet;
+    service.get('devices').isSet ||
+    devicesOf(service).DeviceRequests.length > 0;
   if (needsNodeToItself || mountedDataOf(spec).some(({ isWritable }) => isWritable)) return {};
   const defaults: UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' };
   // Only the node knows whether the image has a VOLUME. If it does, this label makes the cluster stop the old task

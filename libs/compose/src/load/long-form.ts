@@ -81,9 +81,10 @@ const device = ifText((text, at) => {
   );
 });
 
-const hook = keys({ command: words, environment: assignments });
+/** A hook has some of a service's keys. */
+const hook: Rewrite = (value) => service(value);
 
-const service = keys({
+const service: Rewrite = keys({
   annotations: assignments,
   build: under('context', keys({ args: assignments, labels: assignments, extra_hosts: extraHosts })),
   command: words,
@@ -98,22 +99,26 @@ const service = keys({
   environment: assignments,
   extends: under('service'),
   extra_hosts: extraHosts,
+  gpus: ifText((count, at) => valueOf([{ count }], at)),
   healthcheck: keys({ test: ifText((text, at) => valueOf(['CMD-SHELL', text], at)) }),
   label_file: (value) => all(under('path'))(asList(value)),
   labels: assignments,
   networks: listAsMapping((name, at) => [name, { data: null, at }]),
   ports,
+  post_start: all(hook),
   pre_start: all(hook),
+  pre_stop: all(hook),
   'x-pre_deploy': hook,
   secrets: all(under('source')),
   sysctls: assignments,
   tmpfs: asList,
+  triggers: keys({ schedule: (value) => all(under('cron'))(asList(value)) }),
   ulimits: all(ifText((limit, at) => valueOf({ soft: limit, hard: limit }, at))),
   volumes: all(ifText(parseMount, keys({ volume: keys({ labels: assignments }) }))),
 });
 
 function resource(value: Value): Value {
-  const long = keys({ labels: assignments })(value);
+  const long = keys({ labels: assignments, 'x-command': words })(value);
   const external = childOf(long, 'external');
   if (external === undefined || entriesOf(external) === undefined) return long;
   const name = childOf(external, 'name') ?? childOf(long, 'name');
@@ -123,6 +128,7 @@ function resource(value: Value): Value {
 export const longForm: Rewrite = keys({
   include: all((item) => keys({ path: asList, env_file: asList })(under('path')(item))),
   services: all(service),
+  jobs: all(service),
   networks: all(resource),
   volumes: all(resource),
   secrets: all(resource),

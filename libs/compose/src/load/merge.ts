@@ -22,7 +22,7 @@ const identities = new Map<string, (item: Value) => string>([
   ],
 ]);
 
-const replacedLists = ['command', 'entrypoint', 'test'];
+const replacedLists = ['command', 'entrypoint', 'test', 'x-command'];
 
 /**
  * Without `base`, this only applies `!reset` and removes duplicates from the lists in `identities`. `key` is the

@@ -25,6 +25,13 @@ export function pathOf(value: Value): string {
   return resolve(value.at.directory, textOf(value) ?? '');
 }
 
+/** Replaces each service and each job. */
+function mapWorkloads(model: Value, change: (workload: Value) => Value): Value {
+  return mapChildren(model, (section, key) =>
+    key === 'services' || key === 'jobs' ? mapChildren(section, change) : section,
+  );
+}
+
 export class ModelReader {
   readonly #sources: SourceFiles;
   /** Files that `extends` names, by environment and path. */
@@ -73,17 +80,15 @@ export class ModelReader {
         const included = this.#include(entry, environment, including);
         if (included !== undefined) model = merge(model, included);
       }
-      const services = childOf(document, 'services');
-      const extended =
-        services && mapChildren(services, (each) => this.#extend(each, document, environment, []));
-      model = merge(model, withChild(withChild(document, 'services', extended), 'include', undefined));
+      const extended = mapWorkloads(document, (each) => this.#extend(each, document, environment, []));
+      model = merge(model, withChild(extended, 'include', undefined));
     }
-    const services = model && childOf(model, 'services');
-    if (model === undefined || services === undefined) return model;
-    const surplus = [...(entriesOf(services)?.values() ?? [])][servicesMax];
+    if (model === undefined) return model;
+    const surplus = ['services', 'jobs'].flatMap((key) => [
+      ...(entriesOf(childOf(model, key))?.values() ?? []),
+    ])[servicesMax];
     if (surplus) throw new ComposeError(surplus.at, `a project can have at most ${servicesMax} services`);
-    const resolved = mapChildren(services, (service) => this.#withDefaults(service, environment));
-    return withChild(model, 'services', resolved);
+    return mapWorkloads(model, (service) => this.#withDefaults(service, environment));
   }
 
   #normalize(parsed: Value, environment: Environment): Value {
@@ -127,7 +132,7 @@ export class ModelReader {
       throw new ComposeError(reference.at, `"extends" can have at most ${extendsDepthMax} levels`);
     const [name = '', file] = [textOf(childOf(reference, 'service')), childOf(reference, 'file')];
     const home = file ? this.#base(file, environment) : document;
-    const base = childOf(childOf(home, 'services'), name);
+    const base = childOf(childOf(home, 'services'), name) ?? childOf(childOf(home, 'jobs'), name);
     if (base === undefined)
       throw new ComposeError(
         reference.at,
@@ -163,6 +168,11 @@ export class ModelReader {
     let build = childOf(service, 'build');
     if (build && !textOf(childOf(build, 'context')))
       build = withChild(build, 'context', { data: '.', at: build.at });
-    return filled(withChild(service, 'build', build && filled(build, 'args')), 'environment');
+    const withHooks = mapChildren(service, (hooks, key) =>
+      ['post_start', 'pre_start', 'pre_stop'].includes(key)
+        ? mapChildren(hooks, (hook) => filled(hook, 'environment'))
+        : hooks,
+    );
+    return filled(withChild(withHooks, 'build', build && filled(build, 'args')), 'environment');
   }
 }

@@ -6,6 +6,7 @@ import { interpolateValue } from './interpolation.js';
 import { ModelReader, pathOf, type NamedFile } from './model-reader.js';
 import { SourceFiles } from './source-files.js';
 import { childOf, entriesOf, itemsOf, quoted, textOf, withChild, type Value } from './value.js';
+import { withWholeHooks, workloadsOf } from './workloads.js';
 
 export interface LoadOptions {
   workingDirectory: string;
@@ -23,7 +24,7 @@ export interface LoadOptions {
 export interface Project {
   name: string;
   directory: string;
-  /** All files merged, in long form, with `env_file` read and without the services of inactive profiles. */
+  /** All files merged, in long form, with `env_file` read, with the jobs among the services, and without the services of inactive profiles. */
   model: Value;
   /** The services of inactive profiles. */
   inactive: string[];
@@ -79,7 +80,7 @@ export function outlineProject(
   options: LoadOptions,
 ): { name: string; services: string[] } {
   const { name, documents } = openProject(files, options);
-  const keys = documents.flatMap((document) => [...(entriesOf(childOf(document, 'services'))?.keys() ?? [])]);
+  const keys = documents.flatMap((document) => workloadsOf(document).map(([key]) => key));
   return { name, services: [...new Set(keys)] };
 }
 
@@ -87,9 +88,8 @@ export function outlineProject(
 export function loadProject(files: ProjectFiles, options: LoadOptions): Project {
   const { name, directory, environment, sources, reader, documents, first } = openProject(files, options);
   const merged = reader.model(documents, environment);
-  const services = childOf(merged, 'services');
-  const all = [...(entriesOf(services) ?? [])];
-  if (merged === undefined || services === undefined || all.length === 0)
+  const all = workloadsOf(merged);
+  if (merged === undefined || all.length === 0)
     throw new ComposeError({ file: sources.shown(first), line: 1 }, 'the project has no services');
 
   const profiles = options.profiles?.length
@@ -102,13 +102,20 @@ export function loadProject(files: ProjectFiles, options: LoadOptions): Project 
         profiles.map((profile) => profile.trim()),
       ),
     )
-    .map(([key, service]) => [key, withFiles(service, sources, environment)] as const);
+    .map(([key, service]): [string, Value] => {
+      const finish = (each: Value): Value => withFiles(each, sources, environment);
+      const isJob = childOf(childOf(merged, 'jobs'), key) !== undefined;
+      return [key, { ...finish(withWholeHooks(service, finish)), ...(isJob && { isJob }) }];
+    });
   const data = new Map(active);
   const inactive = all.map(([key]) => key).filter((key) => !data.has(key));
   return {
     name,
     directory,
-    model: withChild(merged, 'services', { ...services, data }),
+    model: withChild(withChild(merged, 'jobs', undefined), 'services', {
+      data,
+      at: (childOf(merged, 'services') ?? merged).at,
+    }),
     inactive,
     environment,
     sources,

@@ -1,5 +1,5 @@
 /**
- * The shape of a Compose file as a JSON schema, following the specification as of Compose 5. All scalars are strings
+ * The shape of a Compose file as a JSON schema, following the specification as of Compose 5.8. All scalars are strings
  * here. Numbers, sizes and durations are checked where they are used. The contents of blocks that a cluster cannot
  * support are not validated.
  */
@@ -51,10 +51,11 @@ const extraHosts = either(texts, dictionary(textOrList));
 const fileReferences = list(either(text, fields('source target uid gid mode')));
 const external = either(text, fields('name'));
 const updateConfig = fields('parallelism delay failure_action monitor max_failure_ratio order');
-const hook = fields('image user privileged working_dir per_replica timeout', {
-  command,
-  environment: listOrDictionary,
-});
+const execHook = fields('user privileged working_dir', { command, environment: listOrDictionary });
+const deviceRequests = list(
+  fields('driver count', { ...each('capabilities device_ids', texts), options: listOrDictionary }),
+);
+const deviceRates = list(fields('path rate'));
 
 const build = fields('context dockerfile dockerfile_inline no_cache network pull target shm_size', {
   ...each('args labels', listOrDictionary),
@@ -71,7 +72,7 @@ const deploy = fields('mode endpoint_mode replicas', {
     limits: fields('cpus memory pids'),
     reservations: fields('cpus memory', {
       generic_resources: list(fields('', { discrete_resource_spec: fields('kind value') })),
-      devices: anything,
+      devices: deviceRequests,
     }),
   }),
   restart_policy: fields('condition delay max_attempts window'),
@@ -86,46 +87,74 @@ const mount = fields('type source target read_only consistency', {
   cluster: anything,
 });
 
-const attachment = fields('interface_name ipv4_address ipv6_address mac_address priority gw_priority', {
-  ...each('aliases link_local_ips', texts),
-  driver_opts: options,
-});
-
-const service = fields(
-  `attach cgroup cgroup_parent container_name cpu_count cpu_percent cpu_shares cpu_quota cpu_period cpu_rt_period
-  cpu_rt_runtime cpus cpuset domainname hostname image init ipc isolation mac_address mem_limit mem_reservation
-  mem_swappiness memswap_limit network_mode oom_kill_disable oom_score_adj pids_limit platform privileged pull_policy
-  pull_refresh_after read_only restart runtime scale shm_size stdin_open stop_grace_period stop_signal tty use_api_socket
-  user uts userns_mode working_dir`,
+const attachment = fields(
+  'interface_name ipv4_address ipv6_address mac_address priority gw_priority use_service_name_alias',
   {
-    ...each('annotations environment labels sysctls', listOrDictionary),
-    ...each('cap_add cap_drop device_cgroup_rules dns_opt expose external_links group_add', texts),
-    ...each('links profiles security_opt volumes_from', texts),
-    ...each('dns dns_search label_file tmpfs', textOrList),
-    ...each('command entrypoint', command),
-    ...each('configs secrets', fileReferences),
-    ...each(
-      'blkio_config credential_spec develop gpus models post_start pre_stop provider storage_opt',
-      anything,
-    ),
-    build: either(text, build),
-    depends_on: either(texts, named(fields('condition restart required'))),
-    deploy: either(deploy, nothing),
-    devices: list(either(text, fields('source target permissions'))),
-    env_file: either(text, list(either(text, fields('path format required')))),
-    extends: either(text, fields('service file')),
-    extra_hosts: extraHosts,
-    healthcheck: fields('disable interval retries timeout start_period start_interval', { test: textOrList }),
-    logging: fields('driver', { options }),
-    networks: either(texts, named(either(attachment, nothing))),
-    pid: either(text, nothing),
-    ports: list(either(text, fields('name mode host_ip target published protocol app_protocol'))),
-    pre_start: list(hook),
-    'x-pre_deploy': hook,
-    ulimits: dictionary(either(text, fields('soft hard'))),
-    volumes: list(either(text, mount)),
+    ...each('aliases link_local_ips', texts),
+    driver_opts: options,
   },
 );
+
+/** What services, jobs and `pre_start` hooks have in common. */
+const container = {
+  ...each(
+    `cgroup cgroup_parent cpu_count cpu_percent cpu_shares cpu_quota cpu_period cpu_rt_period cpu_rt_runtime cpus cpuset
+    domainname hostname image init ipc isolation mac_address mem_limit mem_reservation mem_swappiness memswap_limit
+    network_mode oom_kill_disable oom_score_adj pids_limit platform privileged pull_policy pull_refresh_after read_only
+    runtime shm_size stdin_open stop_grace_period stop_signal tty umask use_api_socket user uts userns_mode working_dir`,
+    text,
+  ),
+  ...each('annotations environment labels sysctls', listOrDictionary),
+  ...each('cap_add cap_drop device_cgroup_rules dns_opt group_add security_opt volumes_from', texts),
+  ...each('dns dns_search label_file tmpfs', textOrList),
+  ...each('command entrypoint', command),
+  ...each('configs secrets', fileReferences),
+  ...each('credential_spec models storage_opt', anything),
+  blkio_config: fields('weight', {
+    ...each('device_read_bps device_read_iops device_write_bps device_write_iops', deviceRates),
+    weight_device: list(fields('path weight')),
+  }),
+  devices: list(either(text, fields('source target permissions'))),
+  env_file: either(text, list(either(text, fields('path format required')))),
+  extra_hosts: extraHosts,
+  gpus: either(text, deviceRequests),
+  logging: fields('driver', { options }),
+  networks: either(texts, named(either(attachment, nothing))),
+  pid: either(text, nothing),
+  ulimits: dictionary(either(text, fields('soft hard'))),
+  volumes: list(either(text, mount)),
+};
+
+export const containerKeys = Object.keys(container);
+
+/** What services and jobs have in common. */
+const workload = {
+  ...container,
+  ...each('expose profiles', texts),
+  build: either(text, build),
+  depends_on: either(texts, named(fields('condition restart required'))),
+  extends: either(text, fields('service file')),
+  healthcheck: fields('disable interval retries timeout start_period start_interval', { test: textOrList }),
+  ports: list(either(text, fields('name mode host_ip target published protocol app_protocol'))),
+};
+
+const initHook = fields('per_replica timeout', container);
+
+const service = fields('attach container_name restart scale', {
+  ...workload,
+  ...each('external_links links', texts),
+  ...each('develop provider', anything),
+  ...each('post_start pre_stop', list(execHook)),
+  deploy: either(deploy, nothing),
+  pre_start: list(initHook),
+  'x-pre_deploy': initHook,
+});
+
+const schedule = either(text, fields('cron timezone concurrency missed_fires'));
+const job = fields('', {
+  ...workload,
+  triggers: fields('manual', { schedule: either(text, list(schedule)) }),
+});
 
 const resource = { external, labels: listOrDictionary, driver_opts: options };
 const network = fields('name driver internal enable_ipv4 enable_ipv6 attachable', {
@@ -139,9 +168,13 @@ const network = fields('name driver internal enable_ipv4 enable_ipv6 attachable'
 export const composeSchema = fields('version name', {
   include: list(either(text, fields('project_directory', each('path env_file', textOrList)))),
   services: named(service),
+  jobs: either(named(job), nothing),
   networks: either(named(either(network, nothing)), nothing),
   volumes: either(named(either(fields('name driver', resource), nothing)), nothing),
-  secrets: either(named(fields('name environment file driver template_driver', resource)), nothing),
+  secrets: either(
+    named(fields('name environment file driver template_driver', { ...resource, 'x-command': textOrList })),
+    nothing,
+  ),
   configs: either(named(fields('name content environment file template_driver', resource)), nothing),
   models: anything,
 });

@@ -1,5 +1,5 @@
 /** Parsers for the one-line forms of ports, mounts and commands. */
-import { ComposeError } from '../contract.js';
+import { ComposeError, type Position } from '../contract.js';
 import { quoted, valueOf, type Origin, type Value } from './value.js';
 
 export const portsMax = 5_000;
@@ -85,7 +85,7 @@ export function parseMount(text: string, at: Origin): Value {
 }
 
 /** Splits a command into words. Quotes and backslashes are interpreted, but `#`, `&&` and `>` are ordinary words. */
-export function splitWords(text: string, at: Origin): string[] {
+export function splitWords(text: string, at: Position): string[] {
   const words: string[] = [];
   let word: string | undefined;
   let quote: string | undefined;

@@ -15,6 +15,8 @@ export interface Value {
   /** Written as a YAML number. File modes need this: `"440"` is octal, but `0440` has become 288. */
   readonly isNumber?: boolean;
   readonly tag?: 'reset' | 'override';
+  /** For a service that the file has under `jobs`. */
+  readonly isJob?: true;
 }
 
 export type Plain = string | null | Plain[] | { [key: string]: Plain };

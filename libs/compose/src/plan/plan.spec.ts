@@ -278,7 +278,9 @@ describe('planning a stack', () => {
       'compose.yaml:5: the external network proxy does not exist',
     );
     const internal = stackOf(withWeb('', 'networks: {default: {internal: true}}'));
-    expect(planStack(internal, deployed(stack), imagesOf(internal)).warnings).to.have.length(1);
+    expect(() => summary(internal, deployed(stack))).to.throw(
+      'compose.yaml:5: network shop_default already exists',
+    );
   });
 
   it('notices a change by another user, but not the progress of an update', () => {

@@ -86,6 +86,12 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
         `the external ${kind} ${name} does not exist in the cluster. Create it: ${command}`,
       );
   }
+  for (const { at, spec } of stack.networks)
+    if (networks.has(spec.Name) && !isSameNetwork(spec, networks.get(spec.Name)!))
+      throw new ComposeError(
+        at,
+        `network ${spec.Name} already exists with different settings, and a network cannot be changed. Give it another "name" in the Compose file`,
+      );
   const names: Names = {
     networks: new Map(cluster.networks.map(({ Id, Name }) => [Id, Name])),
     payloads: new Map(
@@ -134,14 +140,7 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       ),
     networkNames: names.networks,
     data: planData(planned, departed, cluster),
-    warnings: [
-      ...portWarnings,
-      ...stack.networks.flatMap(({ at, spec }) => {
-        const live = networks.get(spec.Name);
-        const message = `network ${spec.Name} already exists with different settings, and networks cannot be updated. Rename the network in the Compose file`;
-        return live === undefined || isSameNetwork(spec, live) ? [] : [{ ...at, message }];
-      }),
-    ],
+    warnings: portWarnings,
   };
 }
 

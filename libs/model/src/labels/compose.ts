@@ -1,6 +1,8 @@
 import { label, type LabelGroup } from './label.js';
 import { names, oneOf } from './values.js';
 
+const hostNames = names('host names', /^[\w.-]{1,253}$/, 1_000);
+
 /** `enxame deploy` writes these. They are service labels, so changing them does not replace any task. */
 export const compose = {
   title: 'Compose projects',
@@ -10,9 +12,18 @@ export const compose = {
       name: 'enxame.aliases',
       summary:
         'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links` in the Compose file.',
-      parse: names('host names', /^[\w.-]{1,253}$/, 1_000),
+      parse: hostNames,
       samples: ['postgres,database'],
       scope: 'service',
+      role: 'deployer',
+    }),
+    ownNames: label({
+      name: 'enxame.own-names',
+      summary:
+        "Inside each task, these host names lead to that task, so that its health check can call them and its program can listen on them. `enxame deploy` sets the label to the service's name and its `container_name`. With an empty value, a task's calls to its own service are balanced. A change applies when the tasks are next updated.",
+      parse: (text) => (text === '' ? [] : hostNames(text)),
+      samples: ['web'],
+      scope: 'revision',
       role: 'deployer',
     }),
     restart: label({

@@ -11,7 +11,7 @@ export const cron = {
     schedule: label({
       name: 'enxame.cron',
       summary:
-        'Run the service on this schedule instead of continuously. Accepts five cron fields, six fields (seconds first), or a shorthand such as `@daily` or `@every 90s`.',
+        'Run the service on this schedule instead of continuously. Accepts five cron fields, six fields (seconds first), or a shorthand such as `@daily` or `@every 90s`. With `@manual`, it runs only with `enxame cron run`.',
       parse: String,
       samples: ['30 3 * * *', '@every 20s', '* * * * *'],
       scope: 'service',

@@ -69,7 +69,11 @@ function ownJob(spec: ServiceSpec): CronJob {
   const zone = readLabel(spec, labels.timezone.name, (text) => TimeZone.named(text).name);
   return {
     expression,
-    schedule: readLabel(spec, labels.schedule.name, (text) => parseSchedule(text, zone))!,
+    schedule: readLabel(spec, labels.schedule.name, (text) =>
+      text.trim() === '@manual'
+        ? { zone: TimeZone.named('UTC'), everyMs: Infinity }
+        : parseSchedule(text, zone),
+    )!,
     overlap,
     timeoutMs,
     size: sizeOf(spec, Math.max(1, spec.Mode?.Replicated?.Replicas ?? 1)),

@@ -65,7 +65,8 @@ export function planCron(board: ServiceBoard, allTasks: readonly Readonly<Task>[
   if (start.change !== undefined) board.write([start.change]);
   if (cronPauses.rows(input.view).get(service.id) === undefined) {
     startDueRun(board, { job, history, boards }, handledUntilMs(start.sinceMs, history.runs));
-    board.wakeAt(nextTime(job.schedule, handledUntilMs(start.sinceMs, history.runs)));
+    const nextMs = nextTime(job.schedule, handledUntilMs(start.sinceMs, history.runs));
+    if (nextMs < Infinity) board.wakeAt(nextMs);
   }
   if (job.timeoutMs !== undefined)
     for (const run of history.running) board.wakeAt(run.createdAtMs + job.timeoutMs);

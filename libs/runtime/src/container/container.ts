@@ -235,7 +235,7 @@ export class Container {
         attaches: this.#attaches,
         recorded,
         run: options,
-        cgroup: () => this.cgroupPlan(),
+        cgroup: (config) => this.cgroupPlan(config),
       });
     } catch (error) {
       if (isEnxameError(error) && error.code === 'unavailable') await this.kept.save({ launching: false });
@@ -337,7 +337,7 @@ export class Container {
     await this.world.volumeMounts.leave(this.id);
     await this.world.networkPlugins.leave(this.config.network.interfaces, this.world.log);
     if (exit.oomKilled) this.emit({ type: 'oom' });
-    this.emit({ type: 'die', exit });
+    this.emit({ type: 'die', exit, ...(this.restarts.isWaiting && { restarts: true }) });
     this.#ends.tell(exit);
     await this.#cleanUp();
   }

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { externalRuntimes } from '../external-runtimes.js';
-import type { ExecPlan, LaunchPlan } from '../launcher/launch-plan.js';
+import { type ExecPlan, type Hook, type LaunchPlan } from '../launcher/launch-plan.js';
 import type { ContainerPaths } from '../plan/container-plan.js';
 import { planExternal, planExternalExec } from '../plan/external-bundle.js';
 import { seccompProfileOf } from '../plan/process-plan.js';
@@ -45,6 +45,25 @@ export async function withRuntime(
   await mkdir(bundle, { recursive: true, mode: 0o700 });
   await writeFile(join(bundle, 'config.json'), JSON.stringify(external.config));
   return external.plan;
+}
+
+/** A hook finds the container's root in the config.json of its bundle. An external runtime's own file replaces this one. */
+export async function withHooks(
+  plan: LaunchPlan,
+  paths: ContainerPaths,
+  hooks: readonly Hook[],
+): Promise<LaunchPlan> {
+  if (hooks.length === 0) return plan;
+  const [bundle, ociVersion] = [bundleOf(paths), '1.0.2'];
+  await mkdir(bundle, { recursive: true, mode: 0o700 });
+  await writeFile(
+    join(bundle, 'config.json'),
+    JSON.stringify({ ociVersion, root: { path: paths.mountPoint } }),
+  );
+  return {
+    ...plan,
+    operations: [...plan.operations, { kind: 'oci-state', ociVersion, bundle, annotations: '{}' }, ...hooks],
+  };
 }
 
 export async function execWithRuntime(

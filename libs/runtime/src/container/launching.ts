@@ -12,10 +12,13 @@ import { requireVolumesHere, volumesReachedBy } from '../volumes/bound-volumes.j
 import type { AttachQueue } from './attach-queue.js';
 import { cgroupParentOf } from './container-cgroup.js';
 import type { ContainerWorld } from './container-world.js';
-import { withRuntime } from './external-launch.js';
+import { withHooks, withRuntime } from './external-launch.js';
 import { findUser, prepareMounts } from './launch-inputs.js';
 import { prepareNames } from './names.js';
 import { nodeDevices } from './node-devices.js';
+import { withDevices } from '../devices/device-edits.js';
+import { readNodeDevices } from '../devices/device-files.js';
+import { type Hook } from '../launcher/launch-plan.js';
 
 /** How long the launcher may still be working on a plan after the agent that sent it has died. */
 const launchSettleMs = 2_000;
@@ -35,12 +38,15 @@ export async function launchContainer(options: {
   /** Resolves when the launch has been marked on disk. */
   recorded: Promise<void>;
   run: RunOptions;
-  cgroup(): CgroupPlan;
+  cgroup(config: ContainerConfig): CgroupPlan;
 }): Promise<Launched> {
-  const { world, config, paths, shim, attaches, recorded, run } = options;
+  const { world, paths, shim, attaches, recorded, run } = options;
+  let { config } = options;
   recorded.catch(() => undefined);
   let plan;
   try {
+    let hooks: Hook[] = [];
+    if (config.cdiDevices) ({ config, hooks } = withDevices(config, readNodeDevices()));
     if (config.cgroupParent !== undefined)
       await prepareGivenParent(world.node().cgroups, config.cgroupParent);
     const user = findUser(config, paths, config.user, config.groups);
@@ -53,7 +59,7 @@ export async function launchContainer(options: {
           ? paths
           : { ...paths, nameFiles: world.disk.pathsOf(network.container).nameFiles },
       user,
-      cgroup: options.cgroup(),
+      cgroup: options.cgroup(config),
       node: world.node().facts,
       thermalPaths: world.node().thermalPaths,
       ...(world.routeTable === undefined ? {} : { routeTable: world.routeTable }),
@@ -63,7 +69,7 @@ export async function launchContainer(options: {
       resolver: prepareNames(config, paths, world.resolverSocket),
       env: run.env ?? [],
     });
-    plan = await withRuntime(world, config, paths, plan);
+    plan = await withRuntime(world, config, paths, await withHooks(plan, paths, hooks));
     if (world.node().facts.appArmor) await prepareAppArmor(config);
     await requireVolumesHere(config, world.stateDir);
     await prepareMounts(config, world.stateDir);

@@ -30,16 +30,23 @@ export async function nodeDevices(): Promise<Device[]> {
 
 async function deviceAt(path: string, type: Device['type']): Promise<Device> {
   const { rdev, mode, uid, gid } = await lstat(path);
-  const number = BigInt(rdev);
+
   return {
     kind: 'device',
     path,
     type,
-    major: Number(((number >> 8n) & 0xfffn) | ((number >> 32n) & 0xfffff000n)),
-    minor: Number((number & 0xffn) | ((number >> 12n) & 0xffffff00n)),
+    ...deviceNumbersOf(rdev),
     mode: mode & 0o7777,
     uid,
     gid,
+  };
+}
+
+export function deviceNumbersOf(rdev: number): { major: number; minor: number } {
+  const number = BigInt(rdev);
+  return {
+    major: Number(((number >> 8n) & 0xfffn) | ((number >> 32n) & 0xfffff000n)),
+    minor: Number((number & 0xffn) | ((number >> 12n) & 0xffffff00n)),
   };
 }
 

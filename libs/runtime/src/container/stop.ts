@@ -49,7 +49,7 @@ export async function killContainer(container: Container, signal: string): Promi
   }
   const ends = number === sigkill || number === signalNumber(container.config.stopSignal);
   if (ends) await container.change(() => container.restarts.stoppedByUser());
-  container.wasStopped ||= ends || ['SIGTERM', 'SIGINT'].map(signalNumber).includes(number);
+  container.wasStopped ||= ends || ['SIGTERM', 'SIGINT', 'SIGQUIT'].map(signalNumber).includes(number);
   const ended = container.wait();
   const { pid, world } = container;
   const mayComeTooEarly = number !== sigkill && isYoung(container) && !(await catches(pid, signal));

@@ -96,6 +96,7 @@ export function planExternal(
       ...(find('hostname') === undefined ? {} : { hostname: find('hostname')?.name }),
       process: externalProcess(plan.operations),
       mounts,
+      ...hooksOf(plan.operations),
       linux: {
         namespaces: namespacesOf(plan.operations),
         ...(maps === undefined
@@ -171,7 +172,12 @@ function externalProcess(operations: readonly LaunchOperation[]): unknown {
   return {
     terminal: stdio?.tty ?? false,
     ...(stdio?.tty && stdio.rows > 0 ? { consoleSize: { height: stdio.rows, width: stdio.columns } } : {}),
-    user: { uid: user?.uid ?? 0, gid: user?.gid ?? 0, additionalGids: user?.groups ?? [] },
+    user: {
+      uid: user?.uid ?? 0,
+      gid: user?.gid ?? 0,
+      additionalGids: user?.groups ?? [],
+      umask: find('umask')?.mask,
+    },
     args: find('exec')?.argv ?? [],
     env: find('environment')?.variables ?? [],
     cwd: find('workdir')?.path ?? '/',
@@ -191,6 +197,18 @@ function externalProcess(operations: readonly LaunchOperation[]): unknown {
     noNewPrivileges: find('no-new-privileges') !== undefined,
     ...(score === undefined ? {} : { oomScoreAdj: score.value }),
   };
+}
+
+function hooksOf(operations: readonly LaunchOperation[]): { hooks?: object } {
+  const hooks: Record<string, object[]> = {};
+  for (const { stage, path, args, environment: env, timeoutSeconds } of all(operations, 'hook'))
+    (hooks[stage] ??= []).push({
+      path,
+      args: args.length > 0 ? args : [path],
+      env,
+      timeout: timeoutSeconds || undefined,
+    });
+  return Object.keys(hooks).length > 0 ? { hooks } : {};
 }
 
 /** Sets the domain name as a sysctl, because the OCI specification has no field for it before version 1.1. */

@@ -67,6 +67,7 @@ export function planProcess(options: {
     { kind: 'user', uid: user.uid, gid: user.gid, groups: user.groups },
     ...(program === undefined ? [] : [{ kind: 'seccomp', program } as const]),
     ...appArmorOf(security, node),
+    ...(config.umask === undefined ? [] : [{ kind: 'umask', mask: config.umask } as const]),
     { kind: 'workdir', path: options.workdir, create: options.createWorkdir },
     { kind: 'environment', variables: options.environment },
     { kind: 'exec', argv },

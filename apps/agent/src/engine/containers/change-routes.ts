@@ -112,6 +112,19 @@ const changeable: readonly string[] = [
 function changeOf(config: ContainerConfig, body: ContainerUpdateDto): ContainerChange {
   const host = (config.inspect?.hostConfig ?? olderHostConfig(config)) as Shown;
   const { RestartPolicy: policy } = body;
+  // Some clients send back all limits that they have read.
+  const changedRate = Object.entries(body).find(
+    ([name, rates]) =>
+      name.startsWith('Blkio') &&
+      Array.isArray(rates) &&
+      JSON.stringify(rates) !== JSON.stringify(host[name] ?? []) &&
+      rates.length > 0,
+  );
+  if (changedRate)
+    throw new EnxameError(
+      'not-implemented',
+      `changing ${changedRate[0]} is not supported: create the container again`,
+    );
   const asked = Object.fromEntries(
     Object.entries(body).filter(([name, value]) => changeable.includes(name) && Boolean(value)),
   );

@@ -9,6 +9,7 @@ import { stateWord } from './view/state-view.js';
 
 export const containerFilterNames = [
   'ancestor',
+  'annotation',
   'before',
   'expose',
   'exited',
@@ -119,6 +120,11 @@ function matches(state: ContainerState, options: SelectOptions): boolean {
       filters,
       'is-task',
       (value) => ['true', '1'].includes(value) === 'com.docker.swarm.task.id' in config.labels,
+    ) &&
+    labelsMatch(
+      filters,
+      'annotation',
+      (config.inspect?.hostConfig as { Annotations?: Record<string, string> } | undefined)?.Annotations ?? {},
     ) &&
     labelsMatch(filters, 'label', config.labels)
   );

@@ -101,7 +101,10 @@ export function containerEvent(
 function describe(event: ShownEvent): { action: string; more: Record<string, string> } {
   switch (event.type) {
     case 'die':
-      return { action: 'die', more: { exitCode: String(event.exit.exitCode) } };
+      return {
+        action: 'die',
+        more: { exitCode: String(event.exit.exitCode), ...(event.restarts && { restarting: 'true' }) },
+      };
     case 'kill':
       return { action: 'kill', more: { signal: String(signalNumber(event.signal)) } };
     case 'health':

@@ -253,14 +253,14 @@ describe('FrontDoor', () => {
     const answer = await call('GET', '/_ping');
     expect([answer.status, answer.body]).to.deep.equal([200, 'OK']);
     expect(answer.headers).to.deep.include({
-      'api-version': '1.52',
+      'api-version': '1.57',
       ostype: 'linux',
       swarm: 'active/worker',
       'builder-version': '2',
       'docker-experimental': 'false',
     });
     const head = await call('HEAD', '/_ping');
-    expect([head.status, head.body, head.headers['api-version']]).to.deep.equal([200, '', '1.52']);
+    expect([head.status, head.body, head.headers['api-version']]).to.deep.equal([200, '', '1.57']);
   });
 
   it('restricts its socket to root and the group, and replaces a stale socket', async () => {

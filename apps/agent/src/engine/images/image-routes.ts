@@ -90,6 +90,13 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
     },
     {
       method: 'GET',
+      path: '/images/:name+/attestations',
+      handler() {
+        throw new EnxameError('not-implemented', "listing an image's attestations is not supported");
+      },
+    },
+    {
+      method: 'GET',
       path: '/images/:name+/history',
       handler: async (request, response) => {
         const image = existing(images, request);

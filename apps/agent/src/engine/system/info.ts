@@ -8,7 +8,13 @@ import {
   warningEndings,
   type NodeConfig,
 } from '#libs/model';
-import { externalRuntimes, hasAppArmor, memoryControllerAdvice } from '#libs/runtime';
+import {
+  deviceDirectories,
+  externalRuntimes,
+  hasAppArmor,
+  memoryControllerAdvice,
+  readNodeDevices,
+} from '#libs/runtime';
 import { fileSystemOf, type Machine } from './machine.js';
 import type { NodeCounts, NodeStatus } from '../../node/node-status.js';
 import { dockerVersion } from '#libs/configuration';
@@ -136,7 +142,8 @@ export function presentInfo(source: InfoSource): Record<string, unknown> {
       Base: base,
       Size: size,
     })),
-    CDISpecDirs: [],
+    CDISpecDirs: deviceDirectories(),
+    DiscoveredDevices: [...readNodeDevices().devices.keys()].map((ID) => ({ Source: 'cdi', ID })),
     FirewallBackend: { Driver: 'nftables' },
     Warnings: warnings.length === 0 ? null : warnings,
   };

@@ -158,10 +158,19 @@ export class ClusterSearch {
 }
 
 function searchOf({ name, query, access, view }: ClusterSearchOptions): LogSearch {
-  const { since, ...filters } = query;
-  const sinceMs = since === undefined ? 0 : Date.parse(since);
-  if (Number.isNaN(sinceMs)) throw new EnxameError('invalid-argument', `since is not a valid time: ${since}`);
-  const search = { ...filters, after: logTimeOf(sinceMs), name, orStack: true, serviceIds: [] };
+  const { since, until, ...filters } = query;
+  if (until !== undefined && query.follow)
+    throw new EnxameError('invalid-argument', 'until cannot be combined with follow');
+  const timeOf = (text: string): string => {
+    if (Number.isNaN(Date.parse(text)))
+      throw new EnxameError('invalid-argument', `not a valid time: ${text}`);
+    return logTimeOf(Date.parse(text));
+  };
+  const times = {
+    after: since === undefined ? logTimeOf(0) : timeOf(since),
+    ...(until && { before: timeOf(until) }),
+  };
+  const search = { ...filters, ...times, name, orStack: true, serviceIds: [] };
   const service = view().services.get(name) ?? view().serviceByName(name);
   if (service !== undefined && !access.stacks?.includes(name)) {
     requireInScope(access, 'service', service.spec);

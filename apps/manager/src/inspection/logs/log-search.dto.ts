@@ -5,6 +5,9 @@ export class LogSearchQueryDto {
   @Field('string', { optional: true, description: 'Only lines after this RFC 3339 time' })
   @IsRFC3339()
   since?: string;
+  @Field('string', { optional: true, description: 'Only lines before this RFC 3339 time' })
+  @IsRFC3339()
+  until?: string;
   @Field('string', {
     optional: true,
     description: 'Only lines that contain this text, of 500 characters at most',
@@ -13,6 +16,13 @@ export class LogSearchQueryDto {
   grep?: string;
   @Field('boolean', { optional: true, description: 'Match `grep` in upper and lower case' })
   ignoreCase?: boolean;
+  @Field('integer', {
+    optional: true,
+    min: 0,
+    max: 1_000,
+    description: 'Also this many lines of the same task before and after each match',
+  })
+  context?: number;
   @Field('integer', { optional: true, min: 0, max: 10_000, description: 'Only the last lines that match' })
   tail?: number;
   @Field('boolean', { optional: true, description: 'Keep sending new lines' })

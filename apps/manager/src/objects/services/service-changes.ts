@@ -44,6 +44,7 @@ import { countWarnings, isScaleCommand } from './count-warnings.js';
 import { rivalsOf, secondWriterError } from './exclusive-volumes.js';
 import { payloadGuards } from './payload-references.js';
 import { inheritedLogin } from './registry-login.js';
+import { withClosedSites } from './admission/opened-sites.js';
 
 /**
  * Limits the tasks changed in one transaction, because a log entry has a size limit. The leader's loops handle the
@@ -207,7 +208,7 @@ function writeSpec(
 ): ServiceWrite {
   const { view, access, nowMs } = context;
   const { rollback, version = service.version } = intent;
-  const guarded = rollback ? withGuardsOf(service.spec, sent) : sent;
+  const guarded = rollback ? withClosedSites(view, service, withGuardsOf(service.spec, sent)) : sent;
   const admission = admit(view, access, service, guarded, { isRollback: rollback !== undefined });
   // Any update starts a service that a deployment has stopped.
   if ((rollback || isHalted(service)) && !intent.isWithStack)

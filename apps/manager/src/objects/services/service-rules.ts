@@ -10,6 +10,7 @@ import {
   constraintWarning,
   describeError,
   EnxameError,
+  hooksIn,
   invalidArgument,
   isJob,
   memoryLimitMin,
@@ -117,6 +118,7 @@ function checkContainer(container: NonNullable<TaskSpec['ContainerSpec']>): void
     );
   }
   checkTemplates(container);
+  for (const stage of ['postStart', 'preStop'] as const) hooksIn(container.Env, stage);
   checkHealth(container.Healthcheck ?? {});
   checkMounts(container.Mounts ?? []);
 }

@@ -28,7 +28,10 @@ export function presentJob(view: ClusterView, service: Readonly<Service>): CronJ
     timezone: job.schedule.zone.name,
     overlap: job.overlap,
     pausedAt: pause && formatInstant(pause.createdAtMs),
-    nextAt: pause ? undefined : formatInstant(nextRunAtMs(view, service, job)),
+    nextAt:
+      pause || nextRunAtMs(view, service, job) === Infinity
+        ? undefined
+        : formatInstant(nextRunAtMs(view, service, job)),
     running: runs.filter(({ state }) => state === 'running').length,
     lastRun: last && presentRun(last),
     lastSuccessAt: success && formatInstant(success.updatedAtMs),

@@ -1,44 +1,20 @@
 /** Admission rules for the gateway's own labels. Pure. */
 import { hasTraefikLabels, redirectTargetOf } from '#libs/gateway';
 import {
+  droppedGuards,
   guards,
-  invalidArgument,
   serviceLabels,
   settingsOf,
   type Objections,
   type RuleInput,
 } from '#libs/model';
-import { routesIn } from './cluster-routes.js';
+import { openedSiteErrors } from '../../objects/services/admission/opened-sites.js';
 
 const labels = serviceLabels.http;
 
-/** Like `guardRule`, for a Traefik router that stays and whose middlewares check who may enter. */
-function* droppedMiddlewares({ view, spec, before, isRollback }: RuleInput): Objections {
-  if (before === undefined || isRollback || !hasTraefikLabels(before.spec.Labels ?? {})) return;
-  const [had, has] = [before.spec, spec].map(({ Labels = {} }) =>
-    Object.keys(Labels).map((name) => name.toLowerCase()),
-  );
-  for (const { name, middlewares } of routesIn(view).get(before.id)?.routes ?? []) {
-    const router = `traefik.http.routers.${name.replace(/@.*/, '').toLowerCase()}.`;
-    const label = `${router}middlewares`;
-    const isGuarded = middlewares.some(({ kind }) =>
-      ['basic-auth', 'forward-auth', 'allow-list'].includes(kind),
-    );
-    if (
-      isGuarded &&
-      had!.includes(label) &&
-      !has!.includes(label) &&
-      has!.some((each) => each.startsWith(router))
-    )
-      yield invalidArgument(
-        `the site of ${spec.Name} would lose its password or allow list without the label ${label}. Keep the label (in a Compose file, under deploy.labels), or set it to an empty value`,
-      );
-  }
-}
-
-export function* siteRule(input: RuleInput): Objections {
-  const { spec } = input;
-  yield* droppedMiddlewares(input);
+export function* siteRule({ view, spec, before, isRollback }: RuleInput): Objections {
+  if (before && !isRollback && droppedGuards(before.spec, spec).length === 0)
+    yield* openedSiteErrors(view, before, spec).slice(0, 1);
   const { sites = [], redirectFrom } = settingsOf(spec).http;
   if (redirectFrom && sites.length > 0) {
     const served = redirectFrom.find((name) => sites.some(({ host }) => host === name));

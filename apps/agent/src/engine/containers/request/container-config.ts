@@ -12,6 +12,8 @@ import {
 import {
   containerHealthOf,
   externalRuntimes,
+  readNodeDevices,
+  requestedDevices,
   signalNumber,
   type ContainerConfig,
   type ContainerMount,
@@ -98,6 +100,8 @@ export function configOf(input: CreateInput): ContainerConfig {
     ...(input.namespaces === undefined ? {} : { namespaces: input.namespaces }),
     ...(host.Devices?.length ? { devices: devicesOf(host.Devices) } : {}),
     ...(host.DeviceCgroupRules?.length ? { deviceRules: deviceRulesOf(host.DeviceCgroupRules) } : {}),
+    ...cdiDevicesOf(host),
+    ...(typeof host.Umask === 'number' && { umask: host.Umask }),
     ...(host.CgroupParent ? { cgroupParent: cgroupParentOf(host.CgroupParent) } : {}),
     ...(runtime === undefined ? {} : { runtime }),
     ...(restart.name === 'no' ? {} : { restart }),
@@ -126,6 +130,10 @@ export function configOf(input: CreateInput): ContainerConfig {
       },
     },
   };
+}
+
+function cdiDevicesOf({ DeviceRequests: requests }: HostConfigDto): Pick<ContainerConfig, 'cdiDevices'> {
+  return requests?.length ? { cdiDevices: requestedDevices(requests, readNodeDevices()) } : {};
 }
 
 /** Returns the external runtime's name, or undefined for the built-in runtime. */
@@ -167,9 +175,8 @@ export function checkRequest(body: ContainerCreateDto): void {
     throw invalidArgument(
       `--storage-opt is supported only for overlay over xfs with 'pquota' mount option: ${name}`,
     );
-  if (host.DeviceRequests?.length) {
-    throw invalidArgument('could not select device driver "" with capabilities: [[gpu]]');
-  }
+  cdiDevicesOf(host);
+  if (((host.Umask ?? 0) & ~0o777) !== 0) throw invalidArgument('invalid Umask: must be from 0 to 0777');
   if (host.NetworkMode === 'host') {
     if (host.Links?.length) throw invalidArgument(hostWithLinks);
     for (const name of Object.keys(host.Sysctls ?? {})) {

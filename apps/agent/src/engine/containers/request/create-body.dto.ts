@@ -139,6 +139,14 @@ export class RestartPolicyDto {
   @IsOptional() @IsInt() MaximumRetryCount?: number;
 }
 
+export class DeviceRequestDto {
+  @IsOptional() @IsString() Driver?: string;
+  @IsOptional() @IsInt() Count?: number;
+  @IsOptional() @IsArray() @IsString({ each: true }) DeviceIDs?: string[] | null;
+  @IsOptional() @IsArray() Capabilities?: string[][] | null;
+  @IsOptional() @IsObject() Options?: Record<string, string> | null;
+}
+
 export class DeviceDto {
   @IsOptional() @IsString() PathOnHost?: string;
   @IsOptional() @IsString() PathInContainer?: string;
@@ -195,7 +203,9 @@ export class ResourcesDto {
     | DeviceDto[]
     | null;
   @IsOptional() @IsArray() @IsString({ each: true }) DeviceCgroupRules?: string[] | null;
-  @IsOptional() @IsArray() DeviceRequests?: unknown[] | null;
+  @IsOptional() @IsArray() @ValidateNested({ each: true }) @Type(() => DeviceRequestDto) DeviceRequests?:
+    | DeviceRequestDto[]
+    | null;
   @IsOptional() @IsInt() MemoryReservation?: number;
   @IsOptional() @IsInt() MemorySwap?: number;
   @IsOptional() @IsInt() MemorySwappiness?: number | null;
@@ -252,6 +262,7 @@ export class HostConfigDto extends ContainerUpdateDto {
   @IsOptional() @IsString() UTSMode?: string;
   @IsOptional() @IsString() UsernsMode?: string;
   @IsOptional() @IsInt() ShmSize?: number;
+  @IsOptional() @IsInt() Umask?: number | null;
   @OptionalTexts() Sysctls?: Record<string, string> | null;
   @IsOptional() @IsString() Runtime?: string;
   @IsOptional() @IsString() Isolation?: string;

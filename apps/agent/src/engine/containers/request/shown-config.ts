@@ -113,7 +113,7 @@ const hostDefaults: Shown = {
   ReadonlyPaths: null,
 };
 
-const hostOptional = ['Annotations', 'Mounts', 'StorageOpt', 'Tmpfs', 'Sysctls', 'Init'] as const;
+const hostOptional = ['Annotations', 'Mounts', 'StorageOpt', 'Tmpfs', 'Sysctls', 'Init', 'Umask'] as const;
 
 export const hostConfigNames: readonly string[] = [...Object.keys(hostDefaults), ...hostOptional];
 /** PortBindings is not copied, because it may have tens of thousands of entries. */

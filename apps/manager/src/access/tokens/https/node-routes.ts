@@ -3,7 +3,15 @@
  * and this table lacks is for admins only. Such tokens reach only the containers of services, on any node.
  */
 import { send } from '#libs/http';
-import { createRouteTable, proxyTo, readJson, responseOf, type Exchange, type Route } from '#libs/docker-api';
+import {
+  createRouteTable,
+  forEarlierNode,
+  proxyTo,
+  readJson,
+  responseOf,
+  type Exchange,
+  type Route,
+} from '#libs/docker-api';
 import {
   clusterHealth,
   describeError,
@@ -176,7 +184,7 @@ export class NodeRoutes {
   }
 
   #passToNode({ exchange }: Call, { nodeId, path }: Pick<Container, 'nodeId' | 'path'>): Promise<void> {
-    return proxyTo(this.client.target(nodeId), exchange, { path: urlOf(exchange, path) });
+    return proxyTo(this.client.target(nodeId), exchange, { path: forEarlierNode(urlOf(exchange, path)) });
   }
 
   async #listContainers({ exchange, access }: Call): Promise<void> {

@@ -4,9 +4,12 @@
  * The lists follow the "baseline" level of Kubernetes' Pod Security Standards.
  */
 import {
+  deviceClassesOf,
+  hooksIn,
   hostConfigLabel,
   publicApiPort,
   type ClusterView,
+  type DeviceRequest,
   type NetworkSpec,
   type ServiceSpec,
   type TaskSpec,
@@ -102,10 +105,14 @@ const mount = fields('Target Source ReadOnly Consistency ImageOptions', {
 
 /** The settings in the host config label that affect only the container itself. */
 const hostSettings = new Map<string, (value: unknown) => boolean>([
-  ...['ShmSize', 'CpuShares', 'CpuQuota', 'CpuPeriod', 'MemoryReservation', 'PidsLimit'].map(
+  ...['ShmSize', 'CpuShares', 'CpuQuota', 'CpuPeriod', 'MemoryReservation', 'PidsLimit', 'Umask'].map(
     (name) => [name, Number.isInteger] as const,
   ),
   ['CpusetCpus', (value) => typeof value === 'string' && /^[\d,-]*$/.test(value)],
+  [
+    'DeviceRequests',
+    (value) => (value as DeviceRequest[]).flatMap(deviceClassesOf).every((name) => name === 'gpu'),
+  ],
   ['CgroupnsMode', (value) => value === 'private'],
   ['IpcMode', (value) => value === 'private' || value === 'shareable' || value === 'none'],
 ]);
@@ -128,10 +135,17 @@ const containerLabels: Rule = (labels, path) => {
 };
 
 const container = fields(
-  'Image Command Args Hostname Env Dir User Groups TTY OpenStdin ReadOnly StopSignal StopGracePeriod Healthcheck ' +
+  'Image Command Args Hostname Dir User Groups TTY OpenStdin ReadOnly StopSignal StopGracePeriod Healthcheck ' +
     'Hosts DNSConfig Secrets Configs Isolation Init CapabilityDrop',
   {
     Labels: containerLabels,
+    Env: only<string[]>(
+      (variables) =>
+        ![...hooksIn(variables, 'postStart'), ...hooksIn(variables, 'preStop')].some(
+          ({ privileged }) => privileged,
+        ),
+      () => 'a privileged hook',
+    ),
     Mounts: each(mount),
     CapabilityAdd: each(
       only<string>(

@@ -199,7 +199,7 @@ describe('what a token may write', function () {
 
   it("keeps a stack's token off the ingress network, unless its service is there already", async () => {
     const shared = (container = {}): object => spec(container, { Networks: [] });
-    expectRefusal(await create(ofShop, shared()), 'docker network create -d overlay shop_default');
+    expectRefusal(await create(ofShop, shared()), 'namespace=shop shop_default');
     expect((await create(ofShop, spec())).status).to.equal(201);
     expectRefusal(await update(ofShop, shared()), 'without a network');
     expect((await update(deployer, shared())).status).to.equal(200);

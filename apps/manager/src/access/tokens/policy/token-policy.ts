@@ -7,6 +7,7 @@ import {
   serviceLabels,
   settingsOf,
   shownServiceSpec,
+  stackLabel,
   stackOfName,
   tokenStackLabel,
   type ClusterView,
@@ -165,7 +166,7 @@ class TokenPolicy implements WritePolicy {
     if (access.stacks && entersIngress(spec, stored))
       throw forbidden(
         access,
-        `may not run a service without a network, because it would reach other stacks' services. Attach it to a network of its stack, such as one from "docker network create -d overlay ${ownerStackOf(spec.Labels)}_default"`,
+        `may not run a service without a network, because it would reach other stacks' services. Attach it to a network of its stack, such as one from "docker network create -d overlay --label ${stackLabel}=${ownerStackOf(spec.Labels)} ${ownerStackOf(spec.Labels)}_default"`,
       );
   }
 

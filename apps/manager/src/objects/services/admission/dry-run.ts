@@ -2,6 +2,7 @@
 import { mapInSteps } from '#libs/concurrency';
 import {
   isEnxameError,
+  isJob,
   settingsOf,
   type Change,
   type ClusterView,
@@ -31,6 +32,7 @@ import type {
 } from './dry-run.dto.js';
 import { whyRouteIsTaken } from './held-claims.js';
 import { inheritedGuardError } from './guard-rules.js';
+import { activeSpecs, addedWriterError } from '../added-writer.js';
 
 /** Yields between services, so that a large stack does not block the manager. */
 export function* dryRun(
@@ -59,7 +61,10 @@ export function* dryRun(
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
     const taken = whyRouteIsTaken(context.view, spec, { isRecreated: remove.includes(name) });
-    const refusal = taken ?? inheritedGuardError(context.view, spec, [...remove, ...removeAfter])?.message;
+    // Whether a job may write beside a service depends on their order, which only the deployment has.
+    const writerError = isJob(spec) ? undefined : addedWriterError(context.view, spec, activeSpecs(view));
+    const refusal =
+      taken ?? (inheritedGuardError(context.view, spec, [...remove, ...removeAfter]) ?? writerError)?.message;
     if (refusal !== undefined) write.deploymentRefusal = refusal;
     warnings.push(...ignoredTraefikWarnings(spec, view));
     // Skip the route warnings if the passwords come from a new secret, which is empty in the copy of the store.

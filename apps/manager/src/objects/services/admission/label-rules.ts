@@ -15,6 +15,12 @@ const known = declaredLabels.map(({ name }) => name);
 /** Ignoring one of these would leave something unprotected that the user believes to be protected. */
 const protections: readonly Label[] = [...guards.map(({ label }) => label), serviceLabels.ports.allow];
 
+/** What people call them. */
+const otherWords = new Map([
+  [serviceLabels.http.auth.name, /auth|passw/],
+  [serviceLabels.http.allow.name, /allow|whitelist/],
+]);
+
 export function* ignoredLabelRule({ spec }: RuleInput): Objections {
   const labels = spec.Labels ?? {};
   for (const name of Object.keys(labels).filter((each) => !known.includes(each))) {
@@ -31,12 +37,13 @@ export function* ignoredLabelRule({ spec }: RuleInput): Objections {
       const text = `label ${name} is ignored on containers. Set it on the service with --label, or with deploy.labels in a compose file`;
       yield protections.includes(label) ? invalidArgument(text) : text;
     }
-    if (isSetOn(spec) && needs !== undefined && labels[needs] === undefined)
+    if (isSetOn(spec) && label.textIn(spec) !== 'off' && needs !== undefined && labels[needs] === undefined)
       yield `label ${name} has no effect without the label ${needs}`;
   }
 }
 
 function isMisspelt(written: string, { name }: Label): boolean {
   const text = written.trim().toLowerCase();
+  if (text.startsWith('enxame.') && otherWords.get(name)?.test(text)) return true;
   return text === name || text.startsWith(`${name}.`) || suggestion(text, [name]) !== '';
 }
