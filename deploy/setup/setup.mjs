@@ -209,10 +209,11 @@ function provideTool(tool) {
   const link = join(toolsBin, tool.command);
   if (existsSync(link) && !(tool.ownLibraries && lstatSync(link).isSymbolicLink())) return;
   if (tool.conda) {
-    const directory = cachedDirectory(tool.conda.name, tool.conda, (result) =>
-      unpackConda(tool.conda, result),
-    );
-    if (tool.keepsFiles) cpSync(directory, join(buildDir, 'tools', tool.command), { recursive: true });
+    const packages = [tool.conda, tool.beside ?? []].flat();
+    const directory = cachedDirectory(tool.conda.name, packages, (result) => {
+      for (const each of packages) unpackConda(each, result);
+    });
+    if (tool.beside) cpSync(directory, join(buildDir, 'tools', tool.command), { recursive: true });
     installProgram(join(directory, 'bin', tool.command));
     return;
   }
