@@ -33,3 +33,4 @@ export {
 } from './table/service-facts.js';
 export { movesListeners } from './table/moved-listeners.js';
 export { rolloutKeyOf } from './haproxy/backends.js';
+export { siteThatLosesGuard } from './rules/lost-guards.js';

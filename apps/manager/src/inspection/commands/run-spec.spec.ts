@@ -18,7 +18,7 @@ const spec: Service['spec'] = {
       Image: 'db:1',
       Hostname: 'db',
       Init: false,
-      Env: ['A=1', 'B={{.Service.Name}} {{.Node.ID}}'],
+      Env: ['A=1', 'B={{.Service.Name}} {{.Node.ID}} {{"{{"}} .ServiceName }}'],
       Labels: { 'traefik.enable': 'true', [hostConfigLabel]: '{"Binds":["/a:/a","b:/b:rw,z","/scratch"]}' },
       Mounts: [
         { Type: 'volume', Source: '{{.Service.Name}}-{{.Task.Slot}}', Target: '/data' },
@@ -44,7 +44,7 @@ describe('the job of a run', () => {
     expect(task.ContainerSpec).to.not.have.property('Hostname');
     expect(task.ContainerSpec).to.deep.include({
       Init: true,
-      Env: ['B=shop_db {{.Node.ID}}', 'A=2'],
+      Env: ['B=shop_db {{.Node.ID}} {{"{{"}} .ServiceName }}', 'A=2'],
       Labels: { ...marks, [hostConfigLabel]: '{"Binds":["/a:/a:ro","b:/b:ro,z","/scratch"]}' },
       Mounts: [
         { Type: 'volume', Source: 'shop_db-1', Target: '/data', ReadOnly: true },

@@ -198,16 +198,25 @@ function expandedMount(original: Mount, expand: (text: string) => string): Mount
  */
 function asReplica(text: string, { id, spec }: Readonly<Service>, slot: number): string {
   if (!text.includes('{{') || !/\.(Service|Task\.Slot)/.test(text)) return text;
+  // The node reads the result as a template again, so its placeholders are marked, and all other braces are escaped.
+  const later = (name: string): string => `\0${name}\0`;
   return expandTemplate(text, {
     service: { id, name: spec.Name, labels: spec.Labels ?? {} },
-    task: { id: '{{.Task.ID}}', name: '{{.Task.Name}}', slot: slot === 0 ? '{{.Node.ID}}' : String(slot) },
-    node: {
-      id: '{{.Node.ID}}',
-      hostname: '{{.Node.Hostname}}',
-      os: '{{.Node.Platform.OS}}',
-      architecture: '{{.Node.Platform.Architecture}}',
+    task: {
+      id: later('.Task.ID'),
+      name: later('.Task.Name'),
+      slot: slot === 0 ? later('.Node.ID') : String(slot),
     },
-  });
+    node: {
+      id: later('.Node.ID'),
+      hostname: later('.Node.Hostname'),
+      os: later('.Node.Platform.OS'),
+      architecture: later('.Node.Platform.Architecture'),
+    },
+  })
+    .split('\0')
+    .map((part, at) => (at % 2 === 1 ? `{{${part}}}` : part.replaceAll('{{', '{{"{{"}}')))
+    .join('');
 }
 
 /** The task that a sleeping, scheduled or stopped service would get. */

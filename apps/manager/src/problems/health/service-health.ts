@@ -134,7 +134,8 @@ function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
 }
 
 function isAbandoned(view: ClusterView, service: Readonly<Service>, last: Readonly<Task>): boolean {
-  const isMissed = hasFailed(last) || (hasExited(last) && (takesRequests(view, service) || last.isHalted));
+  const isMissed =
+    hasFailed(last) || last.isFinal || (hasExited(last) && (takesRequests(view, service) || last.isHalted));
   if (!isMissed || last.revisionId !== service.revisionId) return false;
   if (service.spec.Mode?.Global === undefined) return true;
   // A global service is not meant to run on a node that is down, drained or excluded by a constraint.

@@ -65,6 +65,7 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
   const causes = [
     ...suspects.map((suspect) => taskCause(view, service, suspect)),
     ...haltCauses(service),
+    ...(health.abandoned > 0 ? runOnceCauses(view, service) : []),
     ...portCauses(view, service, portConflicts),
     ...(health.rolloutWait
       ? [rolloutWaitCause(name, health.rolloutWait)]
@@ -98,6 +99,14 @@ export function explainService(facts: ServiceFacts): ExplanationDto {
         ? ' and keeps restarting'
         : '';
   return { service: name, asDeclared: causes.length === 0, summary: `${count}${outlook}.`, causes };
+}
+
+function runOnceCauses(view: ClusterView, { id, revisionId, spec }: Readonly<Service>): CauseDto[] {
+  if (!view.tasksOfService(id).some((task) => task.isFinal && task.revisionId === revisionId)) return [];
+  const message =
+    'A drain or the loss of its node stopped a task. With the restart condition none, it is not run again.';
+  const suggestions = [suggest('Run it again', `docker service update --force ${spec.Name}`)];
+  return [cause('rollout', message, { suggestions })];
 }
 
 function haltCauses(service: Readonly<Service>): CauseDto[] {

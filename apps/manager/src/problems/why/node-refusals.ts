@@ -2,6 +2,7 @@
 import {
   parseConstraint,
   satisfiesConstraints,
+  sharedDeviceClassesOf,
   type ClusterView,
   type Node,
   type ServiceSpec,
@@ -22,6 +23,7 @@ interface Refused {
   /** The node's name, or its ID if another node has that name too. */
   reference: string;
   placement: ServiceSpec['TaskTemplate']['Placement'];
+  needsDevices: boolean;
 }
 
 /** By filter name. `node` is the first one that the filter refused. */
@@ -32,11 +34,13 @@ const fixes: Readonly<Record<string, (service: string, facts: Refused) => Sugges
       : suggest('Let the node take tasks again', `docker node update --availability active ${reference}`),
   ],
   starts: () => [suggest('Find out why containers do not start', 'enxame check')],
-  resources: (service) => [
-    suggest(
-      'Add a node, reserve less, or remove the reservations',
-      `docker service update --reserve-cpu 0 --reserve-memory 0 ${service}`,
-    ),
+  resources: (service, { needsDevices }) => [
+    needsDevices
+      ? suggest('Add a node that has what the task lacks, or run fewer tasks that reserve it')
+      : suggest(
+          'Add a node, reserve less, or remove the reservations',
+          `docker service update --reserve-cpu 0 --reserve-memory 0 ${service}`,
+        ),
   ],
   plugins: () => [suggest('Install the volume plugin on a node with "docker plugin install"')],
   constraints: constraintFixes,
@@ -109,8 +113,12 @@ export function explainRefusals(
       const isAmbiguous = [...view.nodes.all()].some(
         (other) => other !== node && other.description.hostname === hostname,
       );
-      const placement = view.revisions.get(task.revisionId)?.taskTemplate.Placement;
-      return fixes[name]?.(service, { node, reference: isAmbiguous ? node.id : hostname, placement }) ?? [];
+      const template = view.revisions.get(task.revisionId)?.taskTemplate ?? {};
+      const needsDevices =
+        sharedDeviceClassesOf(template).length > 0 ||
+        Boolean(template.Resources?.Reservations?.GenericResources?.length);
+      const reference = isAmbiguous ? node.id : hostname;
+      return fixes[name]?.(service, { node, reference, placement: template.Placement, needsDevices }) ?? [];
     }),
   };
 }

@@ -30,7 +30,7 @@ export interface Replicas {
   running: number;
   /** Those that do not run because their program has done its work. */
   resting: number;
-  /** Those that do not run because their last task failed. */
+  /** Those that do not run because their last task failed, or lost its node and must not be repeated. */
   failed: number;
   /** Those that lost their node, and for which no other node has room. */
   displaced: number;
@@ -107,6 +107,8 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
   }
   const isCurrent = currentIn(view, service);
   const counts = { running: 0, resting: 0, failed: 0, displaced: 0 };
+  const isCutShort = (task: Readonly<Task>): boolean =>
+    isCurrent(task) && (task.isFinal === true || (isWanted(task) && !isGlobal));
   let occupied = 0;
   for (const tasks of slots.values()) {
     const wanted = tasks.filter((task) => isWanted(task) && !mayRunUnseen(view, task));
@@ -119,7 +121,7 @@ export function replicasOf(view: ClusterView, service: Readonly<Service>): Repli
     if (wanted.some(({ status }) => status.state === 'running')) counts.running++;
     else if (rests) counts.resting++;
     else if (wanted.some(isDisplaced)) counts.displaced++;
-    else if (last !== undefined) counts.failed++;
+    else if (last !== undefined || (wanted.length === 0 && tasks.some(isCutShort))) counts.failed++;
   }
   const wanted =
     wantedReplicas(service) ?? Math.max(occupied, Math.min(1, nodesMeantFor(view, service).length));

@@ -2,7 +2,7 @@
  * Finds the sites that a change would open. It compares routes and not labels, because Enxame's and Traefik's labels can
  * describe the same site. Pure.
  */
-import type { Match, Middleware, Route } from '#libs/gateway';
+import { siteThatLosesGuard, type Middleware, type Route } from '#libs/gateway';
 import {
   invalidArgument,
   serviceLabels,
@@ -29,27 +29,17 @@ export function openedSiteErrors(
   return protections.flatMap(({ label, title, kinds }) => {
     const isGuarded = ({ middlewares }: Route): boolean =>
       middlewares.some(({ kind }) => (kinds as string[]).includes(kind));
-    const guarded = before.filter(isGuarded).flatMap(sitesOf);
-    if (guarded.length === 0 || label.textIn(spec)?.trim().toLowerCase() === 'off') return [];
-    const after = routesOf(
-      withChanges(view, [{ op: 'patch', table: 'services', id, fields: { spec } }], {
-        index: view.index + 1,
-        atMs: 0,
-      }),
+    if (!before.some(isGuarded) || label.textIn(spec)?.trim().toLowerCase() === 'off') return [];
+    const change = { op: 'patch', table: 'services', id, fields: { spec } } as const;
+    const after = routesOf(withChanges(view, [change], { index: view.index + 1, atMs: 0 }));
+    const site = siteThatLosesGuard(before, after, isGuarded);
+    if (site === undefined) return [];
+    const cause = after.some(({ isClosed }) => isClosed)
+      ? 'A label may be misspelt, or name a secret or middleware that does not exist. Keep the guard'
+      : 'Keep it on every route that serves the site';
+    return invalidArgument(
+      `the site ${site} would lose its ${title}. ${cause} (in a Compose file, under deploy.labels), or set ${label.name}=off`,
     );
-    const kept = after.filter((route) => isGuarded(route) || route.isClosed).flatMap(sitesOf);
-    const open = after
-      .filter((route) => route.target && !isGuarded(route) && !route.isClosed)
-      .flatMap(sitesOf);
-    return guarded
-      .filter(
-        (site) => !kept.some((each) => site.startsWith(each)) && open.some((each) => site.startsWith(each)),
-      )
-      .map((site) =>
-        invalidArgument(
-          `the site ${site.replace(/\/$/, '')} would lose its ${title}. Keep that (in a Compose file, under deploy.labels), or set ${label.name}=off`,
-        ),
-      );
   });
 }
 
@@ -68,22 +58,4 @@ export function withClosedSites(
     const present = Object.entries(service.spec.Labels ?? {}).filter(([name]) => kept.test(name));
     return { ...spec, Labels: Object.fromEntries([...own, ...present]) };
   }, earlier);
-}
-
-/** Each as `HOST/PATH`. */
-function sitesOf({ rules }: Route): string[] {
-  const partsOf = (match: Match): Match[] =>
-    match.kind === 'all' || match.kind === 'any' ? match.of.flatMap(partsOf) : [match];
-  return rules.flatMap(({ match }) => {
-    const parts = partsOf(match);
-    const hosts = parts.flatMap((part) =>
-      part.kind === 'host' ? part.name : part.kind === 'host-pattern' ? part.pattern : [],
-    );
-    const paths = parts.flatMap((part) =>
-      part.kind === 'path' || part.kind === 'path-prefix' ? part.path : [],
-    );
-    return (hosts.length > 0 ? hosts : ['*']).flatMap((host) =>
-      (paths.length > 0 ? paths : ['/']).map((path) => host + path),
-    );
-  });
 }
