@@ -38,7 +38,7 @@ remove_settings() {
 purge_settings() {
   remove_settings
   if [ -n "$(ls -A /var/lib/enxame/ 2>/dev/null)" ]; then
-    echo "enxame: /var/lib/enxame is kept, with the node's volumes, images and keys. To delete them, run: rm -rf --one-file-system /var/lib/enxame" >&2
+    echo "enxame: /var/lib/enxame is kept, with the node's volumes, images and keys. To delete them, run: find /var/lib/enxame/ -xdev -mindepth 1 -delete" >&2
   fi
 }
 

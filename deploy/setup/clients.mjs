@@ -63,7 +63,15 @@ function provideDocker(folder) {
     const program = readdirSync(unpacked, { recursive: true, withFileTypes: true }).find(
       (entry) => entry.isFile() && entry.name === basename(path),
     );
-    cpSync(join(program.parentPath, program.name), join(folder, path));
+    const target = join(folder, path);
+    if (conda.name !== 'docker-buildx') cpSync(join(program.parentPath, program.name), target);
+    else {
+      // This build calls itself v0.0.0, which Compose refuses, so a script gives the CLI its real version.
+      const real = join(folder, 'buildx');
+      cpSync(join(program.parentPath, program.name), real);
+      const script = `[ "$1" = docker-cli-plugin-metadata ] || exec '${real}' "$@"\n'${real}' "$1" | sed s/v0.0.0+unknown/v${conda.version}/`;
+      writeFileSync(target, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    }
   }
 }
 

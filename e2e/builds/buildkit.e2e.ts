@@ -165,16 +165,14 @@ describe('docker buildx', function () {
 
   it('checks a Dockerfile without building it', async () => {
     const path = context({ Dockerfile: 'FROM scratch\nCMD one two\n' });
-    // The older plugin's equivalent of --check.
-    const args = ['--config', config, 'buildx', 'build', '--print=lint', path];
-    const env = { ...cluster.dockerEnvironment(), BUILDX_EXPERIMENTAL: '1' };
-    const checked = await run('docker', args, { env });
-    expect(checked.stdout).to.match(/WARNING: JSONArgsRecommended.*\n.*CMD.*\nDockerfile:2\n {2}CMD one two/);
+    const checked = await build('--check', path);
+    expect(checked.stdout).to.match(/WARNING: JSONArgsRecommended[^]*Dockerfile:2\n[^]*>>> CMD one two/);
     const warned = await built(path);
     expect(warned).to.match(/1 warning found[^]* - JSONArgsRecommended: .*\(line 2\)/);
     const described = context({ Dockerfile: '# WORD to say\nARG WORD=hi\nFROM scratch-$WORD AS last\n' });
-    const outline = [...args.slice(0, -2), '--print=outline', described];
-    expect((await run('docker', outline, { env })).stdout).to.match(/TARGET: +last\n[^]*WORD +hi +to say\n/);
+    expect((await build('--call=outline', described)).stdout).to.match(
+      /TARGET: +last\n[^]*WORD +hi +to say\n/,
+    );
   });
 
   it('receives only the changed files of a context', async () => {

@@ -43,7 +43,6 @@ await runCases({
     const out = new PassThrough();
     const read = text(out);
     const [result, container] = await docker.run(Image, ['sh', '-c', 'echo hello; exit 3'], out);
-    out.end();
     assert(result.StatusCode === 3, result);
     assert((await read).includes('hello'));
     await container.remove();

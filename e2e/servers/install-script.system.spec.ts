@@ -182,7 +182,7 @@ describe('install.sh', function () {
     it('keep the volumes in a plain purge, and say how to delete them', () => {
       const lines = inCopyOfMachine(`mkdir -p /var/lib/enxame/volumes /etc/enxame
         sh /tmp/package/debian/postrm purge 2>&1 | grep -o 'run: .*'; ls /var/lib/enxame; ls /etc | grep enxame || true`);
-      expect(lines).to.deep.equal(['run: rm -rf --one-file-system /var/lib/enxame', 'volumes']);
+      expect(lines).to.deep.equal(['run: find /var/lib/enxame/ -xdev -mindepth 1 -delete', 'volumes']);
     });
 
     it('name a data-root that a purge keeps', () => {

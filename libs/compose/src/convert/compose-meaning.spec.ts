@@ -127,6 +127,16 @@ describe('a pre_start hook', () => {
     expect(warningsOf(stack)).to.have.length(1);
   });
 
+  it('shares the GPUs that its service reserves', () => {
+    const { services } = stackOf(withWeb('gpus: [{count: 2}]\npre_start: [{command: migrate}]'));
+    const [hook, web] = services.map(({ spec }) => spec.TaskTemplate);
+    expect([hook, web].map((each) => each!.Resources?.Reservations?.GenericResources?.length)).to.deep.equal([
+      undefined,
+      1,
+    ]);
+    expect(hook!.ContainerSpec!.Labels![hostConfigLabel]).to.include('"Count":-1');
+  });
+
   it("can drop what it inherits, and never has the service's command", () => {
     const hook = stackWith('{entrypoint: !reset null, volumes: !override []}').services[0]!.spec.TaskTemplate
       .ContainerSpec;

@@ -29,7 +29,8 @@ export function devicesOf(service: Field): {
       .children()
       .map((each) => requestOf(each, ['gpu'])),
     ...reservations.children().map((each) => requestOf(each, [])),
-  ];
+    // A hook runs beside its service's old tasks, which may hold all GPUs, so it shares them.
+  ].map((request) => (service.isHook && request.Count ? { ...request, Count: -1 } : request));
   const count = requests.reduce((sum, { Count = 0 }) => sum + Math.max(Count, 0), 0);
   return {
     Devices,

@@ -14,6 +14,7 @@ export class Field {
   readonly #value: Value | undefined;
   readonly #path: readonly (string | number)[];
   readonly #sources: SourceFiles;
+  #isHook = false;
   readonly #children = new Map<string | number, Field>();
   #isSkipped = false;
   /** For a missing key, the position of its mapping. */
@@ -50,10 +51,17 @@ export class Field {
     return this.#value?.at.directory;
   }
 
-  /** Returns this value in the place of another, so that a warning about a key that both have is given once. */
-  inPlaceOf(other: Field): Field {
+  /** True for a `pre_start` hook, which has the keys of a service. */
+  get isHook(): boolean {
+    return this.#isHook;
+  }
+
+  /** Returns this value in the place of its service, so that a warning about a key that both have is given once. */
+  asHookOf(service: Field): Field {
     this.skip();
-    return new Field(this.#value, other.#path, this.at, this.#sources);
+    const hook = new Field(this.#value, service.#path, this.at, this.#sources);
+    hook.#isHook = true;
+    return hook;
   }
 
   /** Whether the key is in the file, even without a value. */

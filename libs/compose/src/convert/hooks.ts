@@ -13,7 +13,7 @@ import type { MountContext } from './mounts.js';
 export function hooksOf(service: Field): Field[] {
   return [...service.get('pre_start').children(), service.get('x-pre_deploy')]
     .filter(({ isSet }) => isSet)
-    .map((hook) => hook.inPlaceOf(service));
+    .map((hook) => hook.asHookOf(service));
 }
 
 /** Returns the jobs in their order, followed by the service. */

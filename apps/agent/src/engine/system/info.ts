@@ -55,6 +55,8 @@ export function presentInfo(source: InfoSource): Record<string, unknown> {
   const encrypted = source.encrypted();
   const proxies = proxySettings(config.proxies, process.env);
   const security = (config.containerDefaults?.['SecurityOpt'] as string[] | undefined) ?? [];
+  const { devices, faults } = readNodeDevices();
+  const allWarnings = [...warnings, ...faults.map((fault) => `WARNING: ${fault}`)];
   return {
     ID: source.engineId,
     Containers: counts.containers,
@@ -143,9 +145,9 @@ export function presentInfo(source: InfoSource): Record<string, unknown> {
       Size: size,
     })),
     CDISpecDirs: deviceDirectories(),
-    DiscoveredDevices: [...readNodeDevices().devices.keys()].map((ID) => ({ Source: 'cdi', ID })),
+    DiscoveredDevices: [...devices.keys()].map((ID) => ({ Source: 'cdi', ID })),
     FirewallBackend: { Driver: 'nftables' },
-    Warnings: warnings.length === 0 ? null : warnings,
+    Warnings: allWarnings.length === 0 ? null : allWarnings,
   };
 }
 
