@@ -58,7 +58,7 @@ export function secretFrom(
         : `cannot start: ${error.message}`,
     );
   if (status !== 0) fail(signal ? `was ended by ${signal}` : `exited with code ${status}`);
-  // A password is printed with a line end that is no part of it. A key's last line end is, and so is every byte of binary data.
+  // Remove the line end after a password. Keys of several lines and binary data must stay as they are.
   const line = isUtf8(stdout) ? /^([^\n\0]*?)\r?\n$/.exec(stdout.toString())?.[1] : undefined;
   const secret = line === undefined ? stdout : Buffer.from(line);
   return secret.length > 0 ? secret : fail('printed nothing');
