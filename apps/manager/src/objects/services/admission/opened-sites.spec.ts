@@ -79,6 +79,7 @@ describe("a site's allow list", () => {
       { ...router('web', 'office'), ...router('hook', undefined, 'Host(`a.test`) && Path(`/hook`)') },
       200,
     ],
+    ['a password file is still to come', privateSite, { ...privateSite, 'enxame.http.auth': 'users' }, 200],
     ['it moves with its route', router('web', 'office'), privateSite, 200],
     ['it is turned off', router('web', 'office'), { ...router('web'), 'enxame.http.allow': 'off' }, 200],
     ['the site ends', router('web', 'office'), {}, 200],

@@ -26,13 +26,19 @@ export function openedSiteErrors(
 ): EnxameError[] {
   const routesOf = (each: ClusterView): readonly Route[] => routesIn(each).get(id)?.routes ?? [];
   const before = routesOf(view);
+  // A route that is closed for its password file has kept its guard. In a dry run, a new secret has no content yet.
+  const lacksSecret = (spec.TaskTemplate.ContainerSpec?.Secrets ?? []).some(
+    ({ SecretName = '' }) => !view.secretByName(SecretName)?.spec.Data,
+  );
+  const unlessAwaited = ({ isClosed, ...route }: Route): Route =>
+    isClosed && !lacksSecret && route.name.endsWith('@swarm') ? { ...route, isClosed } : route;
   return protections.flatMap(({ label, title, kinds }) => {
     const isGuarded = ({ middlewares }: Route): boolean =>
       middlewares.some(({ kind }) => (kinds as string[]).includes(kind));
     if (!before.some(isGuarded) || label.textIn(spec)?.trim().toLowerCase() === 'off') return [];
     const change = { op: 'patch', table: 'services', id, fields: { spec } } as const;
     const after = routesOf(withChanges(view, [change], { index: view.index + 1, atMs: 0 }));
-    const site = siteThatLosesGuard(before, after, isGuarded);
+    const site = siteThatLosesGuard(before, after.map(unlessAwaited), isGuarded);
     if (site === undefined) return [];
     const cause = after.some(({ isClosed }) => isClosed)
       ? 'A label may be misspelt, or name a secret or middleware that does not exist. Keep the guard'
