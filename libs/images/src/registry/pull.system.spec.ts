@@ -422,7 +422,7 @@ describe('pull from a registry that misbehaves', () => {
         if (!isBlob(request, largest)) return false;
         response.writeHead(200);
         const more = (): void => {
-          if (!response.destroyed) response.write(Buffer.alloc(65_536), more);
+          if (!response.destroyed) response.write(Buffer.alloc(65_536), () => setImmediate(more));
         };
         more();
         return true;
@@ -447,7 +447,7 @@ describe('pull from a registry that misbehaves', () => {
       (request, response) => {
         if (!request.url?.includes('/manifests/')) return false;
         const more = (): void => {
-          if (!response.destroyed) response.write(Buffer.alloc(1_000_000, 'x'), more);
+          if (!response.destroyed) response.write(Buffer.alloc(1_000_000, 'x'), () => setImmediate(more));
         };
         more();
         return true;

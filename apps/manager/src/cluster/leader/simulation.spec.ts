@@ -502,8 +502,8 @@ describe('the control plane in a seeded simulation', function () {
       world.checkers.push((_, after) => {
         leastSeen = Math.min(leastSeen, serving(after, id));
       });
-      // A drain must cause no downtime, even during a rollout.
-      if (random.chance(0.5)) {
+      // A drain must cause no downtime, even during a rollout, unless the tasks must not be repeated.
+      if (random.chance(0.5) && spec.TaskTemplate.RestartPolicy?.Condition !== 'none') {
         const node = world.view.nodes.get('n2');
         if (node !== undefined)
           world.patchNode('n2' as NodeId, { spec: { ...node.spec, Availability: 'drain' } });

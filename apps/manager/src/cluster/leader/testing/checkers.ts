@@ -196,6 +196,8 @@ export const trialsKeepOldTasks: Checker = (before, after) => {
           .filter(
             (task) => task.revisionId !== revisionId && isWanted(task) && !isTerminal(task.status.state),
           )
+          // A drain ends a task that must not be repeated, with or without a trial.
+          .filter((task) => !after.tasks.get(task.id)?.isFinal)
           .map(({ slot }) => slot),
       ).size;
     const isPlanned = before.services.get(id)?.rollout?.revisionId === revisionId;
