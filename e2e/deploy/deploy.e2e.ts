@@ -71,7 +71,9 @@ configs: {settings: {file: settings.txt}}
     expect(await inside('both_web', 'nslookup -type=a database. | grep -c ^Name')).to.equal('1');
     const tasks = await runningIn('both');
     await cluster.docker(['stack', 'deploy', '--detach', '-c', join(project.path, 'compose.yaml'), 'both']);
-    expect(await project.deploy('-p', 'both', '--yes')).to.include('web   update (label enxame.depends-on)');
+    expect(await project.deploy('-p', 'both', '--yes')).to.include(
+      'web   update (label enxame.depends-on, label enxame.own-names)',
+    );
     expect(await runningIn('both')).to.deep.equal(tasks);
 
     project.write({ 'token.txt': 'second-token' });
