@@ -16,7 +16,7 @@ import { run } from '../harness/cluster.js';
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url));
 const target = '/usr/lib/enxame';
-/** The Node.js that setup downloaded, with its shared libraries. */
+/** The Node.js that setup downloaded. */
 export const nodeDirectory = join(repository, 'build/tools/node');
 const programs = [
   'package.json',
@@ -51,7 +51,7 @@ export function layOutPrograms(layer: string, source = repository): string {
   copyFileSync(join(repository, 'build/tools/bin/docker'), file(`${target}/bin/docker`));
   symlinkSync(`${target}/bin/docker`, file('/usr/bin/docker'));
   const command = readFileSync(join(repository, 'deploy/package/enxame'), 'utf8');
-  writeFileSync(file('/usr/bin/enxame'), command.replaceAll(/\$home(?=\/(bin|lib)\/node)/g, '/opt/node'), {
+  writeFileSync(file('/usr/bin/enxame'), command.replace(`${target}/bin/node`, '/opt/node/bin/node'), {
     mode: 0o755,
   });
   for (const unit of readdirSync(join(source, 'deploy/package')).filter((name) => name.endsWith('.service')))
