@@ -480,7 +480,9 @@ services:
     expect((await Promise.all(nodes.map(copiesOn))).flat()).to.have.length(4);
 
     await cluster.docker(['rmi', '-f', ...(await copiesOn(1))]);
-    expect(await project.deploy('--yes')).to.equal('kept: 1 unchanged\nkept is up\n');
+    expect(await project.deploy('--yes')).to.equal(
+      'kept: 1 unchanged\n  schedule job: 0 3 1 1 *, in the time zone UTC\nkept is up\n',
+    );
     await cluster.docker(['image', 'inspect', 'kept_job']);
     // A node may fetch the image again between two removals.
     await eventually('the build', 60_000, async () => {
