@@ -382,27 +382,27 @@ describe('docker swarm and docker node', function () {
     const six = [second, third, worker];
     const namespace = (node: number): string => `enxame-${cluster.name}-node-${node}`;
     for (const node of six)
-      await run('ip', ['-n', namespace(node), 'addr', 'add', `2001:db8::${node}/64`, 'dev', 'eth0', 'nodad']);
+      await run('ip', ['-n', namespace(node), 'addr', 'add', `fd00:db8::${node}/64`, 'dev', 'eth0', 'nodad']);
     const init = ['swarm', 'init', '--listen-addr', '[::]:2377', '--advertise-addr'];
     expect(await words(second, ...init, '[::]')).to.contain('must be a non-zero IP address');
-    expect(await words(second, ...init, '2001:db8::9')).to.contain('is not an address of this node');
-    expect(await cluster.docker([...init, `2001:db8::${second}`], { node: second })).to.match(
-      /docker swarm join --token \S+ \[2001:db8::2\]:2377/,
+    expect(await words(second, ...init, 'fd00:db8::9')).to.contain('is not an address of this node');
+    expect(await cluster.docker([...init, `fd00:db8::${second}`], { node: second })).to.match(
+      /docker swarm join --token \S+ \[fd00:db8::2\]:2377/,
     );
     const join = async (node: number, role: 'manager' | 'worker', ...more: string[]): Promise<void> => {
-      const to = ['--token', await token(role, second), '[2001:db8::2]:2377'];
+      const to = ['--token', await token(role, second), '[fd00:db8::2]:2377'];
       await cluster.docker(['swarm', 'join', ...more, ...to], { node });
     };
-    await join(third, 'manager', '--listen-addr', '::', '--advertise-addr', `[2001:db8::${third}]:2377`);
-    await join(worker, 'worker', '--advertise-addr', `2001:db8::${worker}`);
+    await join(third, 'manager', '--listen-addr', '::', '--advertise-addr', `[fd00:db8::${third}]:2377`);
+    await join(worker, 'worker', '--advertise-addr', `fd00:db8::${worker}`);
     await allShow(['node-2 Leader', 'node-3 Reachable', 'node-4'], [second, third]);
     const format = '{{.Status.Addr}}{{with .ManagerStatus}} {{.Addr}}{{end}}';
     expect(
       await cluster.docker(['node', 'inspect', '-f', format, 'node-3', 'node-4'], { node: third }),
-    ).to.equal('2001:db8::3 [2001:db8::3]:2377\n2001:db8::4');
+    ).to.equal('fd00:db8::3 [fd00:db8::3]:2377\nfd00:db8::4');
     const info = '{{.Swarm.NodeAddr}} {{range .Swarm.RemoteManagers}}{{.Addr}} {{end}}';
     expect(await cluster.docker(['info', '-f', info], { node: worker })).to.match(
-      /^2001:db8::4 (\[2001:db8::[23]\]:2377 ?){2}$/,
+      /^fd00:db8::4 (\[fd00:db8::[23]\]:2377 ?){2}$/,
     );
     await cluster.docker(['load', '-q', '-i', cluster.demoImage('1')], { node: worker });
     // The client runs on the worker that has the tasks, and connects through the other nodes.
@@ -413,7 +413,7 @@ describe('docker swarm and docker node', function () {
         node: third,
       },
     );
-    for (const host of ['[2001:db8::2]', '[2001:db8::3]', addressOf(third)]) {
+    for (const host of ['[fd00:db8::2]', '[fd00:db8::3]', addressOf(third)]) {
       const ask = ['exec', namespace(worker), 'curl', '-gsS', '-m', '5', `http://${host}:${port}/json`];
       const { stdout, stderr } = await run('ip', ['netns', ...ask]);
       expect(stdout + stderr, host).to.contain('"version":"1"');
