@@ -63,6 +63,7 @@ function provideDocker(folder) {
     const program = readdirSync(unpacked, { recursive: true, withFileTypes: true }).find(
       (entry) => entry.isFile() && entry.name === basename(path),
     );
+    if (!program) throw new Error(`the package ${conda.name} has no ${basename(path)}`);
     const target = join(folder, path);
     if (conda.name !== 'docker-buildx') cpSync(join(program.parentPath, program.name), target);
     else {

@@ -285,7 +285,12 @@ export const releaseTestTools = [
   {
     command: 'postgres',
     // The tests need all files of the server, and this package has some of them.
-    beside: { name: 'libpq', version: '14.5', build: 'hb675445_5', sha256: 'a9c0c2c3eaf10ee900280352f87981367898f0b793c25c7acde117cf2aab3206' },
+    beside: {
+      name: 'libpq',
+      version: '14.5',
+      build: 'hb675445_5',
+      sha256: 'a9c0c2c3eaf10ee900280352f87981367898f0b793c25c7acde117cf2aab3206',
+    },
     conda: {
       name: 'postgresql',
       version: '14.5',
