@@ -33,7 +33,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'libs/raft/src/transport': { libraries: ['rpc'] },
   'libs/raft/src/wal': { libraries: ['files'] },
   'libs/restic': { libraries: ['configuration', 'http'] },
-  'libs/runtime': { libraries: ['concurrency', 'files', 'http'] },
+  'libs/runtime': { libraries: ['concurrency', 'faults', 'files', 'http'] },
   'libs/scheduler': { isPure: true },
   'libs/sim': { libraries: ['raft'], isPure: true },
   // The command-line entry point, which reads arguments and prints, so it is not pure.

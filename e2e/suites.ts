@@ -58,6 +58,7 @@ export const releaseFiles = [
   'clients',
   'container-options',
   'dashboard',
+  'dns-failover',
   'example-shop',
   'failover-upgrade',
   'generic-resources',
@@ -106,6 +107,7 @@ export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   certificates: ['libs/pki/', 'apps/manager/src/cluster/rotation/'],
   'container-options': ['apps/agent/src/engine/containers/request/', 'libs/runtime/src/plan/'],
   dashboard: ['apps/dashboard/', 'apps/manager/src/access/dashboard/'],
+  'dns-failover': ['apps/manager/src/traffic/failover/'],
   'example-shop': ['apps/cli/src/deploy/', 'apps/manager/src/releases/deployments/', 'deploy/examples/'],
   'generic-resources': ['libs/scheduler/'],
   'host-settings': ['libs/network/src/kernel/firewall', 'libs/network/src/kernel/sysctls'],
@@ -149,6 +151,7 @@ export const ipv6Files = ['fuzz', 'local-networks', 'network-drivers', 'overlay-
 /** These files take more than a minute. They start first, so that none of them is the last one running. */
 export const longFiles = [
   'stock-server',
+  'dns-failover',
   'automatic-failover',
   'readme',
   'up',

@@ -154,6 +154,24 @@ export const machinePackages = [
   { name: 'iputils-ping', why: 'a client' },
 ];
 
+const knotPackages = [
+  'knot',
+  'knot-dnsutils',
+  'libknot13',
+  'libdnssec9',
+  'libzscanner4',
+  'liblmdb0',
+  'liburcu8',
+  'libfstrm0',
+  'libprotobuf-c1',
+  'libedit2',
+  'libbpf1',
+  'libxdp1',
+  'libelf1',
+  'libmnl0',
+  'libbsd0',
+];
+
 /**
  * Programs that only tests run. They are unpacked into build/tools and never installed as services. `dependencyOf`
  * names a metapackage whose first dependency is unpacked, because the name of the kernel package contains its version.
@@ -276,6 +294,15 @@ export const slowTestTools = [
     otherRelease: { name: 'trixie', packages: ['pebble'] },
     debianPackages: [],
     programs: ['usr/bin/pebble'],
+  },
+  {
+    // A name server, and `knsupdate`, for the test of the gateways' failover.
+    command: 'knotd',
+    preferPath: false,
+    ownLibraries: true,
+    otherRelease: { name: 'bookworm', packages: knotPackages.map((name) => `${name}/bookworm`) },
+    debianPackages: [],
+    programs: ['usr/sbin/knotd'],
   },
   { command: 'lego', preferPath: false, debianPackages: ['lego'], programs: ['usr/bin/lego'] },
 ];

@@ -306,7 +306,7 @@ describe('connections', function () {
     expect((await greeted(18_241, 2)).text).to.equal('sshd');
   });
 
-  it('resets connections to a node that is declared down', async () => {
+  it('resets connections to a node that is declared down, also if the client only waits', async () => {
     await create('db', ['-p', '18251:7000', ...on(3)], 'echo hello; cat');
     const client = await greeted(18_251);
     const cut = (hook: string, device: string): string =>
@@ -318,7 +318,7 @@ describe('connections', function () {
       waitMs,
       async () => (await cluster.docker(['node', 'inspect', '-f', '{{.Status.State}}', 'node-3'])) === 'down',
     );
-    client.socket.write('query\n');
+
     await eventually('the reset', waitMs, async () => client.isClosed);
   });
 });

@@ -3,7 +3,7 @@
  * because a fork copies the page tables (1 ms at 55 MB, 83 ms at 900 MB). This file runs as a bundle, next to the other
  * programs.
  */
-import { ProcessFaults } from '#libs/faults';
+import { ProcessFaults, startWatchdog } from '#libs/faults';
 import { isServed } from '#libs/files';
 import { createLog, isJournal, sourcePositions } from '#libs/log';
 import { containerTable, describeError, EnxameError } from '#libs/model';
@@ -16,7 +16,7 @@ import { readMachine, withMachineDefaults } from './engine/system/machine.js';
 import { readNodeConfig } from './node/config-file.js';
 import { readMachineStop } from './node/machine-stopping.js';
 import { usersOfNode } from './node/users-of-containers.js';
-import { startWatchdog } from './node/watchdog.js';
+import { HungHelpers } from './node/hung-helpers.js';
 
 const launcherPath = fileURLToPath(
   new URL('../../libs/runtime/native/build/enxame-launcher', import.meta.url),
@@ -61,6 +61,7 @@ async function main(): Promise<void> {
   nameRuntimes(config.runtimes);
   nameDeviceDirectories(config.deviceDirectories);
   const plugins = new NodePlugins();
+  const hungHelpers = new HungHelpers(log, clock.nowMs);
   const runtime = createContainerRuntime({
     stateDir: config.stateDir,
     runDir: config.runDir,
@@ -70,6 +71,7 @@ async function main(): Promise<void> {
     ...(isJournal() ? { launcherOutput: 1 } : {}),
     resolverSocket,
     ...usersOfNode(config),
+    launcherHung: () => hungHelpers.note('launcher'),
     plugins,
     clock,
     log: failed,
@@ -84,6 +86,7 @@ async function main(): Promise<void> {
   setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
   const agent = createAgent({
     config,
+    hungHelpers,
     managerMain,
     launcherPath,
     portsPath,

@@ -67,6 +67,7 @@ import { clearWorkload, idleProgram } from './swarm/workload.js';
 import { TaskRecords } from './tasks/task-records.js';
 import { TrafficCounter } from './traffic/traffic-counter.js';
 import { watchDevices } from './node/description.js';
+import { type HungHelpers } from './node/hung-helpers.js';
 
 export interface NodeAgentOptions {
   config: NodeConfig;
@@ -78,6 +79,7 @@ export interface NodeAgentOptions {
   images: ImageStore;
   network: NodeNetwork;
   gatewayFolder: GatewayFolder;
+  hungHelpers: HungHelpers;
   volumes: VolumeStore;
   datagrams: DatagramRelay;
   /** This node's own events, in process. */

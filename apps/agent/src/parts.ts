@@ -17,6 +17,7 @@ import { GatewayFolder } from './gateway/gateway-folder.js';
 import { DatagramRelay } from './log-drivers/datagram-relay.js';
 import { ManagerProcess } from './node/manager-process.js';
 import { NodeAgent } from './node-agent.js';
+import { type HungHelpers } from './node/hung-helpers.js';
 
 export interface AgentParts {
   config: NodeConfig;
@@ -30,6 +31,7 @@ export interface AgentParts {
   resolverSocket: string;
   runtime: ContainerRuntime;
   plugins: NodePlugins;
+  hungHelpers: HungHelpers;
   nowMs(): number;
   log: Log;
   failed(error: unknown, what: string): void;
@@ -65,6 +67,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
   return new NodeAgent({
     config,
     gatewayFolder,
+    hungHelpers: parts.hungHelpers,
     probePath: parts.probePath,
     portsPath: parts.portsPath,
     runtime,

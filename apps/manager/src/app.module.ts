@@ -29,6 +29,7 @@ import { StandbysModule } from './data/standbys/standbys.module.js';
 import { VolumeBackupsModule } from './data/volume-backups/volume-backups.module.js';
 import { VolumesModule } from './data/volumes/volumes.module.js';
 import { WhyModule } from './problems/why/why.module.js';
+import { FailoverModule } from './traffic/failover/failover.module.js';
 
 @Module({
   imports: [
@@ -42,6 +43,7 @@ import { WhyModule } from './problems/why/why.module.js';
     DashboardModule,
     DeploymentsModule,
     EventsModule,
+    FailoverModule,
     FeaturesModule,
     GatewayModule,
     HealthModule,

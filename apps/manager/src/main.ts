@@ -1,7 +1,7 @@
 /** `node manager.js --config <file>`: the manager process of one node. The node's agent starts and restarts it. */
 import 'reflect-metadata';
 import { useProxies } from '#libs/http';
-import { ProcessFaults } from '#libs/faults';
+import { ProcessFaults, startWatchdog } from '#libs/faults';
 import { readZoneFile } from '#libs/files';
 import { TimeZone } from '#libs/orchestrator';
 import { createLog } from '#libs/log';
@@ -19,7 +19,11 @@ import { parseArgs } from 'node:util';
 import { mayBegin } from './data/backup/restore-isolation.js';
 import { openStorageKeys } from './cluster/lock/index.js';
 import { Manager } from './manager.js';
+import { fileURLToPath } from 'node:url';
 
+const launcherPath = fileURLToPath(
+  new URL('../../libs/runtime/native/build/enxame-launcher', import.meta.url),
+);
 const stopWaitMs = 8_000;
 const idleMs = 3_600_000;
 const failureCharactersMax = 2_000;
@@ -78,6 +82,7 @@ async function main(): Promise<void> {
   rmSync(managerFailureFile(config), { force: true });
   // Node.js would write its compile cache only at exit, which a killed manager never reaches. Node.js 20 has no such cache.
   nodeModule.flushCompileCache?.();
+  startWatchdog(launcherPath, (error, what) => log('warn', what, { error }));
 }
 
 main().catch((error: unknown) => {

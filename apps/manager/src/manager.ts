@@ -72,6 +72,7 @@ import { RotationReconciler } from './cluster/rotation/index.js';
 import { LeaderCall, NodeReports, SessionServer, steadyClock } from './cluster/sessions/index.js';
 import { StatsCollector } from './inspection/stats/stats-collector.js';
 import { TrafficFeed } from './inspection/stats/traffic-feed.js';
+import { failoverItemKind } from './traffic/failover/failover-tables.js';
 
 const clock = wallClock(() => Date.now(), steadyClock.nowMs);
 const random: Random = { bytes: (length) => randomBytes(length), fraction: () => Math.random() };
@@ -247,6 +248,7 @@ export class Manager {
         this.#stats.itemKind,
         loadRequests,
         ...gatewayItemKinds(),
+        failoverItemKind,
         ...certificateItemKinds,
         ...volumeItemKinds,
         ...outsideHostItemKinds,

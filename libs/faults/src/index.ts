@@ -1,1 +1,3 @@
 export { ProcessFaults } from './process-faults.js';
+export { HangWatch } from './hang-watch.js';
+export { startWatchdog } from './watchdog.js';

@@ -222,6 +222,15 @@ export interface GatewayItem extends Omit<GatewaySettings, 'readsTraefikLabels'>
   nodeAddresses?: string[];
 }
 
+/** Gateways get this item while the leader keeps their addresses published. */
+export interface FailoverItem {
+  kind: 'gateway-failover/published';
+  id: 'failover';
+  /** The nodes to which the provider may send visitors. */
+  nodeIds: string[];
+  ttlMs: number;
+}
+
 /**
  * The node-specific settings that the agent supplies. All paths are absolute, or relative to HAProxy's working
  * directory.

@@ -145,6 +145,8 @@ export interface NodeDescription {
   features?: string[];
   /** The ports that the node's HTTP gateway listens on, and what keeps it from working. Absent: it is off. */
   gateway?: { ports: number[]; errors?: string[] };
+  /** When the running agent last replaced each helper process because it hung, in RFC 3339 format. */
+  hungHelpers?: Record<string, string>;
 }
 
 export interface Node extends ObjectMeta {

@@ -2,7 +2,7 @@
 CC ?= cc
 WARNINGS := -std=gnu11 -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla
 FLAGS := -O2 -D_GNU_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong $(WARNINGS)
-SOURCES := main.c links.c flows.c hold.c generation.c echo.c
+SOURCES := main.c links.c flows.c hold.c generation.c echo.c send.c
 
 all: build/enxame-ports build/enxame-probe
 

@@ -16,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PACKET_BYTES_MAX = 2048, RECEIVE_BUFFER_BYTES = 4 << 20 };
+enum { RECEIVE_BUFFER_BYTES = 4 << 20 };
 
 static union {
   struct nlmsghdr header;
@@ -79,27 +79,12 @@ static void print_packets(int fd) {
 }
 
 /*
- * Sends a held packet again. Its destination is a virtual address, which has no route, so it is first routed towards
+ * Sends held packets again. A packet's destination is a virtual address, which has no route, so it is routed towards
  * its sender. The balancer translates the destination on the way out, and the kernel then routes it again. If it is not
  * translated, it reaches only the container that sent it.
+ *
+ * Returns false at the end of the input.
  */
-static void send_packet(int ipv4, int ipv6, const char *line) {
-  uint8_t packet[PACKET_BYTES_MAX] = {0};
-  size_t length = 0;
-  for (; length < sizeof packet && line[0] && line[1]; line += 2)
-    packet[length++] = (uint8_t)strtoul((char[]){line[0], line[1], 0}, NULL, 16);
-  if (packet[0] >> 4 == 4) {
-    struct sockaddr_in sender = {.sin_family = AF_INET};
-    memcpy(&sender.sin_addr, packet + 12, sizeof sender.sin_addr);
-    sendto(ipv4, packet, length, MSG_DONTWAIT, (struct sockaddr *)&sender, sizeof sender);
-  } else {
-    struct sockaddr_in6 sender = {.sin6_family = AF_INET6};
-    memcpy(&sender.sin6_addr, packet + 8, sizeof sender.sin6_addr);
-    sendto(ipv6, packet, length, MSG_DONTWAIT, (struct sockaddr *)&sender, sizeof sender);
-  }
-}
-
-/* Returns false at the end of the input. */
 static bool send_packets(int ipv4, int ipv6) {
   static char input[4 * PACKET_BYTES_MAX];
   static size_t filled;
@@ -108,7 +93,7 @@ static bool send_packets(int ipv4, int ipv6) {
   filled += (size_t)count;
   for (char *end; (end = memchr(input, '\n', filled));) {
     *end = 0;
-    send_packet(ipv4, ipv6, input);
+    send_packet(ipv4, ipv6, input, TO_SENDER);
     filled -= (size_t)(end + 1 - input);
     memmove(input, end + 1, filled);
   }

@@ -259,6 +259,7 @@ int main(int argc, char **argv) {
   if (argc == 4 && strcmp(argv[1], "hold") == 0)
     return hold_packets((uint16_t)strtoul(argv[2], NULL, 10), (uint32_t)strtoul(argv[3], NULL, 10));
   if (argc == 2 && strcmp(argv[1], "generation") == 0) return print_generations();
+  if (argc == 2 && strcmp(argv[1], "send") == 0) return send_input();
   if (argc == 5 && strcmp(argv[1], "echo") == 0)
     return send_echoes(argv[2], strtoul(argv[3], NULL, 10), (uint32_t)strtoul(argv[4], NULL, 10));
   struct stat first;

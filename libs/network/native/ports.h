@@ -52,5 +52,13 @@ int hold_packets(uint16_t group, uint32_t mark);
 int print_generations(void);
 /* The command `echo`. Returns the exit code. */
 int send_echoes(const char *host, size_t bytes, uint32_t mark);
+/* The command `send`. Returns the exit code. */
+int send_input(void);
+
+enum { PACKET_BYTES_MAX = 2048 };
+/* Which of its two addresses a packet is routed to. */
+enum route { TO_SENDER, TO_RECEIVER };
+/* Sends an IP packet, given in hexadecimal digits, through one of two raw sockets. It may be lost, like any packet. */
+void send_packet(int ipv4, int ipv6, const char *line, enum route route);
 
 #endif

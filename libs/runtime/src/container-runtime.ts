@@ -106,6 +106,7 @@ class ShimRuntime implements ContainerRuntime {
         ? {}
         : { commandPrefix: options.launcherCommandPrefix }),
       ...(options.faults === undefined ? {} : { faults: options.faults }),
+      hung: options.launcherHung,
       homes: () => (this.#node === undefined ? [] : sharedCgroups(this.#node.cgroups, options.cgroupParent)),
     });
   }

@@ -24,6 +24,8 @@ export interface ContainerRuntimeOptions {
   userPool?: UserNamespace;
   /** The socket that shims forward DNS queries to. If absent, containers resolve names only through their own files. */
   resolverSocket?: string;
+  /** Called when the launcher is killed because it hangs. The next container starts a new one. */
+  launcherHung?: () => void;
   /** Descriptor for the launcher's messages. Default: the file `launcher.log` of `stateDir`. */
   launcherOutput?: number;
   /** The network and volume plugins that containers use. Defaults to the plugins found on the node's machine. */

@@ -58,7 +58,13 @@ describe("a node's gateway", function () {
       faults: { within: (_: unknown, run: () => void) => run(), adopt: () => undefined },
     } as unknown as Pick<GatewayOptions, 'config' | 'network' | 'faults'>;
     const traffic = new TrafficCounter({ ...shared, publish: (report) => reports.push(report) });
-    gateway = new Gateway({ ...shared, ...node, traffic, folder: new GatewayFolder(runDir) });
+    gateway = new Gateway({
+      hungHelpers: { note: () => undefined },
+      ...shared,
+      ...node,
+      traffic,
+      folder: new GatewayFolder(runDir),
+    });
     gateway.start();
   }
 

@@ -1,6 +1,7 @@
 /**
  * Assembles a node's HTTP gateway. It lives as long as the agent, and is off while the cluster gives it no assignment.
  */
+import { type HangWatch } from '#libs/faults';
 import { findHaproxy } from '#libs/configuration';
 import { LogLimiter } from '#libs/files';
 import {
@@ -30,6 +31,8 @@ import { HaproxyCallbacks } from './haproxy-callbacks.js';
 import { HeldRequests, unavailable } from './held-requests.js';
 import { Replacements } from './replacements.js';
 import { RequestMonitor } from './request-monitor.js';
+import { type HungHelpers } from '../node/hung-helpers.js';
+import { PublishedAddress } from './published-address.js';
 
 const saveDelayMs = 1_000;
 const connectMsMax = 1_000;
@@ -44,6 +47,7 @@ export interface GatewayOptions {
   folder: GatewayFolder;
   network: Pick<NodeNetwork, 'portHolders' | 'updateFirewall' | 'watchWithdrawn'>;
   traffic: TrafficCounter;
+  hungHelpers: Pick<HungHelpers, 'note'>;
   nowMs(): number;
   log: Log;
   faults: FaultDomains;
@@ -66,6 +70,8 @@ export class Gateway {
   readonly #held: HeldRequests;
   readonly #replacements: Replacements;
   readonly #haproxyLog: LogLimiter;
+  readonly #hangs: HangWatch;
+  readonly #published = new PublishedAddress();
   #assignment: GatewayAssignment | undefined;
   #endpoints: ReadonlyMap<ServiceId, EndpointsItem> = new Map();
   #withdrawn: ReadonlySet<string> = new Set();
@@ -83,6 +89,7 @@ export class Gateway {
     this.#log = throttled(log);
     const haproxy = new Haproxy(folder, findHaproxy());
     const endpointsOf = (serviceId: ServiceId): EndpointsItem | undefined => this.#endpoints.get(serviceId);
+    this.#hangs = haproxy.hangWatch(() => options.hungHelpers.note('HAProxy'));
     this.#haproxyLog = new LogLimiter(folder.pathOf(haproxyLogFile), haproxyLogBytesMax);
     this.#forwardAuth = new ForwardAuthClient({
       source: config.network.linkLocalGateway,
@@ -180,9 +187,10 @@ export class Gateway {
     return this.#reconciler.apply(assignment).then(() => this.#held.recheck());
   }
 
-  /** Makes the health path fail, and keeps serving. Resolves when a load balancer, if there is one, has had time to notice. */
+  /** Makes the health path fail, and keeps serving. Resolves when visitors have had time to go to other nodes. */
   async announceShutdown(): Promise<void> {
     this.#reconciler.announceShutdown();
+    if (this.#assignment?.failover) return this.#published.untilForgotten(this.#log);
     if (!this.#isOn || performance.now() - this.#healthCheckedAtMs > healthCheckAgeMsMax) return;
     this.#log('info', 'the gateway keeps serving until its load balancer has noticed the shutdown', {
       waitMs: shutdownNoticeMs,
@@ -209,6 +217,7 @@ export class Gateway {
     this.#assignment = assignment;
     this.#endpoints = new Map(assignment?.endpoints.map((item) => [item.id, item]));
     this.#replacements.follow(this.#endpoints);
+    this.#published.follow(assignment);
   }
 
   #save(): void {
@@ -227,6 +236,7 @@ export class Gateway {
     await this.#callbacks.start();
     this.#monitor.start();
     this.#haproxyLog.start();
+    this.#hangs.start();
     this.#isOn = true;
   }
 
@@ -236,6 +246,7 @@ export class Gateway {
     this.#held.stop();
     this.#monitor.stop();
     this.#haproxyLog.stop();
+    this.#hangs.stop();
     this.#passwords.stop();
     this.#forwardAuth.stop();
   }

@@ -17,8 +17,6 @@ const commandsMax = 2_000;
 /** Changes that follow a reload within this time share the next one. */
 const reloadPauseMsMin = 200;
 const refusedRetryMs = 10_000;
-/** HAProxy is replaced after this many reloads in a row in which neither its master nor its worker answered. */
-const silencesMax = 3;
 /** The pause between starting a hold and removing servers, so that requests that just missed the hold get a server. */
 const holdNoticeMs = 20;
 /** How long requests in flight may take to finish when the gateway is turned off. */
@@ -35,7 +33,6 @@ export class HaproxyUpdater {
   #retired = new Set<string>();
   #refused: { key: string; error: unknown; retryAtMs: number } | undefined;
   #nextReloadAtMs = 0;
-  #silences = 0;
 
   constructor(haproxy: Haproxy, folder: GatewayFolder, log: Log) {
     this.#haproxy = haproxy;
@@ -123,18 +120,6 @@ export class HaproxyUpdater {
     this.#loaded = fallback;
   }
 
-  /**
-   * Kills HAProxy only if its worker is unresponsive too. A worker serves without its master, so a slow master is no
-   * reason to cut connections.
-   */
-  async #killIfHung(): Promise<void> {
-    // The master may still carry out the unanswered reload, so the worker's configuration is unknown.
-    this.#needsReload = true;
-    const answers = await this.#haproxy.send(['show version']).catch(() => []);
-    this.#silences = answers.length > 0 ? 0 : this.#silences + 1;
-    if (this.#silences >= silencesMax) await this.#haproxy.kill();
-  }
-
   async #load(wanted: Configuration): Promise<void> {
     const key = [wanted.state.structure, ...wanted.certificates.keys()].join();
     const startedAtMs = performance.now();
@@ -147,12 +132,13 @@ export class HaproxyUpdater {
     } catch (error) {
       if (error instanceof RefusedConfiguration)
         this.#refused = { key, error, retryAtMs: startedAtMs + refusedRetryMs };
-      else await this.#killIfHung();
+      // The master may still carry out an unanswered reload, so the worker's configuration is unknown.
+      else this.#needsReload = true;
       throw error;
     }
     this.#loaded = wanted;
     this.#needsReload = false;
-    this.#silences = 0;
+
     this.#retired.clear();
     const nowMs = performance.now();
     this.#nextReloadAtMs = nowMs + Math.max(reloadPauseMsMin, nowMs - startedAtMs);

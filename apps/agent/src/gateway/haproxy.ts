@@ -2,6 +2,7 @@
  * The HAProxy processes of a node: a master that binds the ports and handles no traffic, the current worker, and old workers that
  * finish their connections. They outlive the agent, and the next agent adopts them.
  */
+import { HangWatch } from '#libs/faults';
 import { gatewayFiles } from '#libs/gateway';
 import { EnxameError } from '#libs/model';
 import { spawn } from 'node:child_process';
@@ -43,6 +44,7 @@ export class Haproxy {
   #pid: number | undefined;
   /** True if this process started the master, and so is notified of its exit. */
   #isChild = false;
+  #isStopping = false;
   /** Called when a master that this process started has exited. */
   onExit: (() => void) | undefined;
 
@@ -89,9 +91,25 @@ export class Haproxy {
   async stop(finish: () => Promise<void>): Promise<void> {
     if (this.isRunning) {
       signal(this.#pid!, 'SIGUSR1');
-      await finish();
+      this.#isStopping = true;
+      await finish().finally(() => (this.#isStopping = false));
     }
     await this.kill();
+  }
+
+  /**
+   * Returns a watch that kills HAProxy if its newest worker hangs. A worker serves without its master, so a silent
+   * master is no reason to cut connections.
+   */
+  hangWatch(killed: () => void): HangWatch {
+    return new HangWatch({
+      pid: () => (this.#pid === undefined || this.#isStopping ? undefined : childrenOf(this.#pid).at(-1)),
+      ask: () => this.#ask(gatewayFiles.apiSocket, 'show version'),
+      hung: () => {
+        signal(-this.#pid!, 'SIGKILL');
+        killed();
+      },
+    });
   }
 
   /** Resolves when the ports are free. */

@@ -58,6 +58,7 @@ import { imageListOf } from './image-queries.js';
 import { SessionClient } from './session-client.js';
 import type { NodeDirectives } from './session-options.js';
 import type { TrafficCounter } from '../traffic/traffic-counter.js';
+import { type HungHelpers } from '../node/hung-helpers.js';
 
 export interface ClusterConnectionOptions {
   config: NodeConfig;
@@ -67,6 +68,7 @@ export interface ClusterConnectionOptions {
   managers: KnownManagers;
   followed: FollowedCluster;
   description: NodeDescription;
+  hungHelpers: HungHelpers;
   runtime: ContainerRuntime;
   images: ImageStore;
   volumes: VolumeStore;
@@ -191,6 +193,7 @@ export class ClusterConnection {
       describe: () => ({
         ...this.#plugins.added(description),
         ...(gateway.status && { gateway: gateway.status }),
+        ...options.hungHelpers.description,
       }),
       busyTasks: () => gateway.busyTaskIds,
       appliedGeneration: () => this.#set.generation,
@@ -345,6 +348,7 @@ export class ClusterConnection {
         statusChanged: () => this.#session.descriptionChanged(),
         busyTasksChanged: () => this.#session.busyTasksChanged(),
       }),
+      this.#options.hungHelpers.watch(() => this.#session.descriptionChanged()),
       network.watchCalls((report) => this.#session.publishReport(callReportKind, report)),
       images.watch(() => this.#session.imagesChanged()),
       events.watch((event) => this.#session.publishEvent(event)),

@@ -1,5 +1,5 @@
 /** Gives the node's HTTP gateway its part of the assignments. */
-import type { EndpointsItem, GatewayItem, RoutesItem } from '#libs/gateway';
+import { type EndpointsItem, type FailoverItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
 import { publishedPortsOf, type CertificateItem, type ChallengeItem, type NodeId } from '#libs/model';
 import { gatewayPorts, type GatewayAssignment } from '../gateway/assignment.js';
 import type { AssignmentSet } from './assignment-set.js';
@@ -15,6 +15,7 @@ export function gatewayConsumer(
       'gateway/settings',
       'gateway/routes',
       'gateway/endpoints',
+      'gateway-failover/published',
       'certificates/certificate',
       'certificates/challenge',
       'settings',
@@ -28,6 +29,7 @@ export function gatewayConsumer(
 /** Undefined if this node is not a gateway. */
 function gatewayAssignmentOf(set: AssignmentSet, nodeId: NodeId): GatewayAssignment | undefined {
   const settings = set.items<GatewayItem>('gateway/settings').get('settings');
+  const [failover] = set.items<FailoverItem>('gateway-failover/published').values();
   return (
     settings && {
       nodeId,
@@ -37,6 +39,7 @@ function gatewayAssignmentOf(set: AssignmentSet, nodeId: NodeId): GatewayAssignm
       certificates: [...set.items<CertificateItem>('certificates/certificate').values()],
       challenges: [...set.items<ChallengeItem>('certificates/challenge').values()],
       publishers: publishersOf(set),
+      ...(failover && { failover }),
       ...(set.tables.settings.get('settings')?.blocksOutside && { blocksOutside: true }),
     }
   );

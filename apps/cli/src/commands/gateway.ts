@@ -3,6 +3,7 @@ import { disableGateway, enableGateway, listRoutes, showGateway } from '../gatew
 import { showOrChangeTraefik } from '../gateway/traefik.js';
 import type { CliCommand } from './command.js';
 import { addCertificateCommands } from './gateway-certificates.js';
+import { addFailoverCommands } from './gateway-failover.js';
 
 const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
 
@@ -81,4 +82,5 @@ export function addGatewayCommands(program: CliCommand): void {
     .action(showOrChangeTraefik);
 
   addCertificateCommands(gateway);
+  addFailoverCommands(gateway);
 }

@@ -564,6 +564,16 @@ export interface FailedTask {
   error?: string;
 }
 
+export interface FailoverGateway {
+  node: string;
+  addresses: Array<string>;
+  isPublished: boolean;
+  /** The node is drained or shuts down */
+  isLeaving: boolean;
+  /** Why it failed the leader's last probe */
+  fault?: string;
+}
+
 export interface Feature {
   name: string;
   /** The first version of Enxame that has the feature */
@@ -670,6 +680,24 @@ export interface GatewayChange {
   accessLog?: boolean;
   /** Turn on Traefik labels even if Traefik's configuration is unread, or labels reach outside a limited token's stacks */
   force?: boolean;
+}
+
+export interface GatewayFailover {
+  /** `paused`: the cluster was restored. `no-gateway`: none answers, so the records stay as they are */
+  state: 'off' | 'paused' | 'publishing' | 'no-gateway' | 'failing' | 'published';
+  names: Array<string>;
+  ttlSeconds?: number;
+  /** Omitted if the provider is Cloudflare */
+  command?: string;
+  gateways: Array<FailoverGateway>;
+  /** For how long DNS caches may still have the addresses from before the last change */
+  cachedSeconds: number;
+  /** Why the provider has failed */
+  error?: string;
+  /** The provider's own words. Only for admins */
+  errorDetail?: string;
+  /** Only in the answers to a change and a test */
+  managers?: Array<ManagerCheck>;
 }
 
 export interface GatewayProblem {
@@ -783,6 +811,17 @@ export interface LoginLink {
   token: string;
   /** When the link expires, in RFC 3339 format */
   expiresAt: string;
+}
+
+export interface ManagerCheck {
+  /** Omitted if a manager was asked about itself */
+  node?: string;
+  /** False if the manager could not be asked */
+  hasAnswered: boolean;
+  /** Why the manager cannot use the provider */
+  providerFault?: string;
+  /** The gateways that fail its probe, with the reasons */
+  gatewayFaults: Array<string>;
 }
 
 export interface MissingLogs {
@@ -1485,6 +1524,17 @@ export interface SetBackupTarget {
   credentials?: string;
   /** The key of a target that already has backups */
   recoveryKey?: string;
+}
+
+export interface SetGatewayFailover {
+  /** The DNS names whose A and AAAA records follow the healthy gateways */
+  names?: Array<string>;
+  /** The records' TTL. Default: 60 */
+  ttlSeconds?: number;
+  /** The absolute path of a program that every manager has */
+  command?: string;
+  /** A token for Cloudflare, instead of a command */
+  cloudflareToken?: string;
 }
 
 export interface SkippedService {
@@ -2399,6 +2449,35 @@ export interface Operations {
     };
     response: ImportedCertificate;
   };
+  /** Check that this manager can use a provider and probe the gateways. Changes nothing */
+  checkGatewayFailover: {
+    request: {
+      body: SetGatewayFailover;
+    };
+    response: ManagerCheck;
+  };
+  /** Check that every manager could publish the gateways, and publish them again */
+  testGatewayFailover: {
+    request: object;
+    response: GatewayFailover;
+  };
+  /** Stop publishing the healthy gateways. The records stay as they are */
+  removeGatewayFailover: {
+    request: object;
+    response: void;
+  };
+  /** Show which gateways are published */
+  getGatewayFailover: {
+    request: object;
+    response: GatewayFailover;
+  };
+  /** Keep the healthy gateways published. Waits for the first result */
+  setGatewayFailover: {
+    request: {
+      body: SetGatewayFailover;
+    };
+    response: GatewayFailover;
+  };
   /** Get the options that the cluster keeps from Traefik's configuration */
   getTraefik: {
     request: object;
@@ -3253,6 +3332,11 @@ export const routes = {
   setAcme: ['PUT', '/enxame/v1/gateway/acme'],
   getGatewayCa: ['GET', '/enxame/v1/gateway/ca'],
   importCertificate: ['POST', '/enxame/v1/gateway/certificates'],
+  checkGatewayFailover: ['POST', '/enxame/v1/gateway/failover/check'],
+  testGatewayFailover: ['POST', '/enxame/v1/gateway/failover/test'],
+  removeGatewayFailover: ['DELETE', '/enxame/v1/gateway/failover'],
+  getGatewayFailover: ['GET', '/enxame/v1/gateway/failover'],
+  setGatewayFailover: ['PUT', '/enxame/v1/gateway/failover'],
   getTraefik: ['GET', '/enxame/v1/gateway/traefik'],
   updateTraefik: ['PATCH', '/enxame/v1/gateway/traefik'],
   importTraefik: ['PUT', '/enxame/v1/gateway/traefik'],

@@ -36,6 +36,7 @@ import { UnderlayGuard } from './underlay-guard.js';
 import { usedAddresses, usedAddressIn, type UsedAddress } from './used-addresses.js';
 import type { WantedNetwork } from './wanted-network.js';
 import type { Withdrawals } from './withdrawals.js';
+import { nudgeClientsOf } from './waiting-clients.js';
 
 const auditIntervalMs = 15_000;
 /** How long a container may wait for the first cluster program after the node starts. */
@@ -407,11 +408,16 @@ export class NetworkReconciler {
     this.#unreachable = unreachable;
     this.#staleFlows.ipv4.follow(balancer, change);
     this.#staleFlows.ipv6.follow(ipv6, change);
-    // Flush the flow table when a backend is lost, because offloaded connections would bypass the rule that resets
-    // them.
     const lostBefore = new Set(this.#balancer?.program.lostBackends);
-    if (flowTable === 'open' && balancer.lostBackends.some((address) => !lostBefore.has(address)))
-      await emptyFlowTable().catch(() => undefined);
+    if (balancer.lostBackends.some((address) => !lostBefore.has(address))) {
+      // Offloaded connections would bypass the rule that resets them.
+      if (flowTable === 'open') await emptyFlowTable().catch(() => undefined);
+      const lost = new Set([...balancer.lostBackends, ...(ipv6?.lostBackends ?? [])]);
+      if (node.ports !== undefined)
+        nudgeClientsOf(lost, this.#options.connections, node.ports.binaryPath).catch((error: unknown) =>
+          node.warn?.(`cannot reset the connections to a lost node: ${describeError(error)}`),
+        );
+    }
     // Fail only after updating the balancer, so that a route that cannot be added does not keep dead endpoints in it.
     if (failures.length > 0) throw new EnxameError('internal', failures.join('; '));
     this.#kernel = next;

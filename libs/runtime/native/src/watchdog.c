@@ -19,6 +19,6 @@ int watch_parent(pid_t parent, int limit_s) {
   if (getppid() != parent) return 0;
   /* The kill comes first, because a blocked log may be the cause of the hang. */
   kill(parent, SIGKILL);
-  fprintf(stderr, "killed the agent, which had not responded for %d seconds\n", limit_s);
+  fprintf(stderr, "killed process %d, which had not responded for %d seconds\n", parent, limit_s);
   return 1;
 }

@@ -1,3 +1,4 @@
+import { HangWatch } from '#libs/faults';
 import { randomInt } from 'node:crypto';
 import { buildOf, LogLimiter } from '#libs/files';
 import { EnxameError, undivided } from '#libs/model';
@@ -49,6 +50,7 @@ class SocketLauncherClient implements LauncherClient {
   #connecting: Promise<{ pid: number }> | undefined;
   #connection: FrameConnection | undefined;
   readonly #waiters = new Map<number, Waiter>();
+  #hangs: HangWatch | undefined;
   #lastRequest = randomInt(1 << 30);
   readonly #options: LauncherClientOptions;
   readonly #logLimiter: LogLimiter;
@@ -98,6 +100,7 @@ class SocketLauncherClient implements LauncherClient {
 
   close(): void {
     this.#logLimiter.stop();
+    this.#hangs?.stop();
     this.#connection?.close();
   }
 
@@ -108,8 +111,15 @@ class SocketLauncherClient implements LauncherClient {
     this.#connection =
       (await this.#tryConnect()) ??
       (await startLauncher(this.#options, build, deadline, () => this.#tryConnect()));
-    const { payload } = await this.#ask(frameTypes.hello, text(build));
-    return { pid: readHello(payload).pid };
+    const hello = () => this.#ask(frameTypes.hello, text(build));
+    const { pid } = readHello((await hello()).payload);
+    const hung = (): void => {
+      process.kill(pid, 'SIGKILL');
+      this.#options.hung?.();
+    };
+    this.#hangs = new HangWatch({ pid: () => this.#connection && pid, ask: hello, hung });
+    this.#hangs.start();
+    return { pid };
   }
 
   #tryConnect(): Promise<FrameConnection | undefined> {
@@ -137,6 +147,7 @@ class SocketLauncherClient implements LauncherClient {
   }
 
   #lose(cause: Error | undefined): void {
+    this.#hangs?.stop();
     this.#connection = undefined;
     this.#connecting = undefined;
     const waiters = [...this.#waiters.values()];

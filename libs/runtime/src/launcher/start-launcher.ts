@@ -85,6 +85,8 @@ export interface LauncherClientOptions {
   startMsMax?: number;
   /** Wraps the command line that starts the launcher, e.g. `['nsenter', '--net=/run/netns/NAME']`. */
   commandPrefix?: readonly string[];
+  /** Called when the launcher is killed because it hangs. */
+  hung?: (() => void) | undefined;
   /** v1 cgroups for the launcher. Its children inherit them unless they join others. */
   homes?(): readonly string[];
   /**

@@ -160,6 +160,7 @@ export function decodeDescription(bytes: Buffer): NodeDescription {
     },
     ...(Array.isArray(value['features']) ? { features: decodeFeatures(value['features']) } : {}),
     ...(value['gateway'] ? { gateway: decodeGateway(part('gateway')) } : {}),
+    ...(value['hungHelpers'] ? { hungHelpers: labels(value['hungHelpers']) } : {}),
   };
 }
 

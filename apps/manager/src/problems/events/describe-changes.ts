@@ -150,6 +150,9 @@ function* ofNode(name: string, { before, after }: RowChange<Node>): Generator<Se
   if (state === 'down' && before.status.state !== 'down')
     yield (stopping ? info : bad)(`Node ${name} went down${because(message)}`);
   if (state === 'ready' && before.status.state === 'down') yield info(`Node ${name} is back.`);
+  for (const [helper, at] of Object.entries(after.description.hungHelpers ?? {}))
+    if (at !== before.description.hungHelpers?.[helper])
+      yield bad(`Node ${name} replaced its ${helper}, which had stopped answering.`);
   const { Availability, Role } = after.spec;
   if (Availability !== before.spec.Availability) yield info(`Node ${name} was set to ${Availability}.`);
   if (Role !== before.spec.Role) yield info(`Node ${name} became a ${Role}.`);
@@ -233,6 +236,10 @@ function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterVie
       const verb = after ? `paused by ${facts['paused.by']}` : 'resumed';
       if (view.serviceByName(name) === undefined) return [];
       return [{ kind: 'job', name, ...ownerOf(name, view), ...info(`The schedule of ${name} was ${verb}.`) }];
+    }
+    case 'gateway-failover': {
+      const sentence = info(`Visitors are now sent to the gateways on ${facts['nodes']}.`);
+      return facts['nodes'] ? [{ kind: 'gateway', name: 'failover', ...sentence }] : [];
     }
     case 'rebalance': {
       const { task, from, to, state, error, reason } = facts;

@@ -1,6 +1,6 @@
 /**
- * Gets a hanging agent killed, so that it is restarted. Its node would otherwise keep sending connections to tasks that
- * have since been replaced.
+ * Gets this process killed if its event loop stands still, so that it is restarted. A hanging agent would keep sending
+ * connections to tasks that have since been replaced, and a hanging manager would be missing from the quorum for good.
  */
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';

@@ -12,13 +12,13 @@ async function outcomeOf(program: string, seconds = 2): Promise<string> {
     env: { ENXAME_WATCHDOG_SECONDS: String(seconds) },
   });
   const [output] = await Promise.all([text(child.stderr), once(child, 'exit')]);
-  return `${child.signalCode ?? child.exitCode} ${output}`.trim();
+  return `${child.signalCode ?? child.exitCode} ${output.replace(/process \d+/, 'process PID')}`.trim();
 }
 
-describe("the agent's watchdog", () => {
+describe('the watchdog', () => {
   it('kills a process that is blocked or stopped, but not an idle one, nor when it is switched off', async () => {
     const block = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6000)';
-    const killed = 'SIGKILL killed the agent, which had not responded for 2 seconds';
+    const killed = 'SIGKILL killed process PID, which had not responded for 2 seconds';
     const outcomes = await Promise.all([
       outcomeOf(block),
       outcomeOf("process.kill(process.pid, 'SIGSTOP')"),
