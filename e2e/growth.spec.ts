@@ -93,6 +93,8 @@ const tables: Readonly<Record<string, Bound>> = {
   openAlerts: { onePer: 'problem' },
   orderTable: { onePer: 'host name' },
   pastSpecs: { limit: 'pastSpecsMax' },
+  previewPolicies: { onePer: 'project' },
+  previews: { limit: 'previewsMax' },
   problemTable: { onePer: 'host name' },
   promotions: { onePer: 'failover whose old data is kept, beside the latest other promotions' },
   publications: onePerCluster,

@@ -160,6 +160,7 @@ export const longFiles = [
   'dashboard',
   'total-loss',
   'deploy',
+  'previews',
   'backup-restores',
   'machines',
   'on-call',

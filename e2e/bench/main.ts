@@ -31,6 +31,7 @@ import { benchScale } from './scale/scale.js';
 import { benchSoak } from './soak.js';
 import { benchStandby } from './standby.js';
 import { benchStart } from './start.js';
+import { benchPreview } from './preview.js';
 
 const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
@@ -52,6 +53,7 @@ const benches: Record<string, () => Promise<void>> = {
   canary: () => benchCanary(isQuick),
   plan: async () => benchPlan(),
   place: benchPlace,
+  preview: () => benchPreview(isQuick),
   cron: () => benchCron(isQuick),
   rebalance: () => benchRebalance(isQuick),
   scale: benchScale,

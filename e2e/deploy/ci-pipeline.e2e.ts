@@ -11,14 +11,28 @@ import { ProjectDirectory } from '../harness/project-directory.js';
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url));
 const page = readFileSync(join(repository, 'docs/deploy/ci.md'), 'utf8');
-const [tokenCommand = '', gitHub = '', gitLab = ''] = [...page.matchAll(/^```\w+\n([^]*?)\n```/gm)].map(
-  ([, text]) => text,
-);
+const [tokenCommand = '', gitHub = '', gitLab = '', gitHubPreview = '', gitLabPreview = ''] = [
+  ...page.matchAll(/^```\w+\n([^]*?)\n```/gm),
+].map(([, text]) => text);
 const gitHubJob = (parse(gitHub) as { jobs: { deploy: { env: object; steps: { run?: string }[] } } }).jobs
   .deploy;
 const scripts = {
   GitHub: gitHubJob.steps.flatMap((step) => step.run ?? []),
   GitLab: (parse(gitLab) as { deploy: { script: string[] } }).deploy.script,
+};
+
+type Step = { run?: string; if?: string };
+const previewSteps = (parse(gitHubPreview) as { jobs: { preview: { steps: Step[] } } }).jobs.preview.steps;
+const gitLabJobs = parse(gitLabPreview) as Record<string, { before_script?: string[]; script?: string[] }>;
+/** For each, the script that opens a preview and the one that closes it. */
+const previewScripts = {
+  GitHub: ['==', '!='].map((other) =>
+    previewSteps.flatMap((step) => (step.if?.includes(other) ? [] : (step.run ?? []))),
+  ),
+  GitLab: ['preview', 'remove-preview'].map((job) => [
+    ...gitLabJobs['.preview']!.before_script!,
+    ...gitLabJobs[job]!.script!,
+  ]),
 };
 
 describe('the pipelines in docs/deploy/ci.md', function () {
@@ -33,10 +47,11 @@ describe('the pipelines in docs/deploy/ci.md', function () {
       'compose.yaml': 'services: {web: {build: ., init: true, restart: always}}\n',
       Dockerfile: `FROM ${busyboxImage}\nCMD ${command}\n`,
     });
-  function runJob(script: readonly string[]): Promise<CommandResult> {
+  function runJob(script: readonly string[], more: Record<string, string> = {}): Promise<CommandResult> {
     const HOME = mkdtempSync(join(work, 'home-'));
     const env = {
       ...variables,
+      ...more,
       HOME,
       PATH: `${HOME}/bin:${process.env['PATH']}`,
       npm_config_prefix: HOME,
@@ -76,10 +91,12 @@ describe('the pipelines in docs/deploy/ci.md', function () {
 
   it("give GitHub's job its variables, in a workflow that passes actionlint", async () => {
     expect(gitHubJob.env).to.have.keys(Object.keys(variables));
-    const { code, stdout, stderr } = await run(join(repository, 'build/tools/bin/actionlint'), ['-'], {
-      input: gitHub,
-    });
-    expect(code, stdout + stderr).to.equal(0);
+    for (const input of [gitHub, gitHubPreview]) {
+      const { code, stdout, stderr } = await run(join(repository, 'build/tools/bin/actionlint'), ['-'], {
+        input,
+      });
+      expect(code, stdout + stderr).to.equal(0);
+    }
   });
 
   for (const [name, script] of Object.entries(scripts)) {
@@ -91,6 +108,29 @@ describe('the pipelines in docs/deploy/ci.md', function () {
       expect((await cluster.docker(['exec', container.trim(), 'cat', '/tmp/version'])).trim()).to.equal(name);
     });
   }
+
+  for (const [name, jobs] of Object.entries(previewScripts))
+    it(`open and close a preview as on ${name}`, async () => {
+      const enxame = (...words: string[]) =>
+        run(process.execPath, [enxameMain, ...words], { env: cluster.dockerEnvironment() });
+      await enxame('preview', 'enable', 'shop', '--domain', 'preview.example.test');
+      const ENXAME_TOKEN = (
+        await enxame('token', 'create', '-q', name, '--previews-of', 'shop')
+      ).stdout.trim();
+      const counts: number[] = [];
+      for (const script of jobs) {
+        const { code, stdout, stderr } = await runJob(script, {
+          ENXAME_TOKEN,
+          NUMBER: '7',
+          CI_MERGE_REQUEST_IID: '7',
+        });
+        expect(code, stdout + stderr).to.equal(0);
+        counts.push(
+          (await cluster.docker(['service', 'ls'])).match(/shop--.r-7_web +replicated +1\/1/g)?.length ?? 0,
+        );
+      }
+      expect(counts).to.deep.equal([1, 0]);
+    });
 
   it('fail for a commit that crashes', async () => {
     commit('exit 7');

@@ -113,7 +113,7 @@ zone:\n  - domain: example.test\n    storage: ${directory}\n    acl: update\n`,
       machine.write('/usr/local/bin/nsupdate', `#!/bin/sh\n${nsupdate}\n`, 0o755);
       machine.write(
         '/usr/local/bin/publish-gateways',
-        script.replace('ns1.example.com', clientAddress),
+        script.replace('ns1.example.com', clientAddress).replace('example.com', 'example.test'),
         0o755,
       );
       machine.write('/etc/enxame/dns.key', `hmac-sha256:enxame:${secret}\n`, 0o600);
@@ -147,7 +147,7 @@ zone:\n  - domain: example.test\n    storage: ${directory}\n    acl: update\n`,
   });
 
   it('publishes every gateway', async () => {
-    expect(await sh(set, 2)).to.match(/State: +published/);
+    for (const number of [1, 2]) expect(await sh(set, number)).to.match(/State: +published/);
     await untilWhole();
     expect(await sh('enxame gateway failover test', 3)).to.include('Every manager reaches every gateway');
   });

@@ -21,12 +21,14 @@ import { addStackCommands } from './commands/stack.js';
 import { addStatusCommands } from './commands/status.js';
 import { addTokenCommands } from './commands/tokens.js';
 import { addVolumeCommands } from './commands/volume.js';
+import { addPreviewCommands } from './commands/preview.js';
 
 /** In the order of the help. */
 const groups = {
   'Set up and maintain a cluster:': [addMachineCommands, addMigrateCommand],
   'Deploy and update services:': [
     addDeployCommand,
+    addPreviewCommands,
     addStackCommands,
     addGatewayCommands,
     addRolloutCommands,

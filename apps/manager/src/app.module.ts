@@ -30,6 +30,7 @@ import { VolumeBackupsModule } from './data/volume-backups/volume-backups.module
 import { VolumesModule } from './data/volumes/volumes.module.js';
 import { WhyModule } from './problems/why/why.module.js';
 import { FailoverModule } from './traffic/failover/failover.module.js';
+import { PreviewsModule } from './releases/previews/previews.module.js';
 
 @Module({
   imports: [
@@ -52,6 +53,7 @@ import { FailoverModule } from './traffic/failover/failover.module.js';
     NodesModule,
     OpenApiModule,
     PlacementModule,
+    PreviewsModule,
     SecretsAndConfigsModule,
     ServicesModule,
     RolloutsModule,

@@ -12,3 +12,4 @@ export { pinnedImageOf, runsSameImage, type Images, type ResolvedImage } from '.
 export * from './plan/plan.js';
 export type { ServicePlan } from './plan/service-plan.js';
 export { payloadBytesMax } from './convert/resources.js';
+export { previewStack, volumesToCopy } from './convert/preview.js';

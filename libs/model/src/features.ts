@@ -60,6 +60,7 @@ export const features = {
   // Patches with `items`, which an older manager would apply without them.
   'item-patches': '0.10.0',
   'gateway-failover': '0.10.0',
+  previews: '0.10.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

@@ -40,6 +40,7 @@ export * from './outside-hosts.js';
 export * from './built-images.js';
 export * from './private-ports.js';
 export * from './project-volumes.js';
+export * from './previews.js';
 export * from './public-api.js';
 export * from './shown-spec.js';
 export * from './memoized.js';

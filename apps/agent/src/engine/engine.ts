@@ -70,6 +70,8 @@ import { transferRoutes } from './volumes/transfer-routes.js';
 import { undoRoutes } from './volumes/undo-routes.js';
 import { removalRoute } from './volumes/volume-routes.js';
 import { VolumeStaging } from './volumes/volume-staging.js';
+import { RunningBuilds } from './build/running-builds.js';
+import { previewRemovalRoute } from './preview-removal.js';
 
 export interface EngineOptions extends EnginePlaces {
   node: NodeDefaults &
@@ -266,6 +268,7 @@ export function createEngine(options: EngineOptions): Engine {
   const staging = new VolumeStaging(volumes);
   const standbySource = new StandbySource({ volumes, runtime });
   const buildkit = buildkitRoutes(building);
+  const builds = new RunningBuilds();
   return {
     routes: [
       ...containers.routes,
@@ -278,7 +281,7 @@ export function createEngine(options: EngineOptions): Engine {
         cluster: options.cluster,
         nowMs,
       }),
-      ...buildRoutes(building, buildkit.build),
+      ...buildRoutes(building, buildkit.build, builds),
       ...buildkit.routes,
       ...pluginRoutes(managed),
     ],
@@ -304,6 +307,16 @@ export function createEngine(options: EngineOptions): Engine {
         volumes,
         runtime,
         notify: (notice) => options.notify(notice),
+        removeContainer: (id) => containers.remove(id),
+      }),
+      previewRemovalRoute({
+        runtime,
+        volumes,
+        staging,
+        images,
+        builds,
+        history,
+        inUse,
         removeContainer: (id) => containers.remove(id),
       }),
       ...undoRoutes({ volumes, staging, runtime, log }),

@@ -5,7 +5,7 @@
 import { Limiter } from '#libs/concurrency';
 import { replaceWhole } from '#libs/files';
 import type { Log } from '#libs/log';
-import { isSearched, serviceStackLabel, stackLabel, type LogSearch } from '#libs/model';
+import { isSearched, serviceStackLabel, stackLabel, type LoggedService, type LogSearch } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import { existsSync, linkSync, mkdirSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
@@ -94,6 +94,16 @@ export class LogHistory {
     return this.#upkeep
       .run(work)
       .catch((error: unknown) => log('warn', 'cannot compress or trim the log history', { error }));
+  }
+
+  /** Deletes the kept logs of these services. */
+  forget(matches: (service: LoggedService) => boolean): Promise<void> {
+    return this.#upkeep.run(async () => {
+      for (const folder of serviceFolders(this.#options.root)) {
+        const service = serviceIn(folder);
+        if (service && matches(service)) rmSync(folder, { recursive: true });
+      }
+    });
   }
 
   /** Calls `write` with each `LogBatch` as a line of JSON, and waits for it. */

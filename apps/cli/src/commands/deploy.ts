@@ -85,6 +85,12 @@ export function addDeployCommand(program: CliCommand): void {
       'First take a snapshot of the pinned volumes, for "enxame stack undo --with-data". If that fails, nothing is deployed',
     )
     .option('--no-snapshot', 'Take no snapshot, even if a service has the label enxame.snapshot')
+    .option('--preview <name>', 'Deploy a preview with this name, such as pr-42, instead of the stack itself')
+    .option(
+      '--expires <duration>',
+      'With --preview: remove it this long after this deployment (default: 3d)',
+      parseDuration,
+    )
     .option('-m, --message <text>', 'Description for "enxame stack history"')
     .option(
       '--timeout <duration>',

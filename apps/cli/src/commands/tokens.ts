@@ -29,7 +29,17 @@ export function addTokenCommands(program: CliCommand): void {
     .description(
       'Create an API token, which is shown only once. Once a token exists, all managers serve the API on port 7443',
     )
-    .addOption(new Option('--role <role>', 'Role of the token').choices(roles).makeOptionMandatory())
+    .addOption(
+      new Option(
+        '--role <role>',
+        'Role of the token. Required, except that --previews-of means deployer',
+      ).choices(roles),
+    )
+    .option(
+      '--previews-of <project>',
+      "Limit the token to this project's previews; repeatable",
+      (name, names: string[] = []) => [...names, name],
+    )
     .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [
       ...names,
       name,

@@ -10,7 +10,7 @@ import { BuildContext } from './build-context.js';
 import { commitOf, lacksCommit } from './deployment-request.js';
 import type { DeployOptions } from './options.js';
 import { planDocument, planLines, type Report } from './plan-report.js';
-import { readProject } from './read-project.js';
+import { projectReader } from './read-project.js';
 import { RegistryLogins } from './registry-logins.js';
 
 describe("a project on the user's disk", () => {
@@ -27,7 +27,9 @@ describe("a project on the user's disk", () => {
 
   function stackOf(files: Record<string, string | Buffer>): Stack {
     write(files);
-    return convertProject(readProject({ projectName: 'shop', projectDirectory: directory } as DeployOptions));
+    return convertProject(
+      projectReader({ projectName: 'shop', projectDirectory: directory } as DeployOptions)(),
+    );
   }
 
   it('may be saved with CRLF, a byte-order mark or as UTF-16', () => {

@@ -22,7 +22,7 @@ import { readDataPlaces, readExistingData, unless } from './existing-data.js';
 import { chooseFirstData, copyFirstData, withFirstData } from './initial-data.js';
 import type { DeployOptions } from './options.js';
 import { changesAnything, planDocument, planLines, type Report } from './plan-report.js';
-import { readProject } from './read-project.js';
+import { projectReader } from './read-project.js';
 import { RegistryLogins } from './registry-logins.js';
 import { StackClient } from './stack-client.js';
 import { StackImages } from './stack-images.js';
@@ -30,6 +30,7 @@ import { Terminal } from './terminal.js';
 import { snapshotRefusal } from './snapshot-advice.js';
 import { withDepartures, withImageVolumes } from './unmounted-data.js';
 import { convertWithSecrets } from './secret-commands.js';
+import { PreviewDeployment } from './preview.js';
 
 /** A step of a build may print nothing for a long time. */
 const buildSilenceMsMax = 3_600_000;
@@ -42,6 +43,7 @@ interface Sources {
   images: StackImages;
   directory: string;
   commit: string | undefined;
+  preview: PreviewDeployment | undefined;
   /** The number of the stack's latest deployment when the command first looked. */
   firstSeen?: number;
 }
@@ -63,11 +65,24 @@ class Overtaken extends Error {}
 export async function deploy(options: DeployOptions): Promise<void> {
   if (options.copyData && !options.bindsAsVolumes)
     throw new UserError('--copy-data needs --binds-as-volumes');
+  if (options.expires && options.preview === undefined) throw new UserError('--expires needs --preview');
   const terminal = new Terminal(options.json ? process.stderr : process.stdout);
+  const preview =
+    options.preview === undefined ? undefined : new PreviewDeployment(apiClient(), options, terminal);
+  await deployInTurn(options, terminal, preview).finally(() => preview?.removeIfUnused());
+}
+
+const isPlanOnly = ({ dryRun, json, yes }: DeployOptions): boolean => dryRun || (json && !yes);
+
+async function deployInTurn(
+  options: DeployOptions,
+  terminal: Terminal,
+  preview: PreviewDeployment | undefined,
+): Promise<void> {
   let sources: Sources | undefined;
   for (;;) {
     try {
-      sources ??= await readSources(options);
+      sources ??= await readSources(options, preview);
       return await planAndDeploy(options, sources, terminal);
     } catch (error) {
       if (error instanceof Overtaken)
@@ -80,30 +95,31 @@ export async function deploy(options: DeployOptions): Promise<void> {
   }
 }
 
-async function readSources(options: DeployOptions): Promise<Sources> {
-  const project = readProject(options);
+async function readSources(options: DeployOptions, preview: PreviewDeployment | undefined): Promise<Sources> {
+  const project = (await preview?.readProject()) ?? projectReader(options)();
   const commit = commitOf(project.directory);
   const api = apiClient();
   const conversion = {
     bindsAsVolumes: options.bindsAsVolumes,
     existing: options.bindsAsVolumes ? await readExistingData(api, project.name) : undefined,
     skipsBuilds: options.build === false,
+    isPreview: preview !== undefined,
   };
-  const stack = await convertWithSecrets(
+  const converted = await convertWithSecrets(
     (outputOf) => convertProject(project, { ...conversion, outputOf }),
     options,
   );
+  const stack = (await preview?.reserve(converted, isPlanOnly(options))) ?? converted;
   const logins = new RegistryLogins(options.withRegistryAuth);
   const images = new StackImages(stack, logins, options);
   await images.readSources();
-  return { api, stack, logins, images, directory: project.directory, commit };
+  return { api, stack, logins, images, directory: project.directory, commit, preview };
 }
 
 async function planAndDeploy(options: DeployOptions, sources: Sources, terminal: Terminal): Promise<void> {
-  const { api, stack, logins, commit } = sources;
+  const { api, stack, logins, commit, preview } = sources;
   const images = sources.images.withSameSources();
-  const isPlanOnly = options.dryRun || (options.json && !options.yes);
-  const basedOn = isPlanOnly ? 0 : await takeTurn(sources, options, terminal);
+  const basedOn = isPlanOnly(options) ? 0 : await takeTurn(sources, options, terminal);
   const client = new StackClient(api, stack);
   const cluster = { ...(await client.read()), ...(await readDataPlaces(api)) };
   await images.lookUp(api, cluster, options.resolveImage);
@@ -112,7 +128,10 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   const { fit, refusals, warnings } = await askForAdmission(api, plan, options.prune);
   // Without pruning, a service that has left the project keeps its mounts.
   const staying = options.prune ? [] : plan.departed.map(({ Name }) => Name);
-  const listed = plan.data.filter(({ services }) => !services.every((name) => staying.includes(name)));
+  const listed = plan.data.filter(
+    ({ name, services }) =>
+      !preview?.coming.includes(name) && !services.every((each) => staying.includes(each)),
+  );
   const changing = plan.services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
   const placed = withDepartures(await checkData(api, listed, cluster), fit, changing);
   const data = await withImageVolumes(api, placed, changing, cluster);
@@ -136,11 +155,11 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
     throw new UserError([...refusals, `Nothing was changed${hint}`].join('\n'));
   }
   if (options.json) printJson(planDocument(report));
-  else terminal.print(...planLines(report, options.dryRun));
+  else terminal.print(...planLines(report, options.dryRun), ...(preview?.planLines() ?? []));
   if (!options.prune) refuseSecondWriters(plan);
   const noSnapshot = snapshotRefusal(report.plan, options.snapshot, changesAnything(report));
   if (noSnapshot !== undefined) throw new UserError(noSnapshot);
-  if (isPlanOnly) return;
+  if (isPlanOnly(options)) return;
 
   if (changesAnything(report)) await askWhetherToGoOn(options, 'Deploy?');
   const attempt = { stack, options, client, logins, images, terminal, basedOn };
@@ -148,6 +167,7 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   // The same plan again, now with the digests of the builds.
   const final = planStack(stack, cluster, images);
   await confirmLostVolumes(attempt, { data, final, cluster });
+  await preview?.prepare();
   await copyFirstData(api, { stack, data, chosen }, terminal);
   const deployment = await submit(attempt, final, commit);
   if (options.detach) return reportDetached(deployment, terminal);
@@ -158,6 +178,7 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
     shownWarnings: (name, all) => unexpectedWarnings(final, name, all),
     beforeSuccess: () => awaitCopies(api, final, terminal),
   });
+  await preview?.printLinks();
 }
 
 /** Commands that wait are not served in order, so an earlier one must not replace the release of a later one. */

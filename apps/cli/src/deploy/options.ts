@@ -22,6 +22,9 @@ export interface DeployOptions {
   /** If undefined, the label `enxame.snapshot` decides. */
   snapshot?: boolean;
   message?: string;
+  preview?: string;
+  /** Seconds. */
+  expires?: number;
   /** Seconds. */
   timeout?: number;
 }

@@ -40,14 +40,23 @@ export const diskFiles: ProjectFiles = {
   text: (path) => readBuildText(readBounded(path), basename(path)),
 };
 
-export function readProject(options: DeployOptions): Project {
-  return loadProject(diskFiles, {
-    workingDirectory: process.cwd(),
-    environment: new Map(Object.entries(process.env as Record<string, string>)),
-    files: options.file?.map((file) => (file === '-' ? '/dev/stdin' : file)),
-    name: options.projectName,
-    envFiles: options.envFile,
-    profiles: options.profile,
-    projectDirectory: options.projectDirectory,
-  });
+/** The reader may be called several times, although standard input can be read only once. */
+export function projectReader(
+  options: DeployOptions,
+): (name?: string, variables?: Record<string, string>) => Project {
+  const texts = new Map<string, string>();
+  const text = (path: string): string => texts.get(path) ?? texts.set(path, diskFiles.text(path)).get(path)!;
+  return (name = options.projectName, variables = {}) =>
+    loadProject(
+      { ...diskFiles, text },
+      {
+        workingDirectory: process.cwd(),
+        environment: new Map(Object.entries({ ...(process.env as Record<string, string>), ...variables })),
+        files: options.file?.map((file) => (file === '-' ? '/dev/stdin' : file)),
+        name,
+        envFiles: options.envFile,
+        profiles: options.profile,
+        projectDirectory: options.projectDirectory,
+      },
+    );
 }

@@ -3,9 +3,11 @@ import type { Identity, Token } from '#libs/api-client';
 import { aligned, warn } from '../output.js';
 import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
+import { UserError } from '../user-error.js';
 
 interface CreateOptions {
-  role: Token['role'];
+  role?: Token['role'];
+  previewsOf?: string[];
   stack?: string[];
   /** In seconds. */
   expires?: number;
@@ -14,9 +16,10 @@ interface CreateOptions {
 
 export async function createToken(
   name: string,
-  { role, stack, expires, quiet }: CreateOptions,
+  { stack, previewsOf, role = previewsOf && 'deployer', expires, quiet }: CreateOptions,
 ): Promise<void> {
-  const body = { name, role, stacks: stack, expiresInSeconds: expires };
+  if (role === undefined) throw new UserError('--role is required: viewer, operator, deployer or admin');
+  const body = { name, role, stacks: stack, previewsOf, expiresInSeconds: expires };
   const created = await apiClient().call('createToken', { body });
   for (const warning of created.warnings) warn(warning);
   if (quiet) return console.log(created.token);

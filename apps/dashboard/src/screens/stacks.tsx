@@ -11,6 +11,7 @@ import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, sentence } from '../format.js';
 import { href } from '../shell/router.js';
 import { askToPromote } from './service/rollout.js';
+import { Previews } from './previews.js';
 
 type Stack = Operations['listStacks']['response']['items'][number];
 type Deployment = Operations['getDeployment']['response'];
@@ -81,7 +82,12 @@ export function StacksScreen() {
     if (live.data.items.length === 0) return <NoDeployments />;
     return <Table label="Stacks" columns={columns} rows={live.data.items} keyOf={({ name }) => name} />;
   };
-  return <Page title="Deployments">{content()}</Page>;
+  return (
+    <Page title="Deployments">
+      {content()}
+      <Previews />
+    </Page>
+  );
 }
 
 export function StackScreen({ name }: { name: string }) {

@@ -287,6 +287,8 @@ export interface CreateToken {
   role: 'viewer' | 'operator' | 'deployer' | 'admin';
   /** Limit the token to these stacks. If omitted, the token applies to the whole cluster */
   stacks?: Array<string>;
+  /** Limit the token to the previews of these projects, beside its stacks. They are listed as the stack PROJECT--* */
+  previewsOf?: Array<string>;
   /** The token's lifetime in seconds. If omitted, the token never expires */
   expiresInSeconds?: number;
 }
@@ -1011,6 +1013,82 @@ export interface PlannedObject {
 export interface PlannedPayload {
   Name: string;
   Labels?: Record<string, string>;
+}
+
+export interface Preview {
+  project: string;
+  name: string;
+  stack: string;
+  /** `filling`: it gets its data. `failed`: that has failed */
+  state: 'open' | 'filling' | 'failed' | 'removing';
+  /** What the cluster is doing or waiting for, or why it has failed */
+  text?: string;
+  /** A node that is down holds the work up */
+  awaitsNode: boolean;
+  urls: Array<string>;
+  /** For the user `preview`. Only deployers and admins get it */
+  password?: string;
+  author: string;
+  createdAt: string;
+  expiresAt: string;
+  /** When its data was prepared. Omitted until then */
+  copiedAt?: string;
+  /** The volumes that have got a copy, or will get one */
+  copies: Array<string>;
+  /** The size of the copies when they were made */
+  sizeBytes: number;
+  domain: string;
+  dataFrom?: string;
+  memoryBytes: number;
+  allows: Array<'outgoing' | 'cron' | 'ports' | 'backups' | 'standbys' | 'alerts'>;
+  /** The request has created it */
+  isNew?: boolean;
+}
+
+export interface PreviewList {
+  items: Array<Preview>;
+  /** The projects that may have previews */
+  projects: Array<PreviewProject>;
+}
+
+export interface PreviewPolicy {
+  /** The domain of the previews' host names */
+  domain: string;
+  /** The stack whose volumes are copied */
+  dataFrom?: string;
+  /** The most previews at a time. Default: 5 */
+  max?: number;
+  /** The highest memory limit of a task. Default: 1 GiB */
+  memoryBytes?: number;
+  allows?: Array<'outgoing' | 'cron' | 'ports' | 'backups' | 'standbys' | 'alerts'>;
+  /** Each preview must have a job with the label enxame.preview.scrub */
+  requiresScrub?: boolean;
+  /** A scrub that the cluster runs on each copy */
+  scrub?: PreviewScrub;
+}
+
+export interface PreviewProject {
+  project: string;
+  domain: string;
+  dataFrom?: string;
+  max: number;
+}
+
+export interface PreviewRequest {
+  /** The keys of the volumes that should get a copy */
+  volumes: Array<string>;
+  /** Default: three days */
+  expiresInSeconds?: number;
+  /** Shown beside the author, such as anna@laptop. Not verified */
+  client?: string;
+}
+
+export interface PreviewScrub {
+  image: string;
+  /** Runs with `sh -c` */
+  command: string;
+  /** The keys of the only volumes that are copied. Each is mounted in /volumes */
+  volumes: Array<string>;
 }
 
 export interface Promotable {
@@ -2591,6 +2669,82 @@ export interface Operations {
     };
     response: Fit;
   };
+  /** Allow no more previews of a project. Refused while it has any */
+  removePreviewPolicy: {
+    request: {
+      params: {
+        project: string;
+      };
+    };
+    response: void;
+  };
+  /** Allow previews of a project, or replace its policy. Existing previews keep theirs */
+  setPreviewPolicy: {
+    request: {
+      params: {
+        project: string;
+      };
+      body: PreviewPolicy;
+    };
+    response: void;
+  };
+  /** Renew a preview's lifetime, and start the copy of its data unless it has one. Deploy once its state is open */
+  preparePreview: {
+    request: {
+      params: {
+        project: string;
+        name: string;
+      };
+      body: PreviewRequest;
+    };
+    response: Preview;
+  };
+  /** Start to replace a preview's data with a fresh copy. Its last deployment is then repeated */
+  resetPreview: {
+    request: {
+      params: {
+        project: string;
+        name: string;
+      };
+    };
+    response: Preview;
+  };
+  /** Start to remove a preview with all that it owns */
+  removePreview: {
+    request: {
+      params: {
+        project: string;
+        name: string;
+      };
+    };
+    response: void;
+  };
+  /** Get a preview */
+  getPreview: {
+    request: {
+      params: {
+        project: string;
+        name: string;
+      };
+    };
+    response: Preview;
+  };
+  /** Create an empty preview unless it exists, so that its stack can be planned and built */
+  reservePreview: {
+    request: {
+      params: {
+        project: string;
+        name: string;
+      };
+      body: PreviewRequest;
+    };
+    response: Preview;
+  };
+  /** List the previews, and the projects that may have some */
+  listPreviews: {
+    request: object;
+    response: PreviewList;
+  };
   /** Turn automatic rebalancing on or off */
   setAutoRebalance: {
     request: {
@@ -3349,6 +3503,14 @@ export const routes = {
   listNodes: ['GET', '/enxame/v1/nodes'],
   getOpenApi: ['GET', '/enxame/v1/openapi.json'],
   checkPlacement: ['POST', '/enxame/v1/placement/check'],
+  removePreviewPolicy: ['DELETE', '/enxame/v1/preview-policies/{project}'],
+  setPreviewPolicy: ['PUT', '/enxame/v1/preview-policies/{project}'],
+  preparePreview: ['POST', '/enxame/v1/previews/{project}/{name}/prepare'],
+  resetPreview: ['POST', '/enxame/v1/previews/{project}/{name}/reset'],
+  removePreview: ['DELETE', '/enxame/v1/previews/{project}/{name}'],
+  getPreview: ['GET', '/enxame/v1/previews/{project}/{name}'],
+  reservePreview: ['PUT', '/enxame/v1/previews/{project}/{name}'],
+  listPreviews: ['GET', '/enxame/v1/previews'],
   setAutoRebalance: ['PUT', '/enxame/v1/rebalance/auto'],
   planRebalance: ['GET', '/enxame/v1/rebalance/plan'],
   getRebalance: ['GET', '/enxame/v1/rebalance'],

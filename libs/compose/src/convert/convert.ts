@@ -10,7 +10,7 @@ import type { ExistingData } from './bind-volumes.js';
 import { buildOf } from './build.js';
 import { containerOf } from './container.js';
 import { defaultCheckLabels } from './default-check.js';
-import { aliasesOf, dependenciesOf, type Dependency } from './dependencies.js';
+import { aliasesOf, dependenciesAmong, dependenciesOf, type Dependency } from './dependencies.js';
 import {
   logDriverOf,
   modeOf,
@@ -31,6 +31,7 @@ import { hasRoute, startFirstDefaults } from './update-order.js';
 import { imageLabel, type Build, type OutputOf, type Stack, type StackService } from './stack.js';
 import { blanksOf } from './blanks.js';
 import { scheduleLabelsOf } from './jobs.js';
+import { previewSettingsOf } from './preview.js';
 
 export interface ConvertOptions {
   /** Writable data directories of the project become named volumes. */
@@ -39,6 +40,8 @@ export interface ConvertOptions {
   existing?: ExistingData;
   /** The images of services with `build` exist already. */
   skipsBuilds?: boolean;
+  /** The stack is for a preview, which has the scrubs and lacks the skipped services. See `previewStack` for the rest. */
+  isPreview?: boolean;
   /** Returns the secret that a command prints. */
   outputOf?: OutputOf;
 }
@@ -54,12 +57,18 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
   const root = new Field(project.model, [], project.model.at, project.sources);
   const resources = new Resources(project, root, options.outputOf);
   const declared = root.get('services');
-  const dependencies = dependenciesOf(declared, project.inactive);
+  const isLeftOut = (service: Field): boolean =>
+    previewSettingsOf(service)[options.isPreview ? 'isSkipped' : 'isScrub'];
+  for (const service of declared.children().filter(isLeftOut)) service.skip();
+  const present = declared.children().filter((service) => !isLeftOut(service));
+  if (present.length === 0)
+    declared.fail(`every service is ${options.isPreview ? 'skipped in previews' : 'a scrub'}`);
+  const dependencies = dependenciesAmong(present, dependenciesOf(declared, project.inactive));
   const aliases = aliasesOf(declared);
   const { existing = { volumes: [], services: [] } } = options;
-  const hooks = new Map(declared.children().map((service) => [service.key, hooksOf(service)]));
+  const hooks = new Map(present.map((service) => [service.key, hooksOf(service)]));
   const binds = new ProjectBinds(
-    [...declared.children(), ...[...hooks.values()].flat()],
+    [...present, ...[...hooks.values()].flat()],
     resources,
     options.bindsAsVolumes ? existing : undefined,
   );
@@ -69,7 +78,8 @@ export function convertProject(project: Project, options: ConvertOptions = {}): 
       .flatMap(({ key, condition }) => (condition === 'completed' ? [key] : [])),
   );
   const services = [...dependencies].flatMap(([key, own]) => {
-    const relations = { dependencies: own, aliases: aliases.get(key) ?? [], isAwaited: awaited.has(key) };
+    const isAwaited = awaited.has(key) || previewSettingsOf(declared.get(key)).isScrub;
+    const relations = { dependencies: own, aliases: aliases.get(key) ?? [], isAwaited };
     return withHooks(
       serviceOf(declared.get(key), relations, { resources, binds }, options),
       hooks.get(key)!,

@@ -53,6 +53,19 @@ export function dependenciesOf(services: Field, inactive: readonly string[]): Ma
   return ordered;
 }
 
+/** Leaves out the other services, and the dependencies on them. */
+export function dependenciesAmong(
+  services: readonly Field[],
+  all: ReadonlyMap<string, Dependency[]>,
+): Map<string, Dependency[]> {
+  const keys = new Set(services.map(({ key }) => key));
+  return new Map(
+    [...all].flatMap(([key, own]) =>
+      keys.has(key) ? [[key, own.filter((each) => keys.has(each.key))]] : [],
+    ),
+  );
+}
+
 function linkedKey(link: Field): string {
   return link.required().replace(/:.*/s, '');
 }

@@ -17,6 +17,7 @@ import { scale } from './scale.js';
 import { standby } from './standby.js';
 import { startOrder } from './start-order.js';
 import { volumes } from './volumes.js';
+import { preview } from './preview.js';
 
 /** In the order of `docs/reference/labels.md`. */
 const groups = {
@@ -34,6 +35,7 @@ const groups = {
   standby,
   backup,
   compose,
+  preview,
 };
 
 type Labels = { readonly [Group in keyof typeof groups]: (typeof groups)[Group]['labels'] };

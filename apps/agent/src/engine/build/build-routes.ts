@@ -12,6 +12,7 @@ import { choiceOfQuery } from './prune-choice.js';
 import { pruneBuildCache } from './prune.js';
 import { fetchContext } from './remote-context.js';
 import { CommandFailure } from './run-step.js';
+import { type RunningBuilds } from './running-builds.js';
 
 /** Handles `POST /build` for a BuildKit client. The signal cancels the build. */
 export type BuildkitAnswer = (
@@ -20,24 +21,23 @@ export type BuildkitAnswer = (
   signal: AbortSignal,
 ) => Promise<void>;
 
-export function buildRoutes(deps: BuildDependencies, byBuildkit: BuildkitAnswer): Route[] {
-  const running = new Map<string, AbortController>();
+export function buildRoutes(
+  deps: BuildDependencies,
+  byBuildkit: BuildkitAnswer,
+  running: RunningBuilds,
+): Route[] {
   return [
     {
       method: 'POST',
       path: '/build',
       async handler(request, response) {
         const { query } = request;
-        const id = query.get('buildid') ?? '';
-        const abort = new AbortController();
-        const signal = AbortSignal.any([abort.signal, request.signal]);
-        if (id !== '') running.set(id, abort);
-        try {
-          if (query.get('version') === '2') await byBuildkit(request, response, signal);
-          else await build(deps, { signal, request, response });
-        } finally {
-          running.delete(id);
-        }
+        await running.run(query, (cancelled) => {
+          const signal = AbortSignal.any([cancelled, request.signal]);
+          return query.get('version') === '2'
+            ? byBuildkit(request, response, signal)
+            : build(deps, { signal, request, response });
+        });
       },
     },
     {
@@ -46,7 +46,7 @@ export function buildRoutes(deps: BuildDependencies, byBuildkit: BuildkitAnswer)
       async handler(request, response) {
         const id = request.query.get('id') ?? '';
         if (id === '') throw new EnxameError('invalid-argument', 'build ID not provided');
-        running.get(id)?.abort(new EnxameError('failed-precondition', 'the build was cancelled'));
+        void running.cancel((query) => query.get('buildid') === id, 'the build was cancelled');
         response.empty(200);
       },
     },

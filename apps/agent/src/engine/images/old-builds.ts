@@ -4,7 +4,7 @@
  */
 import type { Image, ImageStore, ImageUse } from '#libs/images';
 import type { Log } from '#libs/log';
-import type { ImageId } from '#libs/model';
+import { previewImageLabel, type ImageId } from '#libs/model';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 
 export interface OldBuildsOptions {
@@ -55,7 +55,8 @@ export class OldBuilds {
       const { id, tags } = image;
       const keptMs = tags.length === 0 ? oldBuildKeptMs : taggedBuildKeptMs;
       if (nowMs() - this.#old.get(id)!.sinceMs < keptMs) continue;
-      if (!isNearlyFull && isLatestOfName(image, all)) continue;
+      const isOfPreview = image.config.Labels?.[previewImageLabel] !== undefined;
+      if (!isNearlyFull && !isOfPreview && isLatestOfName(image, all)) continue;
       // The image may have been tagged, built again or run while the leader was being asked.
       const now = images.find(id);
       if (now === undefined || !this.#isUnusedBuild(now) || namesOf(now) !== namesOf(image)) continue;

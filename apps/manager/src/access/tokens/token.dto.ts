@@ -15,6 +15,14 @@ export class CreateTokenDto {
     description: 'Limit the token to these stacks. If omitted, the token applies to the whole cluster',
   })
   stacks?: string[];
+  @ArrayMaxSize(100)
+  @Matches(namePattern, { each: true, message: nameRule })
+  @Field(['string'], {
+    optional: true,
+    description:
+      'Limit the token to the previews of these projects, beside its stacks. They are listed as the stack PROJECT--*',
+  })
+  previewsOf?: string[];
   @Field('integer', {
     optional: true,
     min: 1,

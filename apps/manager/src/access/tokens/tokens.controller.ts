@@ -1,4 +1,11 @@
-import { describeError, EnxameError, invalidArgument, type ClusterStore, type IdSource } from '#libs/model';
+import {
+  allPreviewsOf,
+  describeError,
+  EnxameError,
+  invalidArgument,
+  type ClusterStore,
+  type IdSource,
+} from '#libs/model';
 import { apiTokenSecretBytes, caFingerprint, createApiToken, hashApiToken } from '#libs/pki';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import {
@@ -44,7 +51,8 @@ export class TokensController {
   @Permission('admin')
   @Operation({ summary: 'Create an API token', response: CreatedTokenDto })
   async createToken(@Caller() access: Access, @Body() body: CreateTokenDto): Promise<CreatedTokenDto> {
-    const { name, role, stacks, expiresInSeconds } = body;
+    const { name, role, previewsOf, expiresInSeconds } = body;
+    const stacks = previewsOf ? [...(body.stacks ?? []), ...previewsOf.map(allPreviewsOf)] : body.stacks;
     access.audit.object = `token ${name} (${[role, ...(stacks ?? [])].join(', ')})`;
     if (stacks?.length === 0)
       throw invalidArgument('invalid stacks: list at least one stack, or omit the field');

@@ -2,6 +2,7 @@
 import { FeatureTable, type ClusterView, type ObjectMeta } from '#libs/model';
 import { restoreQuietUntilMs } from '#libs/restic';
 import type { Notice, Subject } from './notice.js';
+import { isSilentPreview } from '../../releases/previews/preview-tables.js';
 
 export const destinationKinds = [
   'webhook',
@@ -100,6 +101,7 @@ export function mutingNames({ key, service, stack, node }: Subject): (string | u
 
 /** Returns when the subject's last mute ends, or 0 if none applies. The quiet time of a cluster restore counts too. */
 export function mutedUntilMs(view: ClusterView, subject: Subject, destination?: string): number {
+  if (isSilentPreview(view, subject.stack)) return Number.MAX_SAFE_INTEGER;
   const names = [...mutingNames(subject), destination];
   return Math.max(
     restoreQuietUntilMs(view),

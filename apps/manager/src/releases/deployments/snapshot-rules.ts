@@ -27,7 +27,14 @@ import type { WriteContext } from '../../objects/services/service-changes.js';
 import { Ownership } from '../../access/tokens/policy/ownership.js';
 import { sourceNodeOf } from '../../data/volume-backups/backup-sources.js';
 import { lastUnspoiled, takenBack, writtenBy } from './data-history.js';
-import { historyOf, type DataChange, type DataStep, type Deployment, type Step } from './deployment-table.js';
+import {
+  historyOf,
+  type DataChange,
+  type DataStep,
+  type DeployedService,
+  type Deployment,
+  type Step,
+} from './deployment-table.js';
 import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
@@ -165,9 +172,13 @@ export function newSnapshot(
 }
 
 /** The longest backup pause that any of the stack's services sets, now or after the deployment, or else the default. */
-export function maxPauseMsOf(view: ClusterView, { stack, content }: Readonly<Deployment>): number {
+export function maxPauseMsOf(
+  view: ClusterView,
+  stack: string,
+  coming: readonly DeployedService[] = [],
+): number {
   const { maxPauseMs: label } = serviceLabels.backup;
-  const specs = [...servicesOf(view, stack), ...content.services].map(({ spec }) => spec);
+  const specs = [...servicesOf(view, stack), ...coming].map(({ spec }) => spec);
   const limits = specs.filter(label.isSetOn).map((spec) => settingsOf(spec).backup.maxPauseMs);
   return limits.length === 0 ? label.defaultValue : Math.max(...limits);
 }

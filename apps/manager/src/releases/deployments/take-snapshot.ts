@@ -83,7 +83,7 @@ async function copyAll(
   draft: Snapshot,
   signal: AbortSignal,
 ): Promise<Pick<Snapshot, 'takenAtMs' | 'copies'> & { missingBytes: ReadonlyMap<string, number> }> {
-  const maxPauseMs = maxPauseMsOf(run.view(), run.read());
+  const maxPauseMs = maxPauseMsOf(run.view(), run.read().stack, run.read().content.services);
   const failed = new AbortController();
   const either = AbortSignal.any([signal, failed.signal]);
   const [times, copies]: [number[], SnapshotCopy[]] = [[], []];

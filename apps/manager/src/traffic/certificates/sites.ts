@@ -4,6 +4,8 @@ import type { ClusterView } from '#libs/model';
 import { routesIn } from '../gateway/cluster-routes.js';
 import type { Site } from './certificate-plan.js';
 import { ownCertificateOf } from './own-certificate.js';
+import { acmeSettingsOf } from './certificate-tables.js';
+import { previewPolicies } from '../../releases/previews/preview-tables.js';
 
 type Routed = Readonly<ServiceRoutes>;
 
@@ -27,7 +29,12 @@ export function sitesIn(view: ClusterView): Site[] | undefined {
       name,
     ] as const;
   });
-  return Array.from(grouped(deciders), ([routed, names]) => ({ names, own: ownOf(routed) }));
+  const sites = Array.from(grouped(deciders), ([routed, names]) => ({ names, own: ownOf(routed) }));
+  // One wildcard for all previews of a project keeps them out of the CA's rate limits and public logs.
+  const wildcards = (acmeSettingsOf(view)?.dns ? [...previewPolicies.rows(view).all()] : [])
+    .map(({ terms }) => `*.${terms.domain}`)
+    .filter((name) => !named.some(([routed]) => routed === name));
+  return [...sites, ...wildcards.map((name) => ({ names: [name], own: undefined }))];
 }
 
 /**

@@ -89,8 +89,16 @@ export class FailoverController {
         'failed-precondition',
         `nothing was changed, because not every manager can use the provider:\n${faults.join('\n')}`,
       );
-    const restoredAtMs = historyOf(view.cluster).atMs;
-    await this.store.propose([failoverSettings.put({ id: failoverId, ...provider, restoredAtMs })]);
+    const fields = {
+      command: undefined,
+      cloudflareToken: undefined,
+      ...provider,
+      restoredAtMs: historyOf(view.cluster).atMs,
+    };
+    const stored = storedSettings(this.store.view());
+    await this.store.propose([
+      stored ? failoverSettings.patch(stored, fields) : failoverSettings.put({ id: failoverId, ...fields }),
+    ]);
     return { ...(await this.#result(access)), managers };
   }
 

@@ -2,7 +2,7 @@
  * Every request on the HTTPS port passes through here. A request that no route explicitly permits needs the admin role.
  */
 import { StackDeployWatch, type Exchange } from '#libs/docker-api';
-import { EnxameError, stackLabel } from '#libs/model';
+import { EnxameError, stackLabel, type ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { ApiRouter } from '../../../api/routing/api-router.js';
 import { privatePrefix, publicPrefix } from '../../../api/routing/declarations.js';
@@ -12,6 +12,7 @@ import { accessOfToken } from '../policy/token-policy.js';
 import type { Token } from '../token-table.js';
 import { Authenticator } from './authenticator.js';
 import { NodeRoutes } from './node-routes.js';
+import { storeToken } from '../../../api/edge/providers.js';
 
 @Injectable()
 export class TokenGate {
@@ -23,6 +24,7 @@ export class TokenGate {
     @Inject(AuditLog) private readonly audit: AuditLog,
     @Inject(ApiRouter) private readonly router: ApiRouter,
     @Inject(NodeRoutes) private readonly node: NodeRoutes,
+    @Inject(storeToken) private readonly store: ClusterStore,
   ) {}
 
   /** The interceptor sees each request first, and returns true if it has answered. */
@@ -39,7 +41,7 @@ export class TokenGate {
     const { request } = exchange;
     const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
     const token = await this.authenticator.authenticate(exchange, address);
-    const access = accessOfToken(token);
+    const access = accessOfToken(token, () => this.store.view());
     // The request may be passed on to other nodes, which have no use for the token.
     delete request.headers.authorization;
     request.headers[recordedHeader] = '1';

@@ -19,6 +19,7 @@ import { describeStacks, forbidden, inScope, stackLabel, type Access } from '../
 import type { RouteScope } from '../../../traffic/gateway/route-policy.js';
 import { tokenTable } from '../token-table.js';
 import { templateRefusal } from './spec-allowlist.js';
+import { previews } from '../../../releases/previews/preview-tables.js';
 
 /** Placeholders that expand to text which the token's holder cannot choose. */
 const fixedPlaceholders = /\{\{\s*\.(Task\.(Slot|ID)|Node\.(ID|Hostname)|Service\.ID)\s*\}\}/g;
@@ -171,10 +172,15 @@ function repositoryOf(image: string): string {
   }
 }
 
-/** Stacks that have a service or a token. */
+/** Stacks that have a service or a token, previews, and the projects and sources of previews. */
 function stacksIn(view: ClusterView): string[] {
   return [
     ...[...view.services.all()].flatMap(({ spec }) => spec.Labels?.[stackLabel] ?? []),
     ...[...tokenTable.rows(view).all()].flatMap(({ stacks = [] }) => stacks),
+    ...Array.from(previews.rows(view).all(), ({ id, project, terms }) => [
+      id,
+      project,
+      terms.dataFrom ?? project,
+    ]).flat(),
   ];
 }

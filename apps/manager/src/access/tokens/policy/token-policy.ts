@@ -35,16 +35,25 @@ import { takenGatewayPort } from './gateway-ports.js';
 import { imagesOf, Ownership } from './ownership.js';
 import { networkRefusal, serviceRefusal } from './spec-allowlist.js';
 import { entersIngress } from './ingress-access.js';
+import { withOpenPreviews } from '../../../releases/previews/preview-tables.js';
 
-/** For one request. */
-export function accessOfToken({
-  id,
-  name,
-  role,
-  stacks,
-}: Pick<Token, 'id' | 'name' | 'role' | 'stacks'>): Access {
-  const access: Access = { token: { id, name }, role, stacks, audit: {} };
-  return role === 'admin' ? access : { ...access, policy: new TokenPolicy(access) };
+/**
+ * For one request. With `view`, the token also reaches its previews. Those are looked up at each use, because a request
+ * may still be open when a preview gets data that is not scrubbed yet.
+ */
+export function accessOfToken(
+  { id, name, role, stacks }: Pick<Token, 'id' | 'name' | 'role' | 'stacks'>,
+  view?: () => ClusterView,
+): Access {
+  const access = {
+    token: { id, name },
+    role,
+    get stacks() {
+      return stacks && view ? withOpenPreviews(view(), stacks) : stacks;
+    },
+    audit: {},
+  };
+  return role === 'admin' ? access : Object.assign(access, { policy: new TokenPolicy(access) });
 }
 
 class TokenPolicy implements WritePolicy {

@@ -20,7 +20,9 @@ import { withOrderOf } from '../reference-order.js';
 import { checkServiceSpec } from '../service-rules.js';
 import { completed, modeOf } from './defaults.js';
 import { claimRules, specRules } from './rules.js';
-import { isOnlyScaled } from './scaled-spec.js';
+import { essence, isOnlyScaled } from './scaled-spec.js';
+import { requirePreviewRules, withPreviewSettings } from '../../../releases/previews/preview-admission.js';
+import { isDeepStrictEqual } from 'node:util';
 
 export interface Verdict {
   /** Empty if the spec is accepted. A write fails with the first one. */
@@ -45,13 +47,17 @@ export function admit(
   try {
     // The caller's permissions come first, because later refusals may name other stacks' objects.
     requireInScope(access, 'service', before?.spec ?? { Name: sent.Name, Labels: sent.Labels });
-    const spec = permitted(view, access, before?.spec, sent, isRollback);
+    const confined = withPreviewSettings(view, sent);
+    const spec = permitted(view, access, before?.spec, confined, isRollback);
     if (before !== undefined) requireSameIdentity(before.spec, spec);
     if (before !== undefined && !isRollback) refuseStartingParked(spec);
     if (isRollback) requireNetworks(view, spec);
+    requirePreviewRules(view, spec);
     checkServiceSpec(view, spec, before?.id);
     if (before === undefined) requireFreeName(view, spec.Name);
     const verdict = applyRules({ view, spec, before, isRollback });
+    if (confined !== sent && !isDeepStrictEqual(essence(confined), essence(sent)))
+      verdict.warnings.push('the rules for previews have changed or dropped some of these settings');
     if (access.policy && before && isOnlyScaled(before.spec, spec))
       verdict.warnings.push(...access.policy.storedWarnings(view, before.spec));
     return { spec, settings: settingsOf(spec), ...verdict };
