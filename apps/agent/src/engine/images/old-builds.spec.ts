@@ -13,7 +13,7 @@ describe('removing the images of earlier deployments', () => {
         isDeployBuild: true,
         lastTaggedAtMs: held.size + 1,
       };
-      held.set(id, { id, ...built, ...own } as unknown as Image);
+      held.set(id, { id, config: {}, ...built, ...own } as unknown as Image);
     }
     const change = (id: string, changes: Partial<Image>): void =>
       void held.set(id, { ...held.get(id)!, ...changes });

@@ -75,7 +75,9 @@ describe('roles', function () {
         for (const { method, path, permission } of routes) {
           // An admin's request for a private route is passed to the agent, so the manager does not refuse it.
           const needed = roles.indexOf(permission.role === 'local' ? 'admin' : permission.role);
-          const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || permission.scoped);
+          // A stack's token has no previews.
+          const isInScope = permission.scoped && !path.includes('/previews/:project');
+          const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || isInScope);
           const line = `${method} ${path
             .replace(':name+', 'shop_web')
             .replace('/stacks/:stack/', '/stacks/shop/')

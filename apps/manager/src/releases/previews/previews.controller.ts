@@ -85,9 +85,10 @@ export class PreviewsController {
     const isMissing = (): boolean => previews.rows(this.store.view()).get(id) === undefined;
     let isNew = false;
     if (isMissing())
-      await proposeInSequence(this.store, () =>
-        (isNew = isMissing()) ? this.#planNew(access, project, name, body) : [],
-      );
+      await proposeInSequence(this.store, () => {
+        isNew = isMissing();
+        return isNew ? this.#planNew(access, project, name, body) : [];
+      });
     const row = { ...this.#find(access, project, name), volumes: body.volumes };
     return { ...present(this.store.view(), access, row), isNew };
   }
