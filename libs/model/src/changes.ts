@@ -54,7 +54,11 @@ export interface Transaction {
    * leader.
    */
   ifTerm?: number;
+  /** Who asked for the changes. Absent for the cluster's own work. */
+  author?: string;
 }
+
+export type ProposeOptions = Pick<Transaction, 'ifTerm' | 'author'>;
 
 /** An applied change, as watchers see it. `before` is absent for a new object, `after` for a deleted one. */
 export type AppliedChange = {
@@ -63,6 +67,8 @@ export type AppliedChange = {
     id: Stored<T>['id'];
     before?: Readonly<Stored<T>>;
     after?: Readonly<Stored<T>>;
+    /** The author of its transaction. */
+    author?: string;
   };
 }[TableName];
 
@@ -149,7 +155,7 @@ export type AddressHolder = Service | Task | Attachment;
  */
 export interface ClusterStore {
   view(): ClusterView;
-  propose(changes: Change[], options?: { ifTerm?: number }): Promise<{ index: number }>;
+  propose(changes: Change[], options?: ProposeOptions): Promise<{ index: number }>;
   /** Calls the listener after every applied entry, in order. Returns a function that unsubscribes. */
   watch(listener: (event: StoreEvent) => void): () => void;
 }

@@ -2,7 +2,13 @@
  * The replicated store. Transactions that are proposed while others are being committed are batched into one log entry,
  * but each has its own outcome.
  */
-import { type Change, type ClusterStore, EnxameError, type StoreEvent } from '#libs/model';
+import {
+  type Change,
+  type ClusterStore,
+  EnxameError,
+  type ProposeOptions,
+  type StoreEvent,
+} from '#libs/model';
 import { type Outcome, outcomeError } from './apply.js';
 import { encodeChanges, encodeEntry } from './entry.js';
 import type { StoreMachine } from './machine.js';
@@ -46,7 +52,7 @@ export interface ReplicatedStore extends ClusterStore {
 
 interface Waiting {
   encoded: string;
-  ifTerm: number | undefined;
+  options: ProposeOptions;
   resolve: (value: { index: number }) => void;
   reject: (error: unknown) => void;
 }
@@ -80,7 +86,7 @@ class LogBackedStore implements ReplicatedStore {
     return this.#options.machine.watch(listener);
   }
 
-  propose(changes: Change[], options: { ifTerm?: number } = {}): Promise<{ index: number }> {
+  propose(changes: Change[], options: ProposeOptions = {}): Promise<{ index: number }> {
     const encoded = encodeChanges(changes);
     const bytes = Buffer.byteLength(encoded, 'utf8');
     if (bytes > this.#limits.transactionBytesMax) {
@@ -100,7 +106,7 @@ class LogBackedStore implements ReplicatedStore {
       );
     }
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ encoded, ifTerm: options.ifTerm, resolve, reject });
+      this.#waiting.push({ encoded, options, resolve, reject });
       this.#scheduleFlush();
     });
   }
@@ -142,7 +148,8 @@ class LogBackedStore implements ReplicatedStore {
       const entry = encodeEntry(
         batch.map((waiting) => waiting.encoded),
         clock.nowMs(),
-        batch.map(({ ifTerm }) => ifTerm),
+        batch.map(({ options }) => options.ifTerm),
+        batch.map(({ options }) => options.author),
       );
       const { index, result } = await raft.propose(entry);
       const outcomes = result as Outcome[];

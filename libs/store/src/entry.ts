@@ -24,14 +24,17 @@ export function encodeEntry(
   encodedChanges: readonly string[],
   atMs: number,
   ifTerms: readonly (number | undefined)[] = [],
+  authors: readonly (string | undefined)[] = [],
 ): Buffer {
-  const terms = ifTerms.some((term) => term !== undefined)
-    ? `,"ifTerms":${JSON.stringify(ifTerms.map((term) => term ?? null))}`
-    : '';
+  const lists = optionalList('ifTerms', ifTerms) + optionalList('authors', authors);
   return Buffer.from(
-    `{"format":${entryFormat},"atMs":${atMs},"transactions":[${encodedChanges.join(',')}]${terms}}`,
+    `{"format":${entryFormat},"atMs":${atMs},"transactions":[${encodedChanges.join(',')}]${lists}}`,
     'utf8',
   );
+}
+
+function optionalList(name: string, values: readonly unknown[]): string {
+  return values.some((value) => value !== undefined) ? `,"${name}":${JSON.stringify(values)}` : '';
 }
 
 export function decodeEntry(data: Uint8Array): Transaction[] {
@@ -47,10 +50,11 @@ export function decodeEntry(data: Uint8Array): Transaction[] {
       `a Raft log entry has an unsupported format (expected version ${entryFormat})`,
     );
   }
-  const { atMs, ifTerms = [] } = entry;
+  const { atMs, ifTerms = [], authors = [] } = entry;
   return entry.transactions.map((changes, at) => {
     const ifTerm = ifTerms[at] ?? undefined;
-    return { atMs, changes, ...(ifTerm === undefined ? {} : { ifTerm }) };
+    const author = authors[at];
+    return { atMs, changes, ...(ifTerm === undefined ? {} : { ifTerm }), ...(author && { author }) };
   });
 }
 
@@ -62,6 +66,8 @@ function isEntry(value: unknown): value is {
    * condition.
    */
   ifTerms?: (number | null)[];
+  /** Each transaction's author, in the same form. It changes no table, so a manager that ignores it has the same state. */
+  authors?: (string | null)[];
 } {
   return (
     typeof value === 'object' &&

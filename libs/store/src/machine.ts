@@ -15,7 +15,7 @@ export class StoreMachine {
     const changes: AppliedChange[] = [];
     let atMs = 0;
     for (const transaction of decodeEntry(entry.data)) {
-      const { ifTerm } = transaction;
+      const { ifTerm, author } = transaction;
       if (ifTerm !== undefined && ifTerm !== entry.term) {
         const message = `the change was rejected because it came from a manager that is no longer the leader (it led in Raft term ${ifTerm})`;
         outcomes.push({ ok: false, code: 'not-manager', message });
@@ -24,7 +24,7 @@ export class StoreMachine {
       const result = applyTransaction(this.#state, transaction, entry.index);
       this.#state = result.state;
       outcomes.push(result.outcome);
-      for (const change of result.applied) changes.push(change);
+      for (const change of result.applied) changes.push(author ? { ...change, author } : change);
       atMs = transaction.atMs;
     }
     this.#emit({ index: entry.index, atMs, changes });

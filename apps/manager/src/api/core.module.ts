@@ -30,13 +30,14 @@ import { EngineClient } from './engine/engine-client.js';
 import { EngineProxy } from './engine/engine-proxy.js';
 import { LeaderClient } from './engine/leader-client.js';
 import { ApiRouter } from './routing/api-router.js';
+import { authoredStore } from '../timing/authorship.js';
 
 @Module({})
 export class CoreModule {
   static with(deps: ApiDependencies, router: ApiRouter): DynamicModule {
     const client = new EngineClient(deps.engines);
     const providers = [
-      { provide: storeToken, useValue: deps.store },
+      { provide: storeToken, useValue: authoredStore(deps.store) },
       { provide: configToken, useValue: deps.config },
       { provide: clockToken, useValue: deps.clock },
       { provide: idSourceToken, useValue: deps.newId },

@@ -5,6 +5,7 @@
 import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type { AppliedChange, ClusterStore } from '#libs/model';
+import { withoutAuthor } from './authorship.js';
 import type { Clock } from './clock.js';
 
 export interface LeaderLoopOptions {
@@ -41,7 +42,7 @@ export abstract class LeaderLoop {
     this.#options = options;
     this.reconciler = new Reconciler({
       name,
-      run: () => this.run().finally(() => this.#repeat()),
+      run: () => withoutAuthor(() => this.run().finally(() => this.#repeat())),
       retryMs,
       failed: (error) => log('warn', failure, { error }),
       nowMs: () => clock.nowMs(),

@@ -10,16 +10,20 @@ import {
 } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
-import { setAccess, type Access } from './access.js';
+import { unescape } from 'node:querystring';
+import { authorOf, setAccess, type Access } from './access.js';
+import { authorHeader, withAuthor } from '../../timing/authorship.js';
 import type { DeclaredRoute } from './declarations.js';
 import { requirePermission } from './decorators.js';
 
 type RawHandler = (request: ApiRequest, response: ApiResponse, access: Access) => Promise<void>;
 
+type Observer = (exchange: Exchange, access: Access, route: DeclaredRoute) => void;
+
 export class ApiRouter {
   readonly routes: readonly DeclaredRoute[];
   readonly #table: RouteTable<DeclaredRoute>;
-  readonly #observers: ((exchange: Exchange, access: Access) => void)[] = [];
+  readonly #observers: Observer[] = [];
   #app: NestFastifyApplication | undefined;
 
   constructor(routes: readonly DeclaredRoute[]) {
@@ -33,7 +37,7 @@ export class ApiRouter {
   }
 
   /** Calls back for every permitted request, before its handler runs. */
-  observe(observer: (exchange: Exchange, access: Access) => void): void {
+  observe(observer: Observer): void {
     this.#observers.push(observer);
   }
 
@@ -43,18 +47,32 @@ export class ApiRouter {
     if (found === undefined) return false;
     const { route, params } = found;
     requirePermission(access, route.permission, `${route.method} ${route.path}`);
-    if (this.#app === undefined) throw new EnxameError('unavailable', 'the manager is starting');
-    for (const observer of this.#observers) observer(exchange, access);
+    const app = this.#app;
+    if (app === undefined) throw new EnxameError('unavailable', 'the manager is starting');
+    for (const observer of this.#observers) observer(exchange, access, route);
+    const author = authorOfRequest(exchange, access, route);
+    const request = author === undefined ? undefined : { author, response: exchange.response };
     if (route.isRaw) {
-      const controller = this.#app.get<Record<string, RawHandler>>(route.controller);
-      await controller[route.name]?.(requestOf(exchange, params), responseOf(exchange), access);
+      const controller = app.get<Record<string, RawHandler>>(route.controller);
+      await withAuthor(request, () =>
+        controller[route.name]?.(requestOf(exchange, params), responseOf(exchange), access),
+      );
       return true;
     }
     if (exchange.upgrade) throw new EnxameError('not-found', 'page not found');
     setAccess(exchange.request, access);
     const query = exchange.query.toString();
     exchange.request.url = query === '' ? exchange.path : `${exchange.path}?${query}`;
-    this.#app.getHttpAdapter().getInstance().routing(exchange.request, exchange.response);
+    withAuthor(request, () =>
+      app.getHttpAdapter().getInstance().routing(exchange.request, exchange.response),
+    );
     return true;
   }
+}
+
+/** The private routes are called by the node's agent, which is not an author. */
+function authorOfRequest({ request }: Exchange, access: Access, route: DeclaredRoute): string | undefined {
+  const passedOn = access.token === undefined && request.headers[authorHeader];
+  if (typeof passedOn === 'string') return unescape(passedOn);
+  return route.permission.role === 'local' ? undefined : authorOf(access);
 }

@@ -9,6 +9,7 @@ import {
   type IdSource,
   type NodeConfig,
   type NodeId,
+  type ProposeOptions,
   type StoreEvent,
   type TableName,
 } from '#libs/model';
@@ -46,7 +47,7 @@ export class MemoryStore implements ClusterStore {
     this.#view = viewOf(objects);
   }
 
-  async propose(changes: Change[]): Promise<{ index: number }> {
+  async propose(changes: Change[], { author }: ProposeOptions = {}): Promise<{ index: number }> {
     const index = this.#view.index + 1;
     const before = this.#view;
     this.#view = withChanges(before, changes, { index, atMs: testTimeMs });
@@ -57,6 +58,7 @@ export class MemoryStore implements ClusterStore {
         id,
         before: read(before, change.table, id),
         after: read(this.#view, change.table, id),
+        ...(author && { author }),
       };
     });
     for (const listener of this.#listeners) {

@@ -9,6 +9,7 @@ import {
   isEnxameError,
   managersWithout,
   type Change,
+  type ProposeOptions,
   type StoreEvent,
 } from '#libs/model';
 import type { ReplicatedStore, StoreState } from '#libs/store';
@@ -36,7 +37,7 @@ export class FeatureGate implements ReplicatedStore {
     return this.#store.watch(listener);
   }
 
-  propose(changes: Change[], options: { ifTerm?: number } = {}): Promise<{ index: number }> {
+  propose(changes: Change[], options: ProposeOptions = {}): Promise<{ index: number }> {
     let used: Set<string> | undefined;
     for (const change of changes) {
       const feature = featureOfTable(change.table);
@@ -46,11 +47,7 @@ export class FeatureGate implements ReplicatedStore {
     return used === undefined ? this.#store.propose(changes, options) : this.#gated(used, changes, options);
   }
 
-  async #gated(
-    used: Set<string>,
-    changes: Change[],
-    options: { ifTerm?: number },
-  ): Promise<{ index: number }> {
+  async #gated(used: Set<string>, changes: Change[], options: ProposeOptions): Promise<{ index: number }> {
     for (const feature of used) {
       this.#requireSupport(feature);
       if (this.view().cluster?.features?.[feature] !== undefined) continue;

@@ -27,7 +27,7 @@ import { leadershipToken, storeToken, type Leadership } from '../../api/edge/pro
 import { SelfNode } from '../../api/edge/self-node.js';
 import { NodeSpecDto } from './node-spec.dto.js';
 import { presentNode, type NodeContext } from './node.presenter.js';
-import { Permission } from '../../api/routing/index.js';
+import { Caller, Permission, type Access } from '../../api/routing/index.js';
 
 const demotion = { looks: 50, everyMs: 100 };
 
@@ -72,6 +72,7 @@ export class NodesController {
   @Permission('admin')
   @HttpCode(200)
   async update(
+    @Caller() access: Access,
     @Param('id') id: string,
     @Query('version') versionText: string | undefined,
     @Body(bodyOf(NodeSpecDto)) spec: NodeSpec,
@@ -80,6 +81,7 @@ export class NodesController {
     await proposeInSequence(this.store, () => {
       const view = this.store.view();
       const node = findNode(view, id, this.#self.idIn(view));
+      access.audit.object = `node ${node.description.hostname}`;
       requireSpecOf(node, version);
       if (spec.Role === 'worker' && node.manager !== undefined) requireRemovable(view, node);
       if (spec.Role === 'manager' && node.spec.Role !== 'manager') requirePromotable(view, node);
@@ -90,10 +92,15 @@ export class NodesController {
   @Delete(':id')
   @Permission('admin')
   @HttpCode(200)
-  async remove(@Param('id') id: string, @Query() query: Record<string, string>): Promise<void> {
+  async remove(
+    @Caller() access: Access,
+    @Param('id') id: string,
+    @Query() query: Record<string, string>,
+  ): Promise<void> {
     const force = queryFlag(new URLSearchParams(query), 'force');
     const find = () => findNode(this.store.view(), id, this.#self.idIn(this.store.view()));
     let node = find();
+    access.audit.object = `node ${node.description.hostname}`;
     // `docker node demote` returns before the node has left Raft, and is often followed at once by `docker node rm`.
     for (let looks = 0; node.manager && node.spec.Role === 'worker' && looks < demotion.looks; looks++) {
       await sleep(demotion.everyMs);

@@ -7,11 +7,13 @@ import type { Exchange } from '#libs/docker-api';
 import { throttled, type Log } from '#libs/log';
 import type { ClusterStore, Draft, IdSource, NodeConfig } from '#libs/model';
 import { Inject, Injectable, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
+import { escape } from 'node:querystring';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clockToken, configToken, idSourceToken, logToken, storeToken } from '../../../api/edge/providers.js';
 import { ApiRouter } from '../../../api/routing/api-router.js';
+import { authorHeader } from '../../../timing/authorship.js';
 import { privatePrefix } from '../../../api/routing/declarations.js';
-import type { Access } from '../../../api/routing/index.js';
+import { authorOf, type Access } from '../../../api/routing/index.js';
 import type { Clock } from '../../../timing/clock.js';
 import { tokenTable } from '../token-table.js';
 import { auditTable, type AuditEntry } from './audit-table.js';
@@ -29,6 +31,8 @@ const textLengthMax = 300;
 @Injectable()
 export class AuditLog implements OnModuleInit, OnApplicationShutdown {
   readonly #pending = new Set<Draft<AuditEntry>>();
+  /** Requests for a plan, which change nothing although they may be a POST. */
+  readonly #plans = new WeakSet<Access>();
   readonly #writer: Reconciler;
   #lastSequence = 0;
 
@@ -52,7 +56,8 @@ export class AuditLog implements OnModuleInit, OnApplicationShutdown {
 
   onModuleInit(): void {
     this.#writer.start();
-    this.router.observe((exchange, access) => {
+    this.router.observe((exchange, access, route) => {
+      if (route.path.endsWith('/plan')) this.#plans.add(access);
       const isRecorded = access.token !== undefined || recordedHeader in exchange.request.headers;
       if (!isRecorded && isChange(exchange) && !exchange.path.startsWith(privatePrefix))
         this.follow(exchange, access);
@@ -75,6 +80,7 @@ export class AuditLog implements OnModuleInit, OnApplicationShutdown {
   /** Records the request when it ends, if it was a change or was refused. */
   follow(exchange: Exchange, access: Access, address?: string): void {
     const { request, response, signal } = exchange;
+    if (access.token) request.headers[authorHeader] = escape(authorOf(access));
     const atMs = this.clock.nowMs();
     const hadTokens = access.token !== undefined || this.#hasTokens();
     const record = (): void => {
@@ -82,7 +88,8 @@ export class AuditLog implements OnModuleInit, OnApplicationShutdown {
       signal.removeEventListener('abort', record);
       if (access.audit.isRepeat) return;
       const status = response.headersSent ? response.statusCode : exchange.upgrade ? 101 : 0;
-      if (!(isChange(exchange) || status === 403) || !(hadTokens || this.#hasTokens())) return;
+      const isWanted = status === 403 || (isChange(exchange) && !this.#plans.has(access));
+      if (!isWanted || !(hadTokens || this.#hasTokens())) return;
       const entry = {
         atMs,
         token: access.token?.name,
