@@ -148,7 +148,7 @@ describe('alerts and events', function () {
       .to.match(
         /Service report was created by root\.\n[^]*A task of report on node-1 exited with code 3\. \(\d+ times since /,
       )
-      .and.contain('Service report was removed.')
+      .and.contain('Service report was removed by root.')
       .and.not.contain('stuck');
     await cluster.docker(['service', 'rm', 'stuck']);
     await arrival('resolved', stuck);

@@ -61,6 +61,8 @@ export const features = {
   'item-patches': '0.10.0',
   'gateway-failover': '0.10.0',
   previews: '0.10.0',
+  // Mutes that are stored as `KIND:NAME`, which an older leader would ignore.
+  'mute-kinds': '0.10.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

@@ -130,8 +130,9 @@ export async function muteAlerts(
   console.log(seconds === 0 ? `Ended the mute of ${target ?? 'all alerts'}.` : muteLine(mute));
 }
 
-export function muteLine({ target, until, author }: AlertMute): string {
+export function muteLine({ target, kind, until, author }: AlertMute): string {
+  const subject = `Alerts ${kind === 'destination' ? 'to' : 'for'} ${kind ? `${kind} ` : ''}${target}`;
   return printable(
-    `${target === undefined ? 'All alerts' : `Alerts for ${target}`} are muted until ${shownTime(until)} UTC, by ${author}.`,
+    `${target === undefined ? 'All alerts' : subject} are muted until ${shownTime(until)} UTC, by ${author}.`,
   );
 }

@@ -94,10 +94,14 @@ export function addAlertCommands(program: CliCommand): void {
   alert
     .command('mute')
     .description('Hold back alerts for a while. Problems that remain are sent afterwards')
-    .argument('[target]', "Service, stack, node, destination or an open alert's key (default: everything)")
+    .argument(
+      '[target]',
+      "Service, stack, node or destination, as NAME or KIND:NAME, or an open alert's key (default: everything)",
+    )
     .option('--for <duration>', 'How long (default: 1h)', upToDays(30))
     .addOption(new Option('--off', 'End the mute').conflicts('for'))
     .option('--json', 'Print JSON', false)
     .example('enxame alert mute shop_db --for 2h')
+    .example('enxame alert mute destination:ops')
     .action(muteAlerts);
 }

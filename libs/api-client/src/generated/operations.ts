@@ -80,6 +80,10 @@ export interface AlertList {
 export interface AlertMute {
   /** Omitted if all alerts are muted */
   target?: string;
+  /** Omitted for an alert's key, and for a name that covers every kind */
+  kind?: 'service' | 'stack' | 'node' | 'destination';
+  /** The message of the open alert that is muted */
+  problem?: string;
   /** RFC 3339 */
   until: string;
   author: string;
@@ -865,7 +869,7 @@ export interface MoveRequest {
 }
 
 export interface MuteAlerts {
-  /** A service, stack, node or destination, or an open alert's key. The default is all alerts */
+  /** A service, stack, node or destination, as NAME or KIND:NAME, or an open alert's key. The default is all alerts */
   target?: string;
   /** 0 ends the mute */
   seconds: number;
@@ -1787,6 +1791,8 @@ export interface StoredEvent {
   name: string;
   level: 'info' | 'problem' | 'resolved';
   message: string;
+  /** Who made the change. Omitted for the cluster's own work */
+  author?: string;
   /** May contain log lines, so viewers do not get them */
   details?: Array<string>;
   service?: string;
@@ -2058,6 +2064,8 @@ export interface VolumeBackupState {
   lastDrill?: Drill;
   /** The services whose scheduled drills test the volume */
   drillServices?: Array<string>;
+  /** The last restore has replaced data, which was kept */
+  hasReplacedData?: boolean;
 }
 
 export interface VolumeBackupStateList {
@@ -2229,7 +2237,7 @@ export interface Operations {
   planAlertMute: {
     request: {
       query?: {
-        /** A service, stack, node or destination, or an open alert's key. The default is all alerts */
+        /** A service, stack, node or destination, as NAME or KIND:NAME, or an open alert's key. The default is all alerts */
         target?: string;
       };
     };

@@ -2,11 +2,13 @@
 import { formatSpan, type ClusterView } from '#libs/model';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import {
+  destinationMutedUntilMs,
   destinations,
   everything,
   mutes,
-  mutingNames,
+  mutingIds,
   openAlerts,
+  parseMuteId,
   type Destination,
 } from './alert-tables.js';
 import { concerns } from './plan-alerts.js';
@@ -17,6 +19,9 @@ const alertsShownMax = 2;
 
 const placeOf = ({ url, mail }: Planned): string =>
   mail === undefined ? new URL(url).host : `${mail.to}, through ${new URL(url).host}`;
+
+const getsNoAlerts = (view: ClusterView, name: string, nowMs: number): boolean =>
+  Math.max(destinationMutedUntilMs(view, name), mutes.rows(view).get(everything)?.untilMs ?? 0) > nowMs;
 
 export function describeAddition(view: ClusterView, destination: Planned, warnings: string[]): ActionPlanDto {
   const { kind, stacks, afterMs } = destination;
@@ -43,8 +48,7 @@ export function describeTest(
   nowMs: number,
 ): ActionPlanDto {
   const { name, kind, failure } = destination;
-  const isMuted =
-    kind !== 'heartbeat' && [everything, name].some((id) => (mutes.rows(view).get(id)?.untilMs ?? 0) > nowMs);
+  const isMuted = kind !== 'heartbeat' && getsNoAlerts(view, name, nowMs);
   const warnings = [
     isMuted && `${name} is muted: it gets the test, but no alerts`,
     kind === 'teams' && 'Teams does not report whether it posts a message, so look for it in the channel',
@@ -62,31 +66,34 @@ export function describeTest(
 export function describeMute(view: ClusterView, id: string, nowMs: number): ActionPlanDto {
   const untilMsOf = (name: string): number => mutes.rows(view).get(name)?.untilMs ?? 0;
   const all = [...destinations.rows(view).all()].filter(({ kind }) => kind !== 'heartbeat');
-  const own = all.find(({ name }) => name === id);
-  const others = all.filter(
-    ({ name }) => name !== id && Math.max(untilMsOf(name), untilMsOf(everything)) <= nowMs,
+  const target = parseMuteId(id);
+  const own = all.find(
+    ({ name }) => name === target.name && (target.kind ?? 'destination') === 'destination',
   );
+  const others = all.filter((each) => each !== own && !getsNoAlerts(view, each.name, nowMs));
   const covered = [...openAlerts.rows(view).all()].filter(({ subject }) =>
-    own === undefined ? mutingNames(subject).includes(id) : concerns(subject, own.stacks),
+    own === undefined ? mutingIds(subject).includes(id) : concerns(subject, own.stacks),
   );
   const more = covered.length - alertsShownMax;
   const warnings = [
     (id === everything || (own !== undefined && others.length === 0)) &&
       'meanwhile nobody is told about new problems',
     untilMsOf(id) > nowMs &&
-      `this replaces the mute by ${mutes.rows(view).get(id)?.author}, which has ${formatSpan(untilMsOf(id) - nowMs)} left`,
+      `this replaces the mute by ${mutes.rows(view).get(id)?.author}, which lasts until ${new Date(untilMsOf(id)).toISOString().slice(0, 16).replace('T', ' ')} UTC`,
   ];
   return {
     effects: [
       own !== undefined
-        ? `No alerts are sent to ${id}.`
+        ? `No alerts are sent to ${own.name}.`
         : id === everything
           ? 'No alerts are sent to any destination.'
-          : `Nothing is sent about ${id}, even if it gets worse.`,
+          : `Nothing is sent about ${target.kind ? `${target.kind} ${target.name}` : openAlerts.rows(view).get(id) ? 'this problem' : id}, even if it gets worse.`,
       ...(own !== undefined && others.length > 0
         ? [`Alerts still go to ${others.map(({ name }) => name).join(', ')}.`]
         : []),
-      'Problems that remain are sent when the mute ends. Recoveries are always sent.',
+      own === undefined
+        ? 'Problems that remain are sent when the mute ends. Recoveries are always sent.'
+        : 'Waiting messages, recoveries and problems that remain are sent when the mute ends.',
       ...covered.slice(0, alertsShownMax).map(({ subject }) => `Open now: ${subject.message}`),
       ...(more > 0 ? [`Further open alerts: ${more}.`] : []),
     ],

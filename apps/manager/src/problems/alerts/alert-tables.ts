@@ -86,7 +86,7 @@ export function queueOf(view: ClusterView, destinationId: string): readonly Read
 export const everything = '*';
 
 export interface Mute extends ObjectMeta {
-  /** The name of a service, stack, node or destination, a problem's key, or `everything`. */
+  /** `KIND:NAME`, a problem's key, or `everything`. A bare name, as version 0.9 stores it, covers every kind. */
   id: string;
   untilMs: number;
   author: string;
@@ -94,17 +94,43 @@ export interface Mute extends ObjectMeta {
 
 export const mutes = new FeatureTable<Mute>({ name: 'alerts/mute' });
 
+export const muteKinds = ['service', 'stack', 'node', 'destination'] as const;
+export type MuteKind = (typeof muteKinds)[number];
+
+export function parseMuteId(id: string): { kind?: MuteKind; name: string } {
+  const kind = muteKinds.find((each) => id.startsWith(`${each}:`));
+  return kind ? { kind, name: id.slice(kind.length + 1) } : { name: id };
+}
+
+/** What a mute holds back, as the subject of a sentence. */
+export function muteTitle(id: string): string {
+  const { kind, name } = parseMuteId(id);
+  if (id === everything) return 'All alerts';
+  return `Alerts ${kind === 'destination' ? 'to' : 'for'} ${kind ? `${kind} ` : ''}${name}`;
+}
+
+const idsOf = (kind: MuteKind, name: string | undefined): string[] =>
+  name === undefined ? [] : [`${kind}:${name}`, name];
+
 /** The IDs of the mutes that apply to the subject. */
-export function mutingNames({ key, service, stack, node }: Subject): (string | undefined)[] {
-  return [everything, key, service, stack, node];
+export function mutingIds({ key, service, stack, node }: Subject): string[] {
+  return [everything, key, ...idsOf('service', service), ...idsOf('stack', stack), ...idsOf('node', node)];
+}
+
+const latestEndMs = (view: ClusterView, ids: string[]): number =>
+  Math.max(0, ...ids.map((id) => mutes.rows(view).get(id)?.untilMs ?? 0));
+
+/** Returns when the destination's own mute ends, or 0 if it has none. Until then, nothing is delivered to it. */
+export function destinationMutedUntilMs(view: ClusterView, name: string | undefined): number {
+  return latestEndMs(view, idsOf('destination', name));
 }
 
 /** Returns when the subject's last mute ends, or 0 if none applies. The quiet time of a cluster restore counts too. */
 export function mutedUntilMs(view: ClusterView, subject: Subject, destination?: string): number {
   if (isSilentPreview(view, subject.stack)) return Number.MAX_SAFE_INTEGER;
-  const names = [...mutingNames(subject), destination];
   return Math.max(
     restoreQuietUntilMs(view),
-    ...names.map((name) => (name === undefined ? 0 : (mutes.rows(view).get(name)?.untilMs ?? 0))),
+    latestEndMs(view, mutingIds(subject)),
+    destinationMutedUntilMs(view, destination),
   );
 }

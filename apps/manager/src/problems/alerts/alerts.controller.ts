@@ -1,7 +1,6 @@
 import {
   EnxameError,
   invalidArgument,
-  stackLabel,
   type ClusterView,
   type ClusterStore,
   type IdSource,
@@ -18,7 +17,7 @@ import {
 import { authorOf, Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import { describeAddition, describeMute, describeTest } from './action-plans.js';
-import { destinations, everything, mutes, openAlerts, type Destination } from './alert-tables.js';
+import { destinations, everything, mutes, type Destination } from './alert-tables.js';
 import {
   AddAlertDestinationDto,
   AddedAlertDestinationDto,
@@ -33,6 +32,7 @@ import { presentAlerts, presentMute } from './alerts.presenter.js';
 import { AlertSender } from './alert-sender.js';
 import { formatWarnings, parseAddress } from './destination-rules.js';
 import { secretPrefix } from './formats.js';
+import { hasStack, muteToEnd, muteToSet } from './mute-targets.js';
 import { QuorumAlarm } from './quorum-alarm.js';
 
 const destinationsMax = 50;
@@ -163,9 +163,8 @@ export class AlertsController {
   @Permission('operator')
   @Operation({ summary: 'Show what a mute would hold back', response: ActionPlanDto })
   planAlertMute(@Query() { target = everything }: MuteTargetDto): ActionPlanDto {
-    const view = this.store.view();
-    requireMutable(view, target);
-    return describeMute(view, target, this.clock.nowMs());
+    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
+    return describeMute(view, muteToSet(view, target, nowMs), nowMs);
   }
 
   @Post('mute')
@@ -178,18 +177,12 @@ export class AlertsController {
   ): Promise<AlertMuteDto> {
     const { store, clock } = this;
     const view = store.view();
-    const id = target ?? everything;
     access.audit.object = `alerts of ${target ?? 'the cluster'}`;
+    const id = (seconds === 0 ? muteToEnd : muteToSet)(view, target ?? everything, clock.nowMs());
     const stored = mutes.rows(view).get(id);
-    if (!stored && seconds === 0)
-      throw new EnxameError(
-        'not-found',
-        `${target ?? 'the cluster as a whole'} is not muted: "enxame alert ls" lists the mutes`,
-      );
-    requireMutable(view, id);
     const fields = { untilMs: clock.nowMs() + seconds * 1_000, author: authorOf(access) };
     await store.propose([stored ? mutes.patch(stored, fields) : mutes.put({ id, ...fields })]);
-    return presentMute({ id, ...fields });
+    return presentMute(view, { id, ...fields });
   }
 
   #find(access: Access, name: string): Readonly<Destination> {
@@ -220,28 +213,4 @@ function newDestination(view: ClusterView, body: AddAlertDestinationDto) {
   const unknown = (stacks ?? []).filter((stack) => !hasStack(view, stack));
   const warnings = unknown.map((stack) => `the cluster has no stack named ${stack} yet`);
   return { fields, warnings: [...warnings, ...formatWarnings(fields)] };
-}
-
-function requireMutable(view: ClusterView, id: string): void {
-  if (!mutes.rows(view).get(id) && !canBeMuted(view, id))
-    throw new EnxameError(
-      'not-found',
-      `no service, stack, node, open alert or destination of alerts is named ${id}`,
-    );
-}
-
-function hasStack(view: ClusterView, name: string): boolean {
-  return [...view.services.all()].some(({ spec }) => spec.Labels?.[stackLabel] === name);
-}
-
-function canBeMuted(view: ClusterView, name: string): boolean {
-  const destination = destinations.find(view, 'name', name);
-  return (
-    name === everything ||
-    (destination !== undefined && destination.kind !== 'heartbeat') ||
-    view.serviceByName(name)?.spec.Name === name ||
-    openAlerts.rows(view).get(name) !== undefined ||
-    hasStack(view, name) ||
-    [...view.nodes.all()].some(({ description }) => description.hostname === name)
-  );
 }

@@ -1,6 +1,6 @@
 import { ArrayMaxSize, ArrayMinSize, Matches, MaxLength } from 'class-validator';
 import { Field } from '../../api/routing/index.js';
-import { destinationKinds, type DestinationKind } from './alert-tables.js';
+import { destinationKinds, muteKinds, type MuteKind, type DestinationKind } from './alert-tables.js';
 
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/;
 const nameRule = 'must be 1 to 63 letters, digits or "_.-" and start with a letter or digit';
@@ -68,6 +68,14 @@ export class AlertDto {
 
 export class AlertMuteDto {
   @Field('string', { optional: true, description: 'Omitted if all alerts are muted' }) target?: string;
+  @Field('string', {
+    optional: true,
+    values: muteKinds,
+    description: "Omitted for an alert's key, and for a name that covers every kind",
+  })
+  kind?: MuteKind;
+  @Field('string', { optional: true, description: 'The message of the open alert that is muted' })
+  problem?: string;
   @Field('string', { description: 'RFC 3339' }) until!: string;
   @Field('string') author!: string;
 }
@@ -83,7 +91,8 @@ export class AlertListDto {
 export class MuteTargetDto {
   @Field('string', {
     optional: true,
-    description: "A service, stack, node or destination, or an open alert's key. The default is all alerts",
+    description:
+      "A service, stack, node or destination, as NAME or KIND:NAME, or an open alert's key. The default is all alerts",
   })
   target?: string;
 }

@@ -8,6 +8,7 @@ import {
   mutedUntilMs,
   mutes,
   openAlerts,
+  parseMuteId,
   queueOf,
   type Mute,
 } from './alert-tables.js';
@@ -52,10 +53,14 @@ export function presentAlerts(view: ClusterView, access: Access, nowMs: number):
       waiting: queue.length,
       failure,
     })),
-    mutes: [...mutes.rows(view).all()].filter(({ untilMs }) => untilMs > nowMs).map(presentMute),
+    mutes: [...mutes.rows(view).all()]
+      .filter(({ untilMs }) => untilMs > nowMs)
+      .map((mute) => presentMute(view, mute)),
   };
 }
 
-export function presentMute({ id, untilMs, author }: Draft<Mute>): AlertMuteDto {
-  return { target: id === everything ? undefined : id, until: timeOf(untilMs), author };
+export function presentMute(view: ClusterView, { id, untilMs, author }: Draft<Mute>): AlertMuteDto {
+  const { kind, name } = parseMuteId(id);
+  const problem = openAlerts.rows(view).get(id)?.subject.message;
+  return { target: id === everything ? undefined : name, kind, problem, until: timeOf(untilMs), author };
 }

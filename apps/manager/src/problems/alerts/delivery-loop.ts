@@ -17,7 +17,14 @@ import {
 import type { Clock } from '../../timing/clock.js';
 import type { EventHistory } from '../events/event-history.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
-import { destinations, queuedMessages, queueOf, type Destination } from './alert-tables.js';
+import {
+  destinationMutedUntilMs,
+  destinations,
+  mutes,
+  queuedMessages,
+  queueOf,
+  type Destination,
+} from './alert-tables.js';
 import { AlertSender } from './alert-sender.js';
 import { unconfirmed } from './answers.js';
 import type { Notice } from './notice.js';
@@ -56,7 +63,7 @@ export class DeliveryLoop extends LeaderLoop {
       log,
       name: 'alert delivery',
       failure: 'cannot deliver alerts',
-      runsAfter: ({ table }) => table === queuedMessages.name || table === destinations.name,
+      runsAfter: ({ table }) => [queuedMessages, destinations, mutes].some(({ name }) => name === table),
     });
   }
 
@@ -74,7 +81,9 @@ export class DeliveryLoop extends LeaderLoop {
       // A clock that is set back must not lengthen the pause.
       lane.notBeforeMs = Math.min(lane.notBeforeMs, clock.nowMs() + (lane.pauseMs ?? 0));
       const hasPassedTest = lane.failures > 0 && failure === undefined;
-      if (lane.notBeforeMs > clock.nowMs() && !hasPassedTest) waits.push(lane.notBeforeMs);
+      const mutedUntilMs = kind === 'heartbeat' ? 0 : destinationMutedUntilMs(view, destination.name);
+      if (mutedUntilMs > clock.nowMs()) waits.push(mutedUntilMs);
+      else if (lane.notBeforeMs > clock.nowMs() && !hasPassedTest) waits.push(lane.notBeforeMs);
       else void this.#advance(destination, lane);
     }
     this.wakeAt(waits.length === 0 ? undefined : Math.min(...waits));

@@ -29,7 +29,7 @@ import { HistoryExchange } from '../events/history-exchange.js';
 import { beginningOf, endOf } from '../events/problem-recorder.js';
 import { ProblemWatch } from '../health/problem-watch.js';
 import { rebootWaitMs } from '../../cluster/sessions/node-states.js';
-import { destinations, mutedUntilMs, type Destination } from './alert-tables.js';
+import { destinationMutedUntilMs, destinations, mutedUntilMs, type Destination } from './alert-tables.js';
 import type { QuorumAlertsDto, QuorumMessageDto } from './alerts.dto.js';
 import { AlertSender } from './alert-sender.js';
 import { reminderMs, subjectOf, type Notice } from './notice.js';
@@ -191,7 +191,8 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     waitMs: number,
   ): Notice['type'] | undefined {
     const [view, nowMs, lastMs] = [this.store.view(), this.clock.nowMs(), outage.sentAtMs[id]];
-    if (nowMs < (this.#notBeforeMs.get(id) ?? 0)) return undefined;
+    if (nowMs < Math.max(this.#notBeforeMs.get(id) ?? 0, destinationMutedUntilMs(view, name)))
+      return undefined;
     if (outage.endedAtMs !== undefined)
       return lastMs === undefined || Math.abs(nowMs - outage.endedAtMs) < waitMs ? undefined : 'resolved';
     if (mutedUntilMs(view, subjectOf(outage.problem), name) > nowMs) return undefined;

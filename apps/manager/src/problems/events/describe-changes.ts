@@ -23,8 +23,9 @@ import { describeDeployment } from '../../releases/deployments/describe-deployme
 import { failuresInRow } from '../../scheduling/cron/schedule-health.js';
 import { crashOf } from '../health/observations/crashes.js';
 import { describeRollback, type EventAlert } from './describe-rollback.js';
+import { changedLabels, changedServiceParts, describeSetting } from './describe-settings.js';
 import { describeVolumeWork } from './describe-volume-work.js';
-import { shortened, type EventRecord } from './event-record.js';
+import { byAuthor, shortened, type EventRecord } from './event-record.js';
 
 export interface DescribedChange extends EventRecord {
   /** Set if the event is sent to alert destinations. */
@@ -32,7 +33,7 @@ export interface DescribedChange extends EventRecord {
 }
 
 type Described = Omit<DescribedChange, 'id' | 'atMs'>;
-type Sentence = Pick<Described, 'level' | 'message' | 'alert'>;
+type Sentence = Pick<Described, 'level' | 'message' | 'alert' | 'author'>;
 
 const messageLengthMax = 1_000;
 
@@ -44,10 +45,11 @@ const capitalized = (text: string): string => text.charAt(0).toUpperCase() + tex
 /** `view` is the state right after the log entry. */
 export function describeChanges({ index, atMs, changes }: StoreEvent, view: ClusterView): DescribedChange[] {
   return changes.flatMap((change, position) =>
-    describe(change, view).map((each, part) => ({
+    [...describe(change, view), ...describeSetting(change, atMs)].map((each, part) => ({
       // A restored cluster reuses the log indexes that followed its backup, so the ID includes the time.
       id: `${atMs}-${index}-${position}-${part}`,
       atMs,
+      ...(change.author && { author: change.author }),
       ...each,
       message: shortened(each.message, messageLengthMax),
     })),
@@ -55,6 +57,7 @@ export function describeChanges({ index, atMs, changes }: StoreEvent, view: Clus
 }
 
 function describe(change: AppliedChange, view: ClusterView): Described[] {
+  const by = byAuthor(change.author);
   switch (change.table) {
     case 'tasks':
       return ofTask(change, view);
@@ -62,19 +65,32 @@ function describe(change: AppliedChange, view: ClusterView): Described[] {
       const { Name: name, Labels } = (change.after ?? change.before)!.spec;
       if (isCommandRun({ Labels })) return [];
       const subject = { kind: 'service', name, service: name, stack: ownerStackOf(Labels) };
-      return [...ofService(name, change, view)].map((sentence) => ({ ...subject, ...sentence }));
+      // The leader makes a deployment's changes, but stores the deployment's author in each new release.
+      const { before, after } = change;
+      const isRelease = after?.release?.number !== before?.release?.number;
+      const author = (isRelease ? after?.release?.author : undefined) ?? change.author;
+      const sentences = [...ofService(name, change, view, byAuthor(author))];
+      return sentences.map((sentence) => ({ ...subject, ...(author && { author }), ...sentence }));
     }
     case 'nodes': {
       const name = (change.after ?? change.before)!.description.hostname || change.id;
-      return [...ofNode(name, change)].map((sentence) => ({ kind: 'node', name, node: name, ...sentence }));
+      return [...ofNode(name, change, by)].map((sentence) => ({
+        kind: 'node',
+        name,
+        node: name,
+        ...sentence,
+      }));
     }
     case 'networks':
     case 'secrets':
     case 'configs': {
-      if (change.before && change.after) return [];
+      const labels = change.before && change.after && changedLabels(change.before.spec, change.after.spec);
+      if (labels === '') return [];
       const { Name: name, Labels } = (change.after ?? change.before)!.spec;
       const kind = change.table.slice(0, -1);
-      const sentence = info(`${capitalized(kind)} ${name} was ${change.after ? 'created' : 'removed'}.`);
+      const sentence = labels
+        ? info(`The labels of ${kind} ${name} were changed${by}.`)
+        : info(`${capitalized(kind)} ${name} was ${change.after ? 'created' : 'removed'}${by}.`);
       return [{ kind, name, stack: Labels?.[stackLabel], ...sentence }];
     }
     case 'revisions':
@@ -83,7 +99,7 @@ function describe(change: AppliedChange, view: ClusterView): Described[] {
       return [];
     default: {
       const [run] = cronRuns.changesIn({ changes: [change] });
-      return run ? ofRun(run, view) : [...ofVolumeWork(change, view), ...ofFeatureRow(change, view)];
+      return run ? ofRun(run, view, by) : [...ofVolumeWork(change, view), ...ofFeatureRow(change, view, by)];
     }
   }
 }
@@ -92,10 +108,9 @@ function* ofService(
   name: string,
   { before, after }: RowChange<Service>,
   view: ClusterView,
+  by: string,
 ): Generator<Sentence> {
-  if (after === undefined) return yield info(`Service ${name} was removed.`);
-  const author = after.release?.number === before?.release?.number ? undefined : after.release?.author;
-  const by = author === undefined ? '' : ` by ${author}`;
+  if (after === undefined) return yield info(`Service ${name} was removed${by}.`);
   if (before === undefined) return yield info(`Service ${name} was created${by}.`);
 
   const status = after.updateStatus;
@@ -110,13 +125,20 @@ function* ofService(
   const [from, to] = [wantedReplicas(before), wantedReplicas(after)];
   if (before.revisionId !== after.revisionId || (hasNewSpec && from === to)) {
     const image = imageOf(after) === imageOf(before) ? '' : ` to ${imageOf(after)}`;
-    yield info(`Service ${name} was ${isRestart(before, after) ? 'restarted' : `updated${image}`}${by}.`);
+    yield isRestart(before, after)
+      ? info(`Service ${name} was restarted${by}.`)
+      : info(
+          `Service ${name} was updated${image}${by}${because(changedServiceParts(before.spec, after.spec))}`,
+        );
   }
   if (from !== to && from !== undefined && to !== undefined) {
     const decision = after.scaleDecisions?.at(-1);
     const reason = isDeepStrictEqual(decision, before.scaleDecisions?.at(-1)) ? undefined : decision?.reason;
-    yield info(`Service ${name} was scaled from ${from} to ${to}${because(reason)}`);
+    yield info(`Service ${name} was scaled from ${from} to ${to}${by}${because(reason)}`);
   }
+  const promoter = after.rollout?.promotedBy;
+  if (promoter !== undefined && promoter !== before.rollout?.promotedBy)
+    yield { ...info(`The new version of ${name} was promoted by ${promoter}.`), author: promoter };
   if (status === undefined) return;
   const rollout = after.rollouts?.at(-1);
   if (isNewState && status.state.endsWith('paused')) yield bad(`Service ${name}${because(status.message)}`);
@@ -141,8 +163,10 @@ function imageOf({ spec }: Readonly<Service>): string | undefined {
   return spec.TaskTemplate.ContainerSpec?.Image?.replace(/(sha256:\w{12})\w+/, '$1');
 }
 
-function* ofNode(name: string, { before, after }: RowChange<Node>): Generator<Sentence> {
-  if (after === undefined) return yield info(`Node ${name} was removed from the cluster.`);
+const availabilityVerbs = { active: 'activated', pause: 'paused', drain: 'drained' };
+
+function* ofNode(name: string, { before, after }: RowChange<Node>, by: string): Generator<Sentence> {
+  if (after === undefined) return yield info(`Node ${name} was removed from the cluster${by}.`);
   if (before === undefined) return yield info(`Node ${name} joined the cluster.`);
   const { state, stopping, message } = after.status;
   if (stopping && stopping !== before.status.stopping)
@@ -154,10 +178,13 @@ function* ofNode(name: string, { before, after }: RowChange<Node>): Generator<Se
     if (at !== before.description.hungHelpers?.[helper])
       yield bad(`Node ${name} replaced its ${helper}, which had stopped answering.`);
   const { Availability, Role } = after.spec;
-  if (Availability !== before.spec.Availability) yield info(`Node ${name} was set to ${Availability}.`);
-  if (Role !== before.spec.Role) yield info(`Node ${name} became a ${Role}.`);
+  if (Availability !== before.spec.Availability)
+    yield info(`Node ${name} was ${availabilityVerbs[Availability]}${by}.`);
+  if (Role !== before.spec.Role) yield info(`Node ${name} was made a ${Role}${by}.`);
   const [was, is] = [before, after].map(({ description }) => description.engine.version.split('+enxame.')[1]);
   if (was && is && was !== is) yield info(`Node ${name} now runs Enxame ${is}.`);
+  const labels = changedLabels(before.spec, after.spec);
+  if (labels) yield info(`The labels of node ${name} were changed${by}: ${labels}.`);
 }
 
 function ofTask({ before, after }: RowChange<Task>, view: ClusterView): Described[] {
@@ -189,13 +216,13 @@ function ofTask({ before, after }: RowChange<Task>, view: ClusterView): Describe
   ];
 }
 
-function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView): Described[] {
+function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView, by: string): Described[] {
   if (run === undefined || run.state === before?.state) return [];
   const { service: name, state, reason } = run;
   const subject = { kind: 'job', name, ...ownerOf(name, view) };
   if (state !== 'failed') {
     const verbs = {
-      running: 'started',
+      running: by ? `was started${by}` : 'started',
       succeeded: 'succeeded',
       replaced: 'was replaced',
       skipped: 'was skipped',
@@ -225,7 +252,7 @@ function ofVolumeWork(change: AppliedChange, view: ClusterView): Described[] {
 /**
  * Describes a row of any table that declares `events`. A type without its own wording gets a list of its attributes.
  */
-function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterView): Described[] {
+function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterView, by: string): Described[] {
   const shown = (after ?? before)?.shownAs;
   if (!shown || (shown.isHistory && !after) || isDeepStrictEqual(before?.shownAs, after?.shownAs)) return [];
   const { name = '', service, ...facts } = shown.attributes;
@@ -233,7 +260,7 @@ function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterVie
     case 'deployment':
       return describeDeployment({ before, after } as RowChange<Deployment>);
     case 'cron': {
-      const verb = after ? `paused by ${facts['paused.by']}` : 'resumed';
+      const verb = after ? `paused by ${facts['paused.by']}` : `resumed${by}`;
       if (view.serviceByName(name) === undefined) return [];
       return [{ kind: 'job', name, ...ownerOf(name, view), ...info(`The schedule of ${name} was ${verb}.`) }];
     }
@@ -243,7 +270,7 @@ function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterVie
     }
     case 'rebalance': {
       const { task, from, to, state, error, reason } = facts;
-      const message = `Move of task ${task} from ${from} to ${to} (${state})${because(error ?? reason)}`;
+      const message = `Move of task ${task} from ${from} to ${to} (${state}${by && `, requested${by}`})${because(error ?? reason)}`;
       return [{ kind: 'rebalance', name, ...ownerOf(name, view), ...(error ? bad : info)(message) }];
     }
     case 'volume-location': {
@@ -256,7 +283,10 @@ function ofFeatureRow({ before, after }: RowChange<FeatureRow>, view: ClusterVie
     default: {
       const subject = `${capitalized(shown.type.replaceAll('-', ' '))} ${name}`;
       const listed = Object.entries(facts).map((fact) => fact.join(' '));
-      const message = after ? subject + because(listed.join(', ') || 'created') : `${subject} was removed.`;
+      const change = by && ` was ${before ? 'changed' : 'created'}${by}`;
+      const message = after
+        ? subject + change + because(listed.join(', ') || (by ? '' : 'created'))
+        : `${subject} was removed${by}.`;
       const sentence = (after && (facts['error'] || facts['state'] === 'failed') ? bad : info)(message);
       return [{ kind: shown.type, name, ...ownerOf(service, view), ...sentence }];
     }

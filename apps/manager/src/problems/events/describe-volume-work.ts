@@ -6,6 +6,7 @@ import {
   promotions,
   usersOf,
   volumeMoves,
+  volumeTurns,
   withDrillsOfDetail,
   type Promotion,
   type VolumeMove,
@@ -13,8 +14,10 @@ import {
 import {
   backupOperations,
   backupRecords,
+  isActive,
   type BackupOperation,
   type BackupRecord,
+  type RestorePlan,
 } from '../../data/volume-backups/tables.js';
 import { uncopiedDataOf } from '../../data/standbys/uncopied-data.js';
 
@@ -35,7 +38,37 @@ export function describeVolumeWork(change: AppliedChange, view: ClusterView): Vo
     ...promotions.changesIn({ changes }).flatMap((each) => ofPromotion(view, each)),
     ...backupRecords.changesIn({ changes }).flatMap((record) => [...ofRecord(record)]),
     ...backupOperations.changesIn({ changes }).flatMap(ofRestore),
+    ...(change.author === undefined ? [] : ofRequest(change, change.author)),
   ].map((work) => ({ ...work, service: work.service ?? serviceWith(view, work.volume) }));
+}
+
+/** The leader does the work later, so only the request has an author. */
+function* ofRequest(change: AppliedChange, author: string): Generator<VolumeWork> {
+  const changes = [change];
+  const work = (volume: string, subject: string, verb = 'requested'): VolumeWork => ({
+    volume,
+    message: `${subject} was ${verb} by ${author}.`,
+  });
+  for (const { before, after } of backupOperations.changesIn({ changes })) {
+    const { kind, volumes, restore } = (after ?? before)!;
+    if (isActive(before) === isActive(after)) continue;
+    const verb = isActive(after) ? 'requested' : 'cancelled';
+    if (restore) for (const each of restore.backups) yield work(each.volume, restoreTitle(each), verb);
+    else for (const volume of volumes) yield work(volume, `A ${kind} of volume ${volume}`, verb);
+  }
+  for (const { before, after } of promotions.changesIn({ changes })) {
+    if (after === undefined || after.state === before?.state || after.state === 'done') continue;
+    const subject = `The promotion of the standby of ${after.volumes.join(', ')} on ${after.to.hostname}`;
+    yield work(after.volumes[0]!, subject, after.state === 'running' ? 'requested' : 'cancelled');
+  }
+  for (const { before, after } of volumeMoves.changesIn({ changes })) {
+    if (after === undefined || isActiveMove(before) === isActiveMove(after)) continue;
+    const subject = `The move of volume ${after.id} to ${after.to.hostname}`;
+    yield work(after.id, subject, isActiveMove(after) ? 'requested' : 'cancelled');
+  }
+  for (const { before, after } of volumeTurns.changesIn({ changes }))
+    if (!before && after?.move)
+      for (const volume of after.volumes) yield work(volume, `A move of volume ${volume}`);
 }
 
 function serviceWith(view: ClusterView, volume: string): string | undefined {
@@ -117,14 +150,18 @@ function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<Volume
   else yield { volume, message: `${subject} passed.` };
 }
 
+function restoreTitle({ volume, into, at, fromVolume }: RestorePlan['backups'][number]): string {
+  return fromVolume
+    ? `An undo of the restore of volume ${volume}`
+    : `A restore of volume ${volume}${into === volume ? '' : ` into ${into}`} from the backup of ${at}`;
+}
+
 function ofRestore({ before, after }: RowChange<BackupOperation>): VolumeWork[] {
   if (after?.restore === undefined || after.state === before?.state) return [];
   const { state, service, restore, error = '' } = after;
   if (state !== 'done' && state !== 'failed') return [];
-  return restore.backups.map(({ volume, into, at, fromVolume }) => {
-    const subject = fromVolume
-      ? `An undo of the restore of volume ${volume}`
-      : `A restore of volume ${volume}${into === volume ? '' : ` into ${into}`} from the backup of ${at}`;
+  return restore.backups.map((backup) => {
+    const [{ volume }, subject] = [backup, restoreTitle(backup)];
     return state === 'failed'
       ? { volume, service, message: `${subject} failed.`, error }
       : { volume, service, message: `${subject} succeeded.` };

@@ -13,6 +13,8 @@ export interface EventRecord {
   level: (typeof eventLevels)[number];
   /** A whole sentence. It avoids run numbers and task IDs, so that repeats can be folded. */
   message: string;
+  /** Who made the change. The message names them too. */
+  author?: string;
   /** May contain a container's output. */
   details?: string[];
   service?: string;
@@ -23,6 +25,9 @@ export interface EventRecord {
   /** Set if a replica crashed, so that a new leader can continue the crash count. */
   crash?: FailureKind;
 }
+
+/** Ends a sentence in the passive voice with its author, if there is one. */
+export const byAuthor = (author: string | undefined): string => (author === undefined ? '' : ` by ${author}`);
 
 export function isEventRecord(value: unknown): value is EventRecord {
   const { id, atMs, kind, name, level, message } = (value ?? {}) as Partial<EventRecord>;

@@ -90,8 +90,8 @@ function parseTime(name: string, text: string | undefined): number | undefined {
 }
 
 function present({ latest, firstAtMs, count }: FoldedEvent, access: Access): StoredEventDto {
-  const { id, atMs, kind, name, level, message, service, node } = latest;
+  const { id, atMs, kind, name, level, message, author, service, node } = latest;
   const [time, firstTime] = [new Date(atMs).toISOString(), new Date(firstAtMs).toISOString()];
   const details = seesOutput(access) ? latest.details : undefined;
-  return { id, time, firstTime, count, kind, name, level, message, details, service, node };
+  return { id, time, firstTime, count, kind, name, level, message, author, details, service, node };
 }

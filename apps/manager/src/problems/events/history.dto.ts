@@ -24,6 +24,8 @@ export class StoredEventDto {
   @Field('string') name!: string;
   @Field('string', { values: eventLevels }) level!: (typeof eventLevels)[number];
   @Field('string') message!: string;
+  @Field('string', { optional: true, description: "Who made the change. Omitted for the cluster's own work" })
+  author?: string;
   @Field(['string'], { optional: true, description: 'May contain log lines, so viewers do not get them' })
   details?: string[];
   @Field('string', { optional: true }) service?: string;
