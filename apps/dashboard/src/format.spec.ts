@@ -25,7 +25,12 @@ describe('formatting in the dashboard', () => {
   it('reads labels as people type them', () => {
     expect(parseLabels(' zone = eu \r\n\nssd\nurl=a=b')).to.deep.equal({ zone: 'eu', ssd: '', url: 'a=b' });
     expect(() => parseLabels('a=1\n=2')).to.throw('line 2 has no key');
-    const labels = fc.dictionary(fc.stringMatching(/^[\w.<>-]+$/), fc.stringMatching(/^[\w="'<>]*$/));
+    expect(() => parseLabels('zone: eu')).to.throw('line 1 has the invalid key "zone: eu"');
+    expect(() => parseLabels('__proto__=x')).to.throw('line 1 has the invalid key "__proto__"');
+    const labels = fc.dictionary(
+      fc.stringMatching(/^[\w.<>-]+$/).filter((key) => key !== '__proto__'),
+      fc.stringMatching(/^[\w="'<>]*$/),
+    );
     const property = fc.property(labels, (given) => {
       const entries = Object.entries(given);
       expect(Object.entries(parseLabels(entries.map((pair) => pair.join('=')).join('\n')))).to.deep.equal(

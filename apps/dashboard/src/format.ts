@@ -42,12 +42,14 @@ export function exactFirst<T extends { title: string }>(search: string, results:
   return results.toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** One `KEY=VALUE` per line. Throws for a line without a key. */
+/** One `KEY=VALUE` per line. Throws for a line without a usable key. */
 export function parseLabels(text: string): Record<string, string> {
   const entries = text.split('\n').flatMap((line, index) => {
     if (line.trim() === '') return [];
     const [key = '', ...value] = line.split('=');
     if (key.trim() === '') throw new Error(`line ${index + 1} has no key: write KEY=VALUE`);
+    if (/\s|^__proto__$/.test(key.trim()))
+      throw new Error(`line ${index + 1} has the invalid key "${key.trim()}": write KEY=VALUE`);
     return [[key.trim(), value.join('=').trim()]];
   });
   return Object.fromEntries(entries) as Record<string, string>;

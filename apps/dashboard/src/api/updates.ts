@@ -12,23 +12,26 @@ export interface NodeSpec {
   Labels: Record<string, string>;
 }
 
-const attemptsMax = 3;
-
-async function update<Spec>(path: string, change: (spec: Spec) => void): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
-    const { Spec, Version } = await api.json<{ Spec: Spec; Version: { Index: number } }>('GET', path);
-    change(Spec);
-    try {
-      return await api.json('POST', `${path}/update`, { query: { version: Version.Index }, body: Spec });
-    } catch (error) {
-      // The object changed between the two requests.
-      const isOutdated = error instanceof ApiError && error.code === 'version-mismatch';
-      if (!isOutdated || attempt === attemptsMax) throw error;
-    }
-  }
+export interface Edited<Spec> {
+  spec: Spec;
+  /** Fails if somebody else has changed the spec since it was read. */
+  save(): Promise<void>;
 }
 
-export const updateService = (id: string, change: (spec: ServiceSpec) => void): Promise<void> =>
-  update(`/services/${id}`, change);
-export const updateNode = (id: string, change: (spec: NodeSpec) => void): Promise<void> =>
-  update(`/nodes/${id}`, change);
+async function edit<Spec>(path: string, change: (spec: Spec) => void): Promise<Edited<Spec>> {
+  const { Spec: spec, Version } = await api.json<{ Spec: Spec; Version: { Index: number } }>('GET', path);
+  change(spec);
+  const save = (): Promise<void> =>
+    api
+      .json<void>('POST', `${path}/update`, { query: { version: Version.Index }, body: spec })
+      .catch((error: unknown) => {
+        if (!(error instanceof ApiError && error.code === 'version-mismatch')) throw error;
+        throw new Error('nothing was saved, because somebody else has just made a change. Try again');
+      });
+  return { spec, save };
+}
+
+export const editService = (id: string, change: (spec: ServiceSpec) => void): Promise<Edited<ServiceSpec>> =>
+  edit(`/services/${id}`, change);
+export const editNode = (id: string, change: (spec: NodeSpec) => void): Promise<Edited<NodeSpec>> =>
+  edit(`/nodes/${id}`, change);

@@ -5,6 +5,7 @@ import { api } from '../api/session.js';
 import { number } from '../format.js';
 import { href } from '../shell/router.js';
 import { Action } from './action.js';
+import { withCurrentPlan } from './current-plan.js';
 import { askWhenPlanned } from './dialog.js';
 import { Icon } from './icons.js';
 import { Section, Time } from './parts.js';
@@ -34,15 +35,18 @@ export function MuteAction({ target, name }: { target?: string; name?: string })
   );
   const run = (): void =>
     askWhenPlanned(
-      api.call('planAlertMute', { query: { target } }).then((plan) => ({
-        title: `Mute ${name ?? 'all alerts'}?`,
-        ...shownPlan(plan, times),
-        confirm: 'Mute',
-        run: (seconds) =>
+      withCurrentPlan({
+        read: () => api.call('planAlertMute', { query: { target } }),
+        show: (plan) => ({
+          title: `Mute ${name ?? 'all alerts'}?`,
+          ...shownPlan(plan, times),
+          confirm: 'Mute',
+        }),
+        act: (_plan, seconds) =>
           api
             .call('muteAlerts', { body: { target, seconds: Number(seconds) } })
             .then(({ until }) => `Muted until ${new Date(until).toLocaleString()}`),
-      })),
+      }),
     );
   return (
     <Action
@@ -95,7 +99,9 @@ export function OpenAlerts() {
                 )}
               </p>
             </div>
-            {!mutedUntil && <MuteAction target={key} name={key} />}
+            {!mutedUntil && (
+              <MuteAction target={key} name={service ? `this alert of ${service}` : 'this alert'} />
+            )}
           </li>
         ))}
       </ul>

@@ -118,7 +118,7 @@ function optionsFor<Point>(
   const [line, text, grid] = [resolve(props().color), resolve('--muted'), resolve('--line')];
   const markColors = { deployment: resolve('--violet'), scaling: resolve('--warn') };
   const { fontFamily } = getComputedStyle(element);
-  const axis = { stroke: text, font: `10.5px ${fontFamily}`, ticks: { show: false }, gap: 7 };
+  const axis = { stroke: text, font: `12px ${fontFamily}`, ticks: { show: false }, gap: 7 };
   const topOf = (max: number): number => {
     const wanted = Math.max(max * 1.1, props().floor);
     const unit = props().isBinary ? 2 ** Math.floor(Math.log2(wanted)) : 10 ** Math.floor(Math.log10(wanted));

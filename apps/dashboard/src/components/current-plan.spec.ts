@@ -15,6 +15,17 @@ describe('confirming a plan', () => {
     expect(await dialog.run()).to.equal('drained');
   });
 
+  it('asks again if it would replace a value that the user has not seen', async () => {
+    let before = 'shop:1';
+    const dialog = await withCurrentPlan({
+      read: async () => ({ warnings: [], differences: [{ before, after: 'shop:3' }] }),
+      show: ({ differences }) => ({ title: `Replace ${differences[0]!.before}?` }),
+      act: async () => 'updated',
+    });
+    before = 'shop:2';
+    expect(await dialog.run()).to.include({ title: 'The plan has changed. Replace shop:2?' });
+  });
+
   it('asks again if a warning is new', async () => {
     const again = await (await dialogWith([], ['db goes down'])).run();
     if (typeof again === 'string') expect.fail('acted without asking');

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { sentence } from '../format.js';
+import { pathParts } from '../shell/router.js';
 import { Icon } from './icons.js';
 
 export interface Question {
@@ -37,7 +38,14 @@ export const notifyFailure = (error: Error): void => notify(sentence(error.messa
 export const askWhenPlanned = (asked: Promise<Question>): void => void asked.then(ask, notifyFailure);
 
 /** The browser's own modal dialog, which traps the focus, closes on Escape and gives the focus back. */
-export function Modal(props: { label: string; class: string; close(): void; children: ComponentChildren }) {
+export function Modal(props: {
+  label: string;
+  class: string;
+  close(): void;
+  /** A click beside the dialog does not close it. */
+  isKept?: boolean;
+  children: ComponentChildren;
+}) {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const element = dialog.current;
@@ -53,7 +61,7 @@ export function Modal(props: { label: string; class: string; close(): void; chil
       class={props.class}
       aria-label={props.label}
       onClose={({ currentTarget }) => currentTarget.isConnected && props.close()}
-      onPointerDown={({ target }) => target === dialog.current && props.close()}
+      onPointerDown={({ target }) => target === dialog.current && !props.isKept && props.close()}
     >
       {props.children}
     </dialog>
@@ -62,6 +70,8 @@ export function Modal(props: { label: string; class: string; close(): void; chil
 
 export function Dialogs() {
   const shown = message.value;
+  // A dialog belongs to its screen, and to the login that opened it.
+  useLayoutEffect(() => () => void (question.value = undefined), [pathParts().join('/')]);
   return (
     <>
       {question.value && <QuestionDialog key={question.value.title} asked={question.value} />}
@@ -99,7 +109,7 @@ function QuestionDialog({ asked }: { asked: Question }) {
     }
   };
   return (
-    <Modal label={title} class="question" close={close}>
+    <Modal label={title} class="question" isKept={isAfterChange} close={close}>
       <form onSubmit={submit}>
         <h2>{title}</h2>
         <p>{text}</p>

@@ -2,13 +2,14 @@
 import type { Disk, NodeSummary, Usage } from '#libs/api-client';
 import { useStats, useStatus } from '../api/cluster.js';
 import { api } from '../api/session.js';
-import { updateNode, type NodeSpec } from '../api/updates.js';
+import { editNode, type NodeSpec } from '../api/updates.js';
 import { Action } from '../components/action.js';
 import { withCurrentPlan } from '../components/current-plan.js';
 import { ask, askWhenPlanned, notify, notifyFailure, type Question } from '../components/dialog.js';
 import { Badge, Meter } from '../components/parts.js';
 import { shownPlan } from '../components/plan.js';
 import { bytes, counted, number, parseLabels, sentence } from '../format.js';
+import { labelDifferences, withDifferences } from './node-labels.js';
 
 export interface NodeUsage {
   current?: Usage;
@@ -18,7 +19,9 @@ export interface NodeUsage {
 export function useNodeUsage(): (node: NodeSummary) => NodeUsage {
   const stats = useStats('nodes');
   const disks = new Map(useStatus().data?.disks.map((disk) => [disk.node, disk]));
-  return ({ id, name }) => ({ current: stats.get(id)?.current, disk: disks.get(name) });
+  // The last figures of a node that is down are no longer true.
+  return ({ id, name, state }) =>
+    state === 'down' ? {} : { current: stats.get(id)?.current, disk: disks.get(name) };
 }
 
 export const roleOf = ({ leader, role }: NodeSummary): string => (leader ? 'Leader' : sentence(role));
@@ -59,26 +62,25 @@ async function reviewLabels(
   { id, name, labels }: NodeSummary,
   edited: NodeSpec['Labels'],
 ): Promise<Question> {
-  // Keep labels that another user added while the dialog was open.
-  const merged = ({ Labels = {} }: NodeSpec): NodeSpec['Labels'] => ({
-    ...Object.fromEntries(Object.entries(Labels).filter(([key]) => !Object.hasOwn(labels, key))),
-    ...edited,
-  });
-  const { Spec } = await api.json<{ Spec: NodeSpec }>('GET', `/nodes/${id}`);
-  const [before, after] = [Spec.Labels ?? {}, merged(Spec)];
-  const differences = Object.keys({ ...before, ...after })
-    .map((field) => ({ field, before: before[field], after: after[field] }))
-    .filter((each) => each.before !== each.after);
+  // Apply only what the user has edited, so that the other labels keep whatever value they have by now.
+  const edits = labelDifferences(labels, edited);
   return withCurrentPlan({
-    read: () => api.call('planNodeUpdate', { params: { node: id }, body: { labels: after } }),
+    async read() {
+      let before: NodeSpec['Labels'] = {};
+      const { spec, save } = await editNode(id, (stored) => {
+        before = stored.Labels ?? {};
+        stored.Labels = withDifferences(before, edits);
+      });
+      const plan = await api.call('planNodeUpdate', { params: { node: id }, body: { labels: spec.Labels } });
+      return { ...plan, differences: labelDifferences(before, spec.Labels), save };
+    },
     show: (plan) => ({
       title: `Change the labels of ${name}?`,
-      ...shownPlan({ ...plan, differences }),
+      ...shownPlan(plan),
       confirm: 'Save',
       isDestructive: plan.warnings.length > 0,
     }),
-    act: () =>
-      updateNode(id, (spec) => (spec.Labels = merged(spec))).then(() => `Saved the labels of ${name}`),
+    act: ({ save }) => save().then(() => `Saved the labels of ${name}`),
   });
 }
 
@@ -86,7 +88,7 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
   const { id, name, availability, labels } = node;
   const shared = { needs: 'admin', rowName: isRow ? name : undefined } as const;
   const setAvailability = (Availability: string): Promise<void> =>
-    updateNode(id, (spec) => Object.assign(spec, { Availability }));
+    editNode(id, (spec) => Object.assign(spec, { Availability })).then(({ save }) => save());
   const drain = (): void =>
     askWhenPlanned(
       withCurrentPlan({

@@ -35,6 +35,7 @@ const columns: Column<Standby>[] = [
   },
   {
     title: 'Copy',
+    class: 'narrow',
     cell: ({ node, copiedAt }) => (
       <TwoLines note={node && `On ${node}`}>
         {copiedAt ? <Time at={copiedAt} /> : <span class="muted">None yet</span>}
@@ -43,7 +44,6 @@ const columns: Column<Standby>[] = [
   },
   {
     title: 'State',
-    class: 'minor',
     cell: ({ condition, reason, isAutomatic, isStranded }) => (
       <TwoLines note={reason ?? (isAutomatic ? 'Takes over by itself' : undefined)}>
         <Badge {...conditions[isStranded ? 'failing' : condition]} />
@@ -52,7 +52,7 @@ const columns: Column<Standby>[] = [
   },
   {
     title: 'Actions',
-    width: 72,
+    width: 48,
     class: 'row-actions',
     cell: ({ volumes: [name = ''], copiedAt }) => (
       <Action

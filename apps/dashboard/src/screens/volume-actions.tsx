@@ -66,7 +66,15 @@ function notesOn({ at, kind, drill, line }: Backup, all: readonly Backup[], good
 }
 
 /** Loads the volume's backups while the dialog is already open, because the backup target may be slow. */
-function BackupChoice({ volume, goodAt }: { volume: string; goodAt: string | undefined }) {
+function BackupChoice({
+  volume,
+  goodAt,
+  canUndo,
+}: {
+  volume: string;
+  goodAt: string | undefined;
+  canUndo: boolean;
+}) {
   const [list, setList] = useState<Operations['listVolumeBackups']['response'] | Error>();
   useEffect(
     () => void api.call('listVolumeBackups', { params: { name: volume } }).then(setList, setList),
@@ -85,7 +93,7 @@ function BackupChoice({ volume, goodAt }: { volume: string; goodAt: string | und
               {[described(backup), ...notesOn(backup, backups, goodAt)].join(', ')}
             </option>
           ))}
-          {backups.length > 0 && <option value={undoChoice}>The data from before the last restore</option>}
+          {canUndo && <option value={undoChoice}>The data from before the last restore</option>}
         </select>
       </label>
       <Warnings of={[list instanceof Error && list.message]} />
@@ -93,14 +101,20 @@ function BackupChoice({ volume, goodAt }: { volume: string; goodAt: string | und
   );
 }
 
-function chooseBackup({ volume, doubt, restorable, protection }: VolumeBackupState): Question {
+function chooseBackup({
+  volume,
+  doubt,
+  restorable,
+  protection,
+  hasReplacedData,
+}: VolumeBackupState): Question {
   const goodAt = doubt !== undefined && protection !== 'vanished' ? restorable?.at : undefined;
   return {
     title: `Restore ${volume}`,
     text: 'You will see the plan before anything changes.',
     field: (
       <>
-        <BackupChoice volume={volume} goodAt={goodAt} />
+        <BackupChoice volume={volume} goodAt={goodAt} canUndo={hasReplacedData === true} />
         <label class="field">
           Into a new volume (optional)
           <input
@@ -159,7 +173,7 @@ async function reviewRestore(volume: string, id: string, as: string | undefined)
     ),
     confirm: 'Restore',
     isDestructive: as === undefined,
-    run: () => api.call('restoreVolumes', { body }).then((started) => progressOf(started, node)),
+    run: () => api.call('restoreVolumes', { body }).then((started) => progressOf(started, node, as)),
   };
 }
 
@@ -191,9 +205,9 @@ async function reviewUndo(volume: string): Promise<Question> {
   };
 }
 
-function progressOf(started: Operation, node?: string): Question {
+function progressOf(started: Operation, node?: string, into?: string): Question {
   return {
-    title: `${started.kind === 'restore' ? 'Restore' : 'Backup'} of ${started.volumes.join(', ')}`,
+    title: `${started.kind === 'restore' ? 'Restore' : 'Backup'} of ${started.volumes.join(', ')}${into ? ` into ${into}` : ''}`,
     text: 'Closing this dialog does not stop it.',
     field: <Progress started={started} node={node} />,
   };

@@ -7,7 +7,7 @@ import { AllMuted, MuteAction, OpenAlerts, scopeRefusal } from '../../components
 import { ask, askWhenPlanned, notify, notifyFailure } from '../../components/dialog.js';
 import { Icon } from '../../components/icons.js';
 import { Empty, Missing, Page, Section, Time } from '../../components/parts.js';
-import { counted, duration } from '../../format.js';
+import { counted, duration, sentence } from '../../format.js';
 import { addDestination, kinds, testQuestion } from './add-destination.js';
 
 export function AlertsScreen() {
@@ -46,7 +46,7 @@ export function AlertsScreen() {
         <Section title="Muted">
           <ul class="card timeline">
             {mutes.map((each) => (
-              <Mute key={each.target ?? ''} {...each} />
+              <Mute key={`${each.kind}:${each.target}`} {...each} />
             ))}
           </ul>
         </Section>
@@ -87,24 +87,24 @@ function Destination({ name, kind, target, stacks, afterSeconds, waiting, failur
           rowName={name}
           run={() => askWhenPlanned(testQuestion(name))}
         />
-        {kind !== 'heartbeat' && <MuteAction target={name} name={name} />}
+        {kind !== 'heartbeat' && <MuteAction target={`destination:${name}`} name={name} />}
         <Action label="Remove" icon="stop" needs="admin" rowName={name} run={remove} />
       </span>
     </li>
   );
 }
 
-function Mute({ target, until, author }: AlertMute) {
-  const name = target ?? 'All alerts';
+function Mute({ target, kind, problem, until, author }: AlertMute) {
+  const name = problem ?? target ?? 'All alerts';
   const end = (): void =>
     void api
-      .call('muteAlerts', { body: { target, seconds: 0 } })
+      .call('muteAlerts', { body: { target: kind ? `${kind}:${target}` : target, seconds: 0 } })
       .then(() => notify('The mute has ended'), notifyFailure);
   return (
     <li>
       <Icon name="mute" />
       <div>
-        <p>{name}</p>
+        <p>{kind ? `${sentence(kind)} ${name}` : name}</p>
         <p class="note">
           Ends <Time at={until} /> · by {author}
         </p>

@@ -3,6 +3,7 @@ import type { HistoryEntry, ServiceSummary } from '#libs/api-client';
 import { useLive } from '../../api/live.js';
 import { api } from '../../api/session.js';
 import { Action } from '../../components/action.js';
+import { withCurrentPlan } from '../../components/current-plan.js';
 import { askWhenPlanned } from '../../components/dialog.js';
 import { Badge, Missing, Time, type State } from '../../components/parts.js';
 import { Differences, shownPlan } from '../../components/plan.js';
@@ -47,16 +48,19 @@ function Revision({
   const isRestart = restores === undefined && differences.length === 0 && entry.differences.length > 0;
   const rollBack = (): void =>
     askWhenPlanned(
-      api.call('planRolloutUndo', { params: { service: id }, query: { to: number } }).then((plan) => ({
-        title: `Roll ${name} back to revision ${number}?`,
-        ...shownPlan(plan),
-        confirm: 'Roll back',
-        isDestructive: true,
-        run: () =>
+      withCurrentPlan({
+        read: () => api.call('planRolloutUndo', { params: { service: id }, query: { to: number } }),
+        show: (plan) => ({
+          title: `Roll ${name} back to revision ${number}?`,
+          ...shownPlan(plan),
+          confirm: 'Roll back',
+          isDestructive: true,
+        }),
+        act: () =>
           api
             .call('undoRollout', { params: { service: id }, body: { to: number } })
             .then(({ warnings }) => withWarnings(`Rolling ${name} back to revision ${number}`, warnings)),
-      })),
+      }),
     );
   return (
     <li class={`card padded ${badge.tone}`}>

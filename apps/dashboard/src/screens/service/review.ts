@@ -1,12 +1,12 @@
 /** The dialog that shows the server's plan for a change to a service, and then makes the change. */
 import { api } from '../../api/session.js';
-import { updateService, type ServiceSpec } from '../../api/updates.js';
+import { editService, type ServiceSpec } from '../../api/updates.js';
 import { withCurrentPlan } from '../../components/current-plan.js';
 import type { Question } from '../../components/dialog.js';
 import { shownPlan } from '../../components/plan.js';
 
 interface Review extends Pick<Question, 'title' | 'confirm' | 'isDestructive'> {
-  /** Called for the plan, and again for the update, each time with the spec that the service has then. */
+  /** Called for the plan, and again on confirmation, each time with the spec that the service has then. */
   change(spec: ServiceSpec): void;
   /** The message after the update. */
   done: string;
@@ -16,11 +16,14 @@ interface Review extends Pick<Question, 'title' | 'confirm' | 'isDestructive'> {
 export function reviewUpdate(id: string, { change, done, ...question }: Review): Promise<Question> {
   return withCurrentPlan({
     async read() {
-      const { Spec: spec } = await api.json<{ Spec: ServiceSpec }>('GET', `/services/${id}`);
-      change(spec);
-      return api.call('planServiceUpdate', { params: { service: id }, body: { spec: { ...spec } } });
+      const { spec, save } = await editService(id, change);
+      const plan = await api.call('planServiceUpdate', {
+        params: { service: id },
+        body: { spec: { ...spec } },
+      });
+      return { ...plan, save };
     },
     show: (plan) => ({ ...question, ...shownPlan(plan) }),
-    act: () => updateService(id, change).then(() => done),
+    act: ({ save }) => save().then(() => done),
   });
 }

@@ -85,6 +85,8 @@ export class VolumeBackupStateDto {
   @Field(DrillDto, { optional: true }) lastDrill?: DrillDto;
   @Field(['string'], { optional: true, description: 'The services whose scheduled drills test the volume' })
   drillServices?: string[];
+  @Field('boolean', { optional: true, description: 'The last restore has replaced data, which was kept' })
+  hasReplacedData?: boolean;
 }
 
 export class VolumeBackupStateListDto {

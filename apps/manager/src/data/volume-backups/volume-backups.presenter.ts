@@ -89,6 +89,7 @@ export function presentState(view: ClusterView, access: Access, state: BackupSta
     // Clients offer this backup as the cure for the doubt.
     restorable: lossOf(record)?.good.id === '' ? undefined : presentRestorable(volumeDataOf(view, volume)),
     running: activeOperationsOn(view, [volume])[0]?.kind,
+    ...(record?.lastRestore?.replacedVolume && { hasReplacedData: true }),
     lastBackup: lastBackup && presentSummary(lastBackup),
     failure: failure && { at: instant(failure.atMs), error: shownError(access, failure.error) },
     lastDrill: lastDrill && presentDrill(access, lastDrill, lastDrill.atMs),
