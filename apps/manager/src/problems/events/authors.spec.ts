@@ -66,7 +66,7 @@ describe('who changed what', function () {
     await api.call(admin, 'DELETE /services/app');
     expect(await messages('service')).to.deep.equal([
       '1 Service app was created by ANA.',
-      '1 Service app was updated by ANA: changed variable PASSWORD.',
+      '1 Service app was updated by ANA: changed Env.PASSWORD.',
       '1 Service app was removed by ANA.',
     ]);
   });

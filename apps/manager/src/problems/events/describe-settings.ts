@@ -1,7 +1,6 @@
 /** Describes users' changes to settings. Viewers read these sentences, so they have names but no hidden values. Pure. */
-import { formatSpan, type AppliedChange, type ServiceSpec } from '#libs/model';
+import { formatSpan, specFields, type AppliedChange, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
-import { essence } from '../../objects/services/admission/scaled-spec.js';
 import { mutes, muteTitle } from '../alerts/alert-tables.js';
 import type { EventRecord } from './event-record.js';
 
@@ -76,19 +75,9 @@ export function changedLabels(
     .join(', ');
 }
 
-/** Such as `changed variable MODE, Mounts`. The image and the replicas have sentences of their own. */
+/** Such as `changed Env.MODE, Mounts`, named as in the service's history. The sentence already has the image. */
 export function changedServiceParts(before: ServiceSpec, after: ServiceSpec): string {
-  const parts = changedKeys(partsOf(before), partsOf(after));
+  const [old, current] = [before, after].map((spec) => Object.fromEntries(specFields(spec)));
+  const parts = changedKeys(old, current).filter((field) => field !== 'Image');
   return parts.length > 0 ? `changed ${parts.join(', ')}` : '';
-}
-
-function partsOf(spec: ServiceSpec): Fields {
-  const { TaskTemplate, Labels, Mode: _mode, ...service } = spec;
-  const { ContainerSpec, ForceUpdate: _restarts, ...task } = TaskTemplate;
-  const { Env, Image: _image, Labels: ContainerLabels, ...container } = ContainerSpec ?? {};
-  return {
-    ...Object.fromEntries((Env ?? []).map((line) => [`variable ${line.split('=')[0]}`, line])),
-    ...Object.fromEntries(Object.entries(Labels ?? {}).map(([key, value]) => [`label ${key}`, value])),
-    ...(essence({ ContainerLabels, ...container, ...task, ...service }) as Fields),
-  };
 }

@@ -10,21 +10,20 @@ export interface FoldedEvent {
 /** A little over an hour, so that the runs of an hourly job are one line. */
 const gapMsMax = 65 * 60_000;
 
-/** Problems repeat, and so does the scheduled work of jobs and volumes. Each change stands alone. */
-const mayRepeat = ({ author, level, kind }: EventRecord): boolean =>
-  author === undefined && (level !== 'info' || kind === 'job' || kind === 'volume');
-
 export class EventFolder {
   /** Newest first. */
   readonly events: FoldedEvent[] = [];
   readonly #byText = new Map<string, FoldedEvent>();
+  /** The text of the oldest record so far, by volume. */
+  readonly #byVolume = new Map<string, string>();
 
   constructor(readonly limit: number) {}
 
   /** Call with the newest record first. Returns false if the record would need a line beyond the limit. */
   add(record: EventRecord): boolean {
     const text = `${record.level} ${record.problemKey} ${record.message}`;
-    const later = mayRepeat(record) ? this.#byText.get(text) : undefined;
+    const later = this.#mayRepeat(record, text) ? this.#byText.get(text) : undefined;
+    if (record.kind === 'volume') this.#byVolume.set(record.name, text);
     if (later !== undefined && later.firstAtMs - record.atMs <= gapMsMax) {
       later.firstAtMs = record.atMs;
       later.count++;
@@ -35,5 +34,11 @@ export class EventFolder {
     this.events.push(event);
     this.#byText.set(text, event);
     return true;
+  }
+
+  /** Problems and scheduled runs repeat. So does a volume's backup, if nothing else happened to the volume in between. */
+  #mayRepeat({ author, level, kind, name }: EventRecord, text: string): boolean {
+    if (author !== undefined) return false;
+    return level !== 'info' || kind === 'job' || (kind === 'volume' && this.#byVolume.get(name) === text);
   }
 }
