@@ -84,6 +84,7 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
       expect(JSON.stringify(await get('/enxame/v1/alerts'))).not.to.include('pager');
       await press('Add');
       await shows(`One test message is sent to ${new URL(receiver.url).host}`);
+      await page.mouse.click(2, 2);
       expect(await page.getByLabel('Signing secret').inputValue()).to.match(/^whsec_/);
       receiver.answer = 503;
       await press('Send a test');
@@ -140,6 +141,31 @@ export function testDailyJobs({ cluster, openPage, checkAccessibility }: World):
     expect(await get('/nodes/node-1')).to.nested.include({ 'Spec.Availability': 'active' });
     expect(await get('/nodes/node-3')).to.nested.include({ 'Spec.Labels.zone': 'eu' });
     await cluster.ask(1, 'DELETE', '/services/zoned');
+  });
+
+  itAs('admin', "save labels without undoing a colleague's, and see who changed what", async () => {
+    const label = (...args: string[]) => cluster.docker(['node', 'update', ...args, 'node-2']);
+    await label('--label-add', 'disk=hdd');
+    await visit(page, 'nodes/node-2');
+    await shows('disk=hdd', page);
+    await press('Labels');
+    await dialog().getByRole('textbox').fill('disk=hdd\nrack=1');
+    await press('Review');
+    await button('Save').waitFor();
+    await label('--label-add', 'disk=ssd', '--label-add', 'rack=9');
+    await press('Save');
+    await shows('The plan has changed');
+    await press('Save');
+    await dialog().waitFor({ state: 'detached' });
+    expect(await get('/nodes/node-2')).to.deep.nested.include({ 'Spec.Labels': { disk: 'ssd', rack: '1' } });
+    await label('--label-rm', 'disk', '--label-rm', 'rack');
+    await press('Labels');
+    await page.goBack();
+    await dialog().waitFor({ state: 'detached' });
+    await visit(page, 'activity');
+    await shows(/^The labels of node node-2 were changed by token dashboard-\w+: set rack=1\.$/, page);
+    await visit(page, 'stacks/nope');
+    await shows('There is no such stack', page);
   });
 
   itAs('deployer', 'cancel a deployment, and undo the rest of it', async () => {

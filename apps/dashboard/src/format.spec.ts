@@ -1,6 +1,15 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { bytes, exactFirst, number, parseLabels, relativeTime, shortImage, shortTaskName } from './format.js';
+import {
+  bytes,
+  exactFirst,
+  number,
+  parseLabels,
+  relativeTime,
+  sentence,
+  shortImage,
+  shortTaskName,
+} from './format.js';
 
 describe('formatting in the dashboard', () => {
   it('shortens numbers, sizes and times', () => {
@@ -20,6 +29,14 @@ describe('formatting in the dashboard', () => {
     ]);
     const id = 'a'.repeat(25);
     expect([`web.12.${id}`, `agent.${id}.${id}`].map(shortTaskName)).to.deep.equal(['web.12', 'agent']);
+  });
+
+  it('capitalizes sentences, but not names', () => {
+    expect(['it failed', 'shop_worker failed', 'node-2 is down'].map(sentence)).to.deep.equal([
+      'It failed',
+      'shop_worker failed',
+      'node-2 is down',
+    ]);
   });
 
   it('reads labels as people type them', () => {

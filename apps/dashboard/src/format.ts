@@ -22,7 +22,9 @@ export const shortImage = (image = ''): string => image.replace(/(:[^/@]+)@sha25
 /** `web.2` for the task `web.2.TASKID`. A global service's task has its node's ID in place of the slot. */
 export const shortTaskName = (name: string): string => name.replace(/(\.[a-z0-9]{25})?\.[^.]+$/, '');
 
-export const sentence = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+/** Capitalizes the first word, unless it looks like a name, such as `shop_web` or `node-2`. */
+export const sentence = (text: string): string =>
+  /^\S*[_\d]/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 
 export const withWarnings = (text: string, warnings: string[] = []): string =>
   [text, ...warnings].join('. Warning: ');

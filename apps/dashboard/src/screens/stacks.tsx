@@ -1,5 +1,6 @@
 /** The stacks, and each stack's deployments with what they changed. */
 import type { Operations } from '#libs/api-client';
+import { useServices } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
@@ -93,10 +94,16 @@ export function StacksScreen() {
 export function StackScreen({ name }: { name: string }) {
   const live = useLive('listDeployments', { params: { stack: name } });
   const latest = live.data?.items.at(-1);
+  const isUnknown = useServices().data?.every(({ stack }) => stack !== name);
   const refusal = latest?.state === 'running' && 'A deployment is running. Wait for it, or cancel it.';
   const content = () => {
     if (live.data === undefined) return <Missing {...live} />;
-    if (latest === undefined) return <NoDeployments />;
+    if (latest === undefined)
+      return isUnknown ? (
+        <Empty icon="service" title="There is no such stack" commands={['docker stack ls']} />
+      ) : (
+        <NoDeployments />
+      );
     return (
       <ol class="history">
         {live.data.items.toReversed().map((each) => (

@@ -44,8 +44,9 @@ export function describeUpdate(
   const stack = service.spec.Labels?.[stackLabel];
   const unplaced = fitOf(context, [write.spec], [])?.services.find(({ fits }) => !fits);
   const warnings = [
-    (differences.length > 0 || scaling !== undefined) &&
-      `the next deployment of ${stack ? `stack ${stack}` : 'this service from a file'} overwrites this change. To keep it, also make it in the Compose file`,
+    stack !== undefined &&
+      (differences.length > 0 || scaling !== undefined) &&
+      `the next deployment of stack ${stack} overwrites this change. To keep it, also make it in the Compose file`,
     runsAlways && replacesTasks && downtimeOf(after, next),
     unplaced && `the tasks would not fit on the nodes: ${unplaced.reason}`,
     ...[
