@@ -314,6 +314,14 @@ describe('API tokens', function () {
     expect(audit).to.include('403 may not use a bind mount').and.not.include('hunter2');
   });
 
+  it('are named as the author on every manager, also of a request that passes through the agent', async () => {
+    await admin.docker('network', 'create', '--driver', 'overlay', 'authored');
+    await admin.docker('network', 'rm', 'authored');
+    expect(await asRoot('events'))
+      .to.include('Network authored was created by token boss.')
+      .and.include('Network authored was removed by token boss.');
+  });
+
   it('lose their open streams when another manager removes them', async () => {
     const container = await containerOf('shop_web');
     const commands = [

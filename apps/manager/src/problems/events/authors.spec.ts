@@ -105,7 +105,7 @@ describe('who changed what', function () {
     ]);
   });
 
-  it('names who asked for a backup, and nobody for a scheduled one', async () => {
+  it('names who asked for a backup, and nobody for one that the leader starts', async () => {
     const backup = (id: string) =>
       backupOperations.put({ id, kind: 'backup', volumes: [id], isManual: true, state: 'waiting' });
     await api.local.store.propose([backup('data')], { author });
