@@ -307,6 +307,11 @@ export const slowTestTools = [
   { command: 'lego', preferPath: false, debianPackages: ['lego'], programs: ['usr/bin/lego'] },
 ];
 
+const glewlwydPackages =
+  `glewlwyd glewlwyd-common libcbor0.8 libconfig9 libcurl3-gnutls libhoel1.4 libiddawc1.1 libjansson4
+  libldap-2.5-0 libmariadb3 libmicrohttpd12 liboath0 liborcania2.3 libpq5 librhonabwy1.1 libsqlite3-0 libulfius2.7 libyder2.0
+  libjs-bootstrap4 libjs-jquery libjs-popper.js fonts-fork-awesome`.split(/\s+/);
+
 /** Like `testTools`, but only for the release tests. */
 export const releaseTestTools = [
   {
@@ -324,6 +329,15 @@ export const releaseTestTools = [
       build: 'h3248436_5',
       sha256: 'ddcce36f7acd4845d828ac60873f8d9f49a9759bbfa37af49945b6f3dea4be6d',
     },
+  },
+  {
+    // An OpenID provider.
+    command: 'glewlwyd',
+    preferPath: false,
+    ownLibraries: true,
+    otherRelease: { name: 'bookworm', packages: glewlwydPackages.map((name) => `${name}/bookworm`) },
+    debianPackages: [],
+    programs: ['usr/bin/glewlwyd'],
   },
   {
     // Checks .github/workflows.

@@ -32,6 +32,7 @@ import { benchSoak } from './soak.js';
 import { benchStandby } from './standby.js';
 import { benchStart } from './start.js';
 import { benchPreview } from './preview.js';
+import { benchLogin } from './login.js';
 
 const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
@@ -54,6 +55,7 @@ const benches: Record<string, () => Promise<void>> = {
   plan: async () => benchPlan(),
   place: benchPlace,
   preview: () => benchPreview(isQuick),
+  login: benchLogin,
   cron: () => benchCron(isQuick),
   rebalance: () => benchRebalance(isQuick),
   scale: benchScale,

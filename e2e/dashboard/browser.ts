@@ -16,7 +16,7 @@ function findChromium(): string {
   throw new Error('chromium is not in PATH: run "apt install chromium"');
 }
 
-export function launchBrowser(): Promise<Browser> {
+export function launchBrowser(...flags: string[]): Promise<Browser> {
   // Without these flags, Chromium keeps contacting Google's servers.
   const offline = [
     '--disable-background-networking',
@@ -26,7 +26,7 @@ export function launchBrowser(): Promise<Browser> {
   ];
   return chromium.launch({
     executablePath: findChromium(),
-    args: [...offline, '--no-first-run', '--disable-gpu', '--no-proxy-server'],
+    args: [...offline, '--no-first-run', '--disable-gpu', '--no-proxy-server', ...flags],
   });
 }
 

@@ -204,10 +204,33 @@ describe('previews', function () {
     for (const directory of [branch, shop.project])
       directory.edit('compose.yaml', 'services:', `services:\n  scrub: ${JSON.stringify(service)}`);
     expect(await shop.visit(await deploy('pr-4'))).to.equal('pr-4 4');
+    branch.edit('compose.yaml', 'aid > 4', 'aid > 3');
+    for (const _time of [1, 2]) {
+      const output = await deploy('pr-4');
+      expect([await shop.visit(output), output.includes('runs once for each copy')], output).to.deep.equal([
+        'pr-4 4',
+        true,
+      ]);
+    }
+    expect(await shop.admin('docker service ps -q shop--pr-4_scrub | wc -l')).to.equal('1');
+    expect(await shop.visit(await shop.admin('enxame preview reset pr-4'))).to.equal('pr-4 3');
     expect(await shop.project.deploy('--yes', '-p', 'shop', '--resolve-image', 'never')).to.not.include(
       'scrub',
     );
     await shop.admin('enxame preview rm pr-4');
+  });
+
+  it('serves no copy whose scrub has failed, and recovers from a removed stack', async () => {
+    await shop.admin(`enxame preview enable shop --domain ${previewDomain} --data-from shop`);
+    const service = { image: shopImage, labels: { 'enxame.preview.scrub': 'true' }, command: ['false'] };
+    branch.edit('compose.yaml', 'services:', `services:\n  scrub: ${JSON.stringify(service)}`);
+    expect((await branch.tryDeploy(...shop.previewOptions('pr-6'))).code).to.equal(1);
+    shop.writeFiles(branch);
+    expect((await branch.tryDeploy(...shop.previewOptions('pr-6'))).stderr).to.include('must succeed before');
+    expect(
+      await shop.admin('docker stack rm --detach=false shop--pr-6; enxame preview reset pr-6'),
+    ).to.include('expires in 3 days');
+    await shop.admin('enxame preview rm pr-6');
   });
 
   it("keeps the token out until the policy's scrub has succeeded", async () => {

@@ -60,6 +60,12 @@ export function enxame(...args: string[]): Promise<CommandResult> {
   return enxameOf(enxameMain, ...args);
 }
 
+/** Runs a script in which `enxame` is that command. */
+export function shell(script: string, env: Record<string, string>): Promise<CommandResult> {
+  const command = `enxame() { '${process.execPath}' '${enxameMain}' "$@"; }`;
+  return run('sh', ['-ec', `${command}\n${script}`], { env, timeoutMs: 300_000 });
+}
+
 function enxameOf(program: string, ...args: string[]): Promise<CommandResult> {
   return run(process.execPath, [program, ...args], { timeoutMs: 100_000 });
 }

@@ -2,14 +2,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { enxameMain, eventually, run, type CommandResult, type TestCluster } from './cluster.js';
+import { eventually, shell, type CommandResult, type TestCluster } from './cluster.js';
 import { GatewayClient } from './gateway.js';
 import { postgresChanges, postgresRoot } from './postgres.js';
 import { ProjectDirectory } from './project-directory.js';
 
 export const shopImage = 'enxame/postgres:1';
 export const previewDomain = 'preview.example.test';
-const waitMs = 300_000;
 
 const composeFile = `services:
   db:
@@ -118,9 +117,3 @@ export class PreviewShop {
     rmSync(this.#home, { recursive: true, force: true });
   }
 }
-
-const shell = (script: string, env: Record<string, string>): Promise<CommandResult> =>
-  run('sh', ['-ec', `enxame() { '${process.execPath}' '${enxameMain}' "$@"; }\n${script}`], {
-    env,
-    timeoutMs: waitMs,
-  });

@@ -31,6 +31,7 @@ import { VolumesModule } from './data/volumes/volumes.module.js';
 import { WhyModule } from './problems/why/why.module.js';
 import { FailoverModule } from './traffic/failover/failover.module.js';
 import { PreviewsModule } from './releases/previews/previews.module.js';
+import { LoginsModule } from './access/logins/logins.module.js';
 
 @Module({
   imports: [
@@ -48,6 +49,7 @@ import { PreviewsModule } from './releases/previews/previews.module.js';
     FeaturesModule,
     GatewayModule,
     HealthModule,
+    LoginsModule,
     LogsModule,
     NetworksModule,
     NodesModule,

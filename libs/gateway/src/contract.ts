@@ -67,6 +67,15 @@ export interface ForwardAuth {
   skipsTlsVerification: boolean;
 }
 
+/** Admits the people whom the cluster's login has vouched for. */
+export interface Login {
+  kind: 'login';
+  /** `group:NAME` and `user:MAIL`. */
+  allowed: string[];
+  /** Where visitors log in, and the key that verifies their tickets, as a JWK in JSON. Without it, nobody is admitted. */
+  issuer?: { host: string; publicKey: string };
+}
+
 export interface Cors {
   origins: string[];
   originPatterns: string[];
@@ -84,6 +93,7 @@ export interface ClientSource {
 export type Middleware =
   | BasicAuth
   | ForwardAuth
+  | Login
   | { kind: 'redirect-scheme'; scheme: Scheme; port?: number; isPermanent: boolean }
   | { kind: 'redirect-pattern'; replacement: Replacement; isPermanent: boolean }
   /** `pattern` matches the prefix. Middlewares see and write paths percent-encoded. */
@@ -123,6 +133,8 @@ export interface Target {
   /** Defaults to each endpoint's `exposedPort`. */
   port?: number;
   protocol: 'http' | 'h2c' | 'https';
+  /** For `https`: the server's certificate must have this name, from this CA. */
+  verifies?: { name: string; caPem: string };
   /** How long a task may send nothing during a request. If undefined, the gateway's default applies. */
   timeoutMs?: number;
   sticky?: StickyCookie;
@@ -308,7 +320,9 @@ export interface DesiredState {
   /** By file name, which is also the map's name in commands. */
   maps: ReadonlyMap<string, MapEntries>;
   /** The authentication checks that the agent performs for HAProxy, by `Question.checkId`. */
-  checks: ReadonlyMap<string, BasicAuth | ForwardAuth>;
+  checks: ReadonlyMap<string, BasicAuth | ForwardAuth | Login>;
+  /** The CAs of targets, by file name. */
+  cas: ReadonlyMap<string, string>;
 }
 
 /**

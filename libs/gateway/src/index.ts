@@ -34,3 +34,5 @@ export {
 export { movesListeners } from './table/moved-listeners.js';
 export { rolloutKeyOf } from './haproxy/backends.js';
 export { siteThatLosesGuard } from './rules/lost-guards.js';
+export * from './login.js';
+export { longTimeoutMs } from './labels/declaration.js';

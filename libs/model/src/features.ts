@@ -63,6 +63,7 @@ export const features = {
   previews: '0.10.0',
   // Mutes that are stored as `KIND:NAME`, which an older leader would ignore.
   'mute-kinds': '0.10.0',
+  logins: '0.10.0',
 } as const satisfies Record<string, string>;
 
 export type FeatureName = keyof typeof features;

@@ -15,6 +15,8 @@ export interface PreviewRules {
   domain: string;
   memoryBytes: number;
   allows: readonly PreviewAllowance[];
+  /** The value of `enxame.http.login`, which replaces the password. */
+  login?: string | undefined;
 }
 
 export const previewStackOf = (project: string, name: string): string => `${project}--${name}`;
@@ -47,7 +49,7 @@ export function asPreview(spec: ServiceSpec, rules: PreviewRules): ServiceSpec {
   };
 }
 
-function labelsOf(spec: ServiceSpec, { stack, allows }: PreviewRules): Record<string, string> {
+function labelsOf(spec: ServiceSpec, { stack, allows, login }: PreviewRules): Record<string, string> {
   const { http, certificate, ports, rollout, scale, placement, volumes, backup, standby, cron } =
     serviceLabels;
   const dropped: Label[] = [
@@ -69,7 +71,8 @@ function labelsOf(spec: ServiceSpec, { stack, allows }: PreviewRules): Record<st
     cron.schedule.isSetOn(spec) || /^(1|t|true)$/i.test(spec.Labels?.['swarm.cronjob.enable'] ?? '');
   if (isScheduled && !allows.includes('cron')) labels[cron.schedule.name] = '@manual';
   const hasRoute = http.sites.isSetOn(spec);
-  if (hasRoute) labels[http.auth.name] = passwordSecretOf(stack);
+  if (hasRoute) labels[http.auth.name] = login ? 'off' : passwordSecretOf(stack);
+  if (hasRoute && login) labels[http.login.name] = login;
   const { range } = settingsOf(spec).scale;
   const isServer = !isScheduled && !spec.Mode?.ReplicatedJob && !spec.Mode?.GlobalJob;
   const isWanted = range !== undefined || spec.Mode?.Replicated?.Replicas !== 0;

@@ -30,3 +30,4 @@ export * from './root-ca.js';
 export * from './site-certificate.js';
 export * from './storage-keys.js';
 export * from './unlock-key.js';
+export * from './logins.js';

@@ -33,6 +33,7 @@ import { Replacements } from './replacements.js';
 import { RequestMonitor } from './request-monitor.js';
 import { type HungHelpers } from '../node/hung-helpers.js';
 import { PublishedAddress } from './published-address.js';
+import { judgeVisitor } from './site-login.js';
 
 const saveDelayMs = 1_000;
 const connectMsMax = 1_000;
@@ -255,6 +256,7 @@ export class Gateway {
     if (question.kind === 'hold') return this.#hold(question.serviceId, question.route, question, gone);
     const [check] = this.#reconciler.states.flatMap(({ checks }) => checks.get(question.checkId) ?? []);
     if (check === undefined) return unavailable;
+    if (check.kind === 'login') return judgeVisitor(check, question);
     if (check.kind === 'forward-auth') return this.#askAuth(check, question, gone);
     return this.#passwords.verify(check, question.headers.find(([name]) => name === 'authorization')?.[1]);
   }

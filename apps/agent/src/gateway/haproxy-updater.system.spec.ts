@@ -187,6 +187,19 @@ describe('updating HAProxy', function () {
     expect([await statusOf('late.test'), Number(folder.read('master.pid'))]).to.deep.equal([200, master]);
   });
 
+  it('kills a silent master that keeps a change from the worker', async function () {
+    this.timeout(30_000);
+    const impatient = new Haproxy(folder, findHaproxy(), 300);
+    impatient.adopt();
+    process.kill(Number(folder.read('master.pid')), 'SIGSTOP');
+    await impatient.load().catch(() => undefined);
+    const watch = impatient.hangWatch(() => watch.stop());
+    watch.start();
+    expect(await until(20_000, async () => impatient.hasDied).finally(() => haproxy.kill())).to.equal(true);
+    await update(web);
+    expect(await statusOf('web.test')).to.equal(200);
+  });
+
   it('stops waiting for the answer of a worker that has exited', async () => {
     const { current } = await haproxy.workers();
     const master = Number(folder.read('master.pid'));

@@ -45,6 +45,8 @@ export class Haproxy {
   /** True if this process started the master, and so is notified of its exit. */
   #isChild = false;
   #isStopping = false;
+  /** The master has not answered the last reload. */
+  #owesReload = false;
   /** Called when a master that this process started has exited. */
   onExit: (() => void) | undefined;
 
@@ -82,7 +84,10 @@ export class Haproxy {
     // Reload only a master that runs our binary: a reload executes the master's original path, which may belong to
     // another installation. Search all arguments, because in a source checkout HAProxy runs through a dynamic loader.
     if (this.isRunning && this.#argumentsOf(this.#pid!)?.some((word) => word === this.#binary))
-      return this.#reload();
+      return this.#reload().catch((error: unknown) => {
+        this.#owesReload = !(error instanceof RefusedConfiguration);
+        throw error;
+      });
     await this.kill();
     await this.#start();
   }
@@ -99,12 +104,15 @@ export class Haproxy {
 
   /**
    * Returns a watch that kills HAProxy if its newest worker hangs. A worker serves without its master, so a silent
-   * master is no reason to cut connections.
+   * master is a reason to cut connections only when it keeps a change from the worker.
    */
   hangWatch(killed: () => void): HangWatch {
     return new HangWatch({
-      pid: () => (this.#pid === undefined || this.#isStopping ? undefined : childrenOf(this.#pid).at(-1)),
-      ask: () => this.#ask(gatewayFiles.apiSocket, 'show version'),
+      pid: () => {
+        if (this.#pid === undefined || this.#isStopping) return undefined;
+        return this.#owesReload ? this.#pid : childrenOf(this.#pid).at(-1);
+      },
+      ask: () => this.#ask(this.#owesReload ? masterSocket : gatewayFiles.apiSocket, 'show version'),
       hung: () => {
         signal(-this.#pid!, 'SIGKILL');
         killed();
@@ -185,6 +193,7 @@ export class Haproxy {
     closeSync(log);
     child.unref();
     this.#isChild = true;
+    this.#owesReload = false;
     this.#pid = child.pid;
     await once(child, 'spawn');
     this.#folder.write(pidFile, String(child.pid));
@@ -200,6 +209,7 @@ export class Haproxy {
 
   async #reload(): Promise<void> {
     const { current: previous } = await this.workers();
+    this.#owesReload = false;
     const answer = await this.#ask(masterSocket, 'reload', { waitMs: loadMsMax });
     if (!answer.startsWith('Success=1')) throw failureOf(answer);
     if (previous === undefined) return;

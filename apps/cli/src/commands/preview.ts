@@ -37,6 +37,10 @@ export function addPreviewCommands(program: CliCommand): void {
         previewAllowances,
       ),
     )
+    .option(
+      '--login <who>',
+      'Protect the routes with a login for these people, such as group:staff, instead of a password',
+    )
     .option('--require-scrub', 'Refuse a preview without a job that has the label enxame.preview.scrub=true')
     .option('--scrub-image <image>', 'Image of a scrub that the cluster runs on each copy')
     .option('--scrub-command <command>', "That scrub's shell command")

@@ -5,11 +5,10 @@ import { parseDuration } from './duration.js';
 import { createToken, listTokens, removeTokens } from '../tokens/tokens.js';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
+import { addLoginCommands, roles, withRightsOptions } from './logins.js';
 
 const { printDashboardLink } = lazy(() => import('../tokens/dashboard.js'));
 const { login } = lazy(() => import('../tokens/login.js'));
-
-const roles = ['viewer', 'operator', 'deployer', 'admin'];
 
 export function addTokenCommands(program: CliCommand): void {
   program
@@ -23,27 +22,11 @@ export function addTokenCommands(program: CliCommand): void {
 
   const token = program.command('token').description('Manage API tokens for people and CI jobs');
 
-  token
-    .command('create')
+  withRightsOptions(token.command('create'))
     .argument('<name>', 'Name of the new token')
     .description(
       'Create an API token, which is shown only once. Once a token exists, all managers serve the API on port 7443',
     )
-    .addOption(
-      new Option(
-        '--role <role>',
-        'Role of the token. Required, except that --previews-of means deployer',
-      ).choices(roles),
-    )
-    .option(
-      '--previews-of <project>',
-      "Limit the token to this project's previews; repeatable",
-      (name, names: string[] = []) => [...names, name],
-    )
-    .option('--stack <name>', 'Limit the token to this stack; repeatable', (name, names: string[] = []) => [
-      ...names,
-      name,
-    ])
     .option('--expires <duration>', 'Lifetime, such as 12h or 90d (default: never expires)', parseDuration)
     .option('-q, --quiet', 'Print only the token', false)
     .example('enxame token create shop-ci --role deployer --stack shop --expires 90d')
@@ -79,10 +62,20 @@ export function addTokenCommands(program: CliCommand): void {
         'fingerprint',
       ),
     )
+    .option('--sso', "Log in through the cluster's provider, with a browser")
+    .addOption(
+      new Option(
+        '--oidc',
+        "Log in with this pipeline job's own token, from GitHub or from ENXAME_OIDC_TOKEN",
+      ).conflicts('sso'),
+    )
     .option('--no-use', 'Create the Docker context without switching to it')
     .example('enxame login https://manager.example.com:7443')
     .example('enxame login https://10.0.1.11:7443 --name production < token.txt')
+    .example('enxame login admin.example.com --sso')
     .action(login);
+
+  addLoginCommands(program);
 
   program
     .command('audit')

@@ -15,8 +15,9 @@ export type Preview = Operations['getPreview']['response'];
 type Policy = Operations['setPreviewPolicy']['request']['body'];
 
 const pollMs = 200;
+const spanOf = (ms: number): string => formatSpan(Math.max(0, ms), Math.round);
 
-interface EnableOptions extends Pick<Policy, 'domain' | 'dataFrom' | 'max'> {
+interface EnableOptions extends Pick<Policy, 'domain' | 'dataFrom' | 'max' | 'login'> {
   memory?: number;
   allow?: Policy['allows'];
   requireScrub?: true;
@@ -42,6 +43,7 @@ export async function enablePreviews(project: string, options: EnableOptions): P
     scrub,
     memoryBytes: options.memory,
     allows: options.allow,
+    login: options.login,
     requiresScrub: options.requireScrub,
   };
   await apiClient().call('setPreviewPolicy', { params: { project }, body });
@@ -67,7 +69,7 @@ export async function listPreviews({ json }: { json: boolean }): Promise<void> {
     return console.log('No project has previews enabled. See "enxame preview enable --help".');
   if (list.items.length === 0)
     return console.log('There are no previews. To create one: enxame deploy --preview NAME');
-  const spanOf = (ms: number): string => formatSpan(Math.max(0, ms));
+
   const rows = list.items.map((each) => [
     each.project,
     each.name,
@@ -170,8 +172,12 @@ export async function untilOpen(api: ApiClient, begun: Preview, terminal: Termin
   );
 }
 
-export function linkLines({ name, urls, password, expiresAt }: Preview): string[] {
-  const head = `Preview ${name} expires in ${formatSpan(Math.max(0, Date.parse(expiresAt) - Date.now()))}.`;
+export function linkLines({ name, urls, password, login, expiresAt }: Preview): string[] {
+  const head = `Preview ${name} expires in ${spanOf(Date.parse(expiresAt) - Date.now())}.`;
   if (urls.length === 0) return [`${head} It has no link, because no service has the label enxame.http.`];
-  return [head, ...urls.map((url) => `  ${url}`), `  user ${previewUser}, password ${password}`];
+  return [
+    head,
+    ...urls.map((url) => `  ${url}`),
+    login ? `  for ${login}, after a login` : `  user ${previewUser}, password ${password}`,
+  ];
 }

@@ -23,10 +23,13 @@ import {
 import { UserError } from '../user-error.js';
 import { trustedCa, type TrustOptions } from './server-trust.js';
 import { describeRights } from './tokens.js';
+import { tokenFromProvider } from './provider-login.js';
 
 interface LoginOptions extends TrustOptions {
   name?: string;
   use: boolean;
+  sso?: true;
+  oidc?: true;
 }
 
 /** Marks the contexts that a later login may replace. */
@@ -42,7 +45,10 @@ export async function login(address: string, options: LoginOptions): Promise<voi
       `Docker context "${name}" exists and was not created by enxame login. Choose another name with --name`,
     );
 
-  const token = (process.env.ENXAME_TOKEN || (await readToken())).trim();
+  const token =
+    options.sso || options.oidc
+      ? await tokenFromProvider(host, options)
+      : (process.env.ENXAME_TOKEN || (await readToken())).trim();
   const parsed = parseApiToken(token);
   if (parsed === undefined)
     throw new UserError(

@@ -13,18 +13,20 @@ export interface TrustOptions {
 
 /**
  * Resolves with the CA to pin, or with undefined if the system's CAs vouch for the server, which is the case for a
- * manager with a public certificate. `inToken` is the fingerprint that the token carries.
+ * manager with a public certificate. `inToken` is the fingerprint that the token carries, if there is a token yet.
  */
 export async function trustedCa(
   host: string,
   options: TrustOptions,
-  inToken: string,
+  inToken: string | undefined,
 ): Promise<Buffer | undefined> {
   const fingerprint = options.fingerprint === undefined ? inToken : normalized(options.fingerprint);
   const ca = options.ca === undefined ? await caInChain(host, fingerprint) : readFileOf(options.ca);
   const mismatch =
-    `the certificate of ${urlOf(host)} is not from the CA with fingerprint ${fingerprint}, so the token was not sent. ` +
-    'Check the address. If the CA was rotated, pass the new fingerprint with --fingerprint. If the manager uses a certificate from another CA, pass that CA with --ca';
+    fingerprint === undefined
+      ? `cannot verify ${urlOf(host)}. Give the fingerprint of the cluster's CA with --fingerprint: an admin sees it in "enxame sso status"`
+      : `the certificate of ${urlOf(host)} is not from the CA with fingerprint ${fingerprint}, so the token was not sent. ` +
+        'Check the address. If the CA was rotated, pass the new fingerprint with --fingerprint. If the manager uses a certificate from another CA, pass that CA with --ca';
   if (ca === undefined && options.fingerprint !== undefined) throw new UserError(mismatch);
   try {
     (await connect({ host, tls: { ca, rejectUnauthorized: true } })).destroy();
@@ -42,10 +44,10 @@ export async function trustedCa(
   }
 }
 
-async function caInChain(host: string, fingerprint: string): Promise<Buffer | undefined> {
+async function caInChain(host: string, fingerprint: string | undefined): Promise<Buffer | undefined> {
   const socket = (await connect({ host, tls: { rejectUnauthorized: false } }).catch((cause: unknown) => {
     const hint =
-      'Only managers listen on the API port, and only while at least one API token exists. Also check that no firewall blocks the port';
+      'Only managers listen on the API port, and only while a token or a way to log in exists. Also check that no firewall blocks the port';
     throw new UserError(`cannot connect to ${urlOf(host)}: ${describeError(cause)}. ${hint}`, { cause });
   })) as TLSSocket;
   const chain = new Set<DetailedPeerCertificate>();

@@ -5,21 +5,25 @@ import { apiClient } from '../api.js';
 import { printJson } from '../print-json.js';
 import { UserError } from '../user-error.js';
 
-interface CreateOptions {
+export interface RightsOptions {
   role?: Token['role'];
-  previewsOf?: string[];
   stack?: string[];
+  previewsOf?: string[];
+}
+
+export function rightsOf({ stack, previewsOf, role = previewsOf && 'deployer' }: RightsOptions) {
+  if (role === undefined) throw new UserError('--role is required: viewer, operator, deployer or admin');
+  return { role, stacks: stack, previewsOf };
+}
+
+interface CreateOptions extends RightsOptions {
   /** In seconds. */
   expires?: number;
   quiet: boolean;
 }
 
-export async function createToken(
-  name: string,
-  { stack, previewsOf, role = previewsOf && 'deployer', expires, quiet }: CreateOptions,
-): Promise<void> {
-  if (role === undefined) throw new UserError('--role is required: viewer, operator, deployer or admin');
-  const body = { name, role, stacks: stack, previewsOf, expiresInSeconds: expires };
+export async function createToken(name: string, { expires, quiet, ...rights }: CreateOptions): Promise<void> {
+  const body = { name, ...rightsOf(rights), expiresInSeconds: expires };
   const created = await apiClient().call('createToken', { body });
   for (const warning of created.warnings) warn(warning);
   if (quiet) return console.log(created.token);

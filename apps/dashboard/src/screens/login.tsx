@@ -1,5 +1,5 @@
-import { useState } from 'preact/hooks';
-import { logIn } from '../api/session.js';
+import { useEffect, useState } from 'preact/hooks';
+import { api, logIn } from '../api/session.js';
 import { Logo } from '../components/icons.js';
 import { Dialogs } from '../components/dialog.js';
 import { Command } from '../components/parts.js';
@@ -8,6 +8,15 @@ import { sentence } from '../format.js';
 export function LoginScreen({ reason }: { reason?: string }) {
   const [token, setToken] = useState('');
   const [error, setError] = useState(reason);
+  const [host, setHost] = useState<string>();
+  useEffect(
+    () =>
+      void api.json<{ host?: string }>('GET', '/login/info').then(
+        (info) => setHost(info.host),
+        () => undefined,
+      ),
+    [],
+  );
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     logIn({ token }).catch(({ message }: Error) => setError(message));
@@ -21,6 +30,14 @@ export function LoginScreen({ reason }: { reason?: string }) {
           <p class="form-error" role="alert">
             {sentence(error)}.
           </p>
+        )}
+        {host && (
+          <>
+            <a class="button primary" href={`https://${host}/login/dashboard`}>
+              Sign in
+            </a>
+            <p class="or">or</p>
+          </>
         )}
         <p>Run this on a manager, and open the link that it prints:</p>
         <Command text="enxame dashboard" />
@@ -37,7 +54,7 @@ export function LoginScreen({ reason }: { reason?: string }) {
             onInput={({ currentTarget }) => setToken(currentTarget.value)}
           />
         </label>
-        <button type="submit" class="button primary">
+        <button type="submit" class={`button ${host ? '' : 'primary'}`}>
           Log in
         </button>
       </form>

@@ -12,7 +12,7 @@ import { href } from '../shell/router.js';
 type Preview = Operations['getPreview']['response'];
 
 const states: Record<Preview['state'], State> = {
-  open: { tone: 'good', text: 'Open' },
+  open: { tone: 'idle', text: 'Open' },
   filling: { tone: 'busy', text: 'Copying' },
   failed: { tone: 'bad', text: 'No data' },
   removing: { tone: 'busy', text: 'Removing' },
@@ -65,7 +65,7 @@ const columns: Column<Preview>[] = [
     cell: ({ sizeBytes }) => (sizeBytes > 0 ? bytes(sizeBytes) : '–'),
   },
   { title: 'Author', class: 'minor', cell: ({ author }) => author },
-  { title: 'Created', width: 120, class: 'minor', cell: ({ createdAt }) => <Time at={createdAt} /> },
+  { title: 'Expires', width: 120, class: 'minor', cell: ({ expiresAt }) => <Time at={expiresAt} /> },
   {
     title: '',
     width: 130,
@@ -77,7 +77,9 @@ const columns: Column<Preview>[] = [
       } as const;
       return (
         <>
-          <Action {...common} label="Show the password" icon="lock" run={() => showPassword(preview)} />
+          {!preview.login && (
+            <Action {...common} label="Show the password" icon="lock" run={() => showPassword(preview)} />
+          )}
           <Action {...common} label="Reset" icon="restart" run={() => askToReset(preview)} />
           <Action {...common} label="Remove" icon="stop" run={() => askToRemove(preview)} />
         </>

@@ -35,6 +35,20 @@ export interface AddAlertDestination {
   withLogs?: boolean;
 }
 
+export interface AddTrustRule {
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  /** Limit the tokens to these stacks */
+  stacks?: Array<string>;
+  /** Limit the tokens to the previews of these projects, beside the stacks */
+  previewsOf?: Array<string>;
+  name: string;
+  issuer: string;
+  /** The values that a job's token must have. A ref may end in * */
+  claims: Record<string, string>;
+  /** The CA of the issuer's certificate, in PEM format */
+  ca?: string;
+}
+
 export interface AddedAlertDestination {
   name: string;
   /** A webhook's signing secret. It cannot be retrieved later */
@@ -714,6 +728,12 @@ export interface GatewayProblem {
   servesHttps?: boolean;
 }
 
+export interface Grant {
+  who: string;
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  stacks?: Array<string>;
+}
+
 export interface History {
   /** The revisions, oldest first. The last one is the current revision */
   entries: Array<HistoryEntry>;
@@ -817,6 +837,20 @@ export interface LoginLink {
   token: string;
   /** When the link expires, in RFC 3339 format */
   expiresAt: string;
+}
+
+export interface Logins {
+  /** Omitted if people have no provider */
+  issuer?: string;
+  clientId?: string;
+  host?: string;
+  grants: Array<Grant>;
+  rules: Array<TrustRule>;
+  /** The audience that a job's token needs */
+  audience: string;
+  caFingerprint: string;
+  /** The URL of this manager's HTTPS API */
+  url?: string;
 }
 
 export interface ManagerCheck {
@@ -1044,6 +1078,8 @@ export interface Preview {
   domain: string;
   dataFrom?: string;
   memoryBytes: number;
+  /** Who may visit after a login. The password is then unused */
+  login?: string;
   allows: Array<'outgoing' | 'cron' | 'ports' | 'backups' | 'standbys' | 'alerts'>;
   /** The request has created it */
   isNew?: boolean;
@@ -1065,6 +1101,8 @@ export interface PreviewPolicy {
   /** The highest memory limit of a task. Default: 1 GiB */
   memoryBytes?: number;
   allows?: Array<'outgoing' | 'cron' | 'ports' | 'backups' | 'standbys' | 'alerts'>;
+  /** Who may visit, as in the label enxame.http.login. Replaces the password */
+  login?: string;
   /** Each preview must have a job with the label enxame.preview.scrub */
   requiresScrub?: boolean;
   /** A scrub that the cluster runs on each copy */
@@ -1619,6 +1657,32 @@ export interface SetGatewayFailover {
   cloudflareToken?: string;
 }
 
+export interface SetGrant {
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  /** Limit the tokens to these stacks */
+  stacks?: Array<string>;
+  /** Limit the tokens to the previews of these projects, beside the stacks */
+  previewsOf?: Array<string>;
+  /** `group:NAME` or `user:MAIL` */
+  who: string;
+}
+
+export interface SetLoginProvider {
+  /** The provider's issuer URL */
+  issuer: string;
+  clientId: string;
+  /** Omit it for a public client */
+  clientSecret?: string;
+  /** The dashboard's host name */
+  host: string;
+  /** The scopes to ask for, separated by spaces */
+  scope?: string;
+  /** Default: groups */
+  groupsClaim?: string;
+  /** The CA of the provider's certificate, in PEM format */
+  ca?: string;
+}
+
 export interface SkippedService {
   service: string;
   reason: string;
@@ -1932,6 +1996,14 @@ export interface Traffic {
   routes: Array<NamedRates>;
   /** The rates for each revision with recent requests. Failed attempts are counted even if a retry succeeded */
   revisions: Array<NamedRates>;
+}
+
+export interface TrustRule {
+  name: string;
+  issuer: string;
+  claims: Record<string, string>;
+  role: 'viewer' | 'operator' | 'deployer' | 'admin';
+  stacks?: Array<string>;
 }
 
 export interface Undo {
@@ -2601,6 +2673,55 @@ export interface Operations {
       body: CreateLoginLink;
     };
     response: LoginLink;
+  };
+  /** Remove a grant, and the tokens that came from it */
+  removeGrant: {
+    request: {
+      query: {
+        who: string;
+      };
+    };
+    response: Logins;
+  };
+  /** Give a group or a user a role, or replace theirs */
+  setGrant: {
+    request: {
+      body: SetGrant;
+    };
+    response: Logins;
+  };
+  /** End people's logins. Sites with a login then admit nobody. The grants stay */
+  removeLoginProvider: {
+    request: object;
+    response: Logins;
+  };
+  /** Let people log in through an OpenID provider. Ends the logins that exist */
+  setLoginProvider: {
+    request: {
+      body: SetLoginProvider;
+    };
+    response: Logins;
+  };
+  /** Remove a trust rule, and the tokens that came from it */
+  removeTrustRule: {
+    request: {
+      params: {
+        name: string;
+      };
+    };
+    response: Logins;
+  };
+  /** Let a pipeline's jobs log in with the tokens of their issuer */
+  addTrustRule: {
+    request: {
+      body: AddTrustRule;
+    };
+    response: Logins;
+  };
+  /** Show the provider for people, their grants, and the trust rules for jobs */
+  getLogins: {
+    request: object;
+    response: Logins;
   };
   /** Search the logs of a service or stack, including those of ended tasks and removed services */
   searchLogs: {
@@ -3505,6 +3626,13 @@ export const routes = {
   getGateway: ['GET', '/enxame/v1/gateway'],
   updateGateway: ['PATCH', '/enxame/v1/gateway'],
   createLoginLink: ['POST', '/enxame/v1/login-links'],
+  removeGrant: ['DELETE', '/enxame/v1/logins/grants'],
+  setGrant: ['PUT', '/enxame/v1/logins/grants'],
+  removeLoginProvider: ['DELETE', '/enxame/v1/logins/provider'],
+  setLoginProvider: ['PUT', '/enxame/v1/logins/provider'],
+  removeTrustRule: ['DELETE', '/enxame/v1/logins/rules/{name}'],
+  addTrustRule: ['POST', '/enxame/v1/logins/rules'],
+  getLogins: ['GET', '/enxame/v1/logins'],
   searchLogs: ['GET', '/enxame/v1/logs/{name}'],
   listLastImages: ['GET', '/enxame/v1/nodes/{node}/last-images'],
   planNodeUpdate: ['POST', '/enxame/v1/nodes/{node}/plan'],

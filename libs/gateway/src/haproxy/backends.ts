@@ -127,10 +127,13 @@ function newSideLines({ sticky }: Target): string[] {
   ];
 }
 
-function targetOptions({ protocol, healthCheck: check }: Target): string[] {
+export const caFile = (pem: string): string => `ca-${digest(pem)}.pem`;
+
+function targetOptions({ protocol, verifies, healthCheck: check }: Target): string[] {
+  // Tasks have no certificate that a gateway could verify.
+  const trust = verifies ? `required ca-file ${caFile(verifies.caPem)} sni str(${verifies.name})` : 'none';
   return [
-    // Tasks have no certificate that a gateway could verify.
-    ...{ http: [], h2c: ['proto h2'], https: [`ssl verify none${offerHttp2}`] }[protocol],
+    ...{ http: [], h2c: ['proto h2'], https: [`ssl verify ${trust}${offerHttp2}`] }[protocol],
     ...(check ? [`check inter ${check.intervalMs} fall 1 rise 1`] : []),
     // A check does not inherit TLS if its server was added at run time, or if the check has its own port.
     ...(check && protocol === 'https' ? ['check-ssl check-alpn h2,http/1.1'] : []),

@@ -1,6 +1,7 @@
 /** The backend rules of each middleware. Where several behaviours would be reasonable, they follow Traefik. */
 import type { BasicAuth, ClientSource, ForwardAuth, HeaderChanges, Middleware } from '../contract.js';
 import { answer, digest, formatWord, literalPattern, redirectRules, regsub, section, word } from './text.js';
+import { siteCookie, siteCookieHeader } from '../login.js';
 
 type Of<Kind> = Extract<Middleware, { kind: Kind }>;
 
@@ -63,6 +64,8 @@ function rulesOf(middleware: Exclude<Middleware, Of<'rate-limit'>>, id: string):
         request: forwardAuth(middleware),
         response: middleware.responseCookies ? [['lua.add_cookies', '{ var(txn.cookies) -m found }']] : [],
       };
+    case 'login':
+      return { request: login(middleware) };
     case 'redirect-scheme':
       return { request: redirectScheme(middleware, id) };
     case 'redirect-pattern':
@@ -129,6 +132,31 @@ function forwardAuth(auth: ForwardAuth): string[] {
     ...auth.responseHeaders.map((name) => removeHeader(name)),
     ...(auth.responseHeaderPrefix ? [removeHeader(auth.responseHeaderPrefix, '')] : []),
     'http-request lua.grant',
+  ];
+}
+
+/** The agent verifies a cookie once, and a stick table remembers it for this host name and these settings. */
+function login(check: Of<'login'>): string[] {
+  const field = (number: number): string => `var(req.session),field(${number},~)`;
+  const isKnown = '{ var(req.known) -m found }';
+  return [
+    `http-request set-var(req.session) req.cook(${siteCookie})`,
+    'http-request set-var(req.visited) req.fhdr(host)',
+    `http-request set-var(req.visit) var(req.session),concat(${digest(check)},req.visited),sha2(256)`,
+    `http-request set-var(req.ends) ${field(2)}`,
+    'http-request set-var(req.known) bool(1) if { var(req.visit),in_table(logins) } { date,sub(req.ends) lt 0 }',
+    `http-request set-header ${siteCookieHeader} %[var(req.session)] unless ${isKnown}`,
+    `http-request set-var(req.verdict) str(ask) unless ${isKnown}`,
+    `http-request lua.consult ${digest(check)} unless ${isKnown}`,
+    `${unanswered} || ${isKnown}`,
+    `http-request del-header ${siteCookieHeader} unless ${isKnown}`,
+    // Counter 0 tracks a password, and only Traefik's routers use the others.
+    `http-request track-sc1 var(req.visit) table logins unless ${isKnown}`,
+    'http-request del-header remote- -m beg',
+    'http-request del-header remote_ -m beg',
+    `http-request add-header remote-user %[${field(3)},url_dec]`,
+    `http-request add-header remote-groups %[${field(4)},url_dec]`,
+    `http-request replace-header cookie ${word(`^(.*?)${siteCookie}=[^;]*+;? ?(.*)$`)} ${word(String.raw`\1\2`)}`,
   ];
 }
 

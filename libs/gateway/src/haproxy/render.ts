@@ -11,7 +11,7 @@ import type {
   RoutesItem,
 } from '../contract.js';
 import { luaScript } from './ask.js';
-import { renderRoute, type RenderedRoute } from './backends.js';
+import { caFile, renderRoute, type RenderedRoute } from './backends.js';
 import { errorPageFiles } from './error-pages.js';
 import { fixedSections, routeDefaults } from './frontends.js';
 import { repairScript } from './message-syntax.js';
@@ -21,7 +21,9 @@ import { routeMapOf, type RouteMap } from './route-map.js';
 import { digest } from './text.js';
 
 /** The part of the state that depends on routes and settings, but not on tasks or certificates. */
-interface Layout extends Pick<GatewayInput, 'host' | 'settings' | 'routes'>, Pick<DesiredState, 'checks'> {
+interface Layout
+  extends Pick<GatewayInput, 'host' | 'settings' | 'routes'>,
+    Pick<DesiredState, 'checks' | 'cas'> {
   /** The routes that have a backend. */
   open: Route[];
   map: RouteMap;
@@ -85,6 +87,7 @@ export function renderGateway(given: GatewayInput, previous?: DesiredState): Des
     backends,
     maps: new Map(maps.map(([file, entries]) => [file, unchangedOr(entries, previous?.maps.get(file))])),
     checks: layout.checks,
+    cas: layout.cas,
   };
   memories.set(state, { layout, rendered });
   return state;
@@ -128,7 +131,7 @@ function layoutOf({ host, settings, routes: items }: GatewayInput, previous: Lay
     new Map(open.filter(has).map((route) => [backendName(route), '1']));
   const checks = open
     .flatMap(({ middlewares }) => middlewares)
-    .filter((each) => each.kind === 'basic-auth' || each.kind === 'forward-auth');
+    .filter((each) => each.kind === 'basic-auth' || each.kind === 'forward-auth' || each.kind === 'login');
   return {
     host,
     settings,
@@ -145,6 +148,11 @@ function layoutOf({ host, settings, routes: items }: GatewayInput, previous: Lay
       [mapFiles.holds, marked((route) => route.target?.holds)],
     ],
     checks: new Map(checks.map((check) => [digest(check), check])),
+    cas: new Map(
+      open.flatMap(({ target }) =>
+        target?.verifies ? [[caFile(target.verifies.caPem), target.verifies.caPem]] : [],
+      ),
+    ),
   };
 }
 
@@ -173,6 +181,7 @@ export function filesOf(state: DesiredState): Map<string, string> {
     [gatewayFiles.config, head + backends.join('')],
     [gatewayFiles.lua, luaScript + repairScript],
     ...errorPageFiles,
+    ...state.cas,
   ]);
   for (const [file, entries] of state.maps)
     files.set(file, Array.from(entries, ([key, value]) => `${key} ${value}\n`).join(''));

@@ -118,7 +118,7 @@ function settleSite(name: string, candidates: Candidate[]): Site {
 }
 
 function isGuard({ isClosed, middlewares }: Route): boolean {
-  const guards = ['basic-auth', 'forward-auth', 'allow-list'];
+  const guards = ['basic-auth', 'forward-auth', 'login', 'allow-list'];
   return isClosed === true || middlewares.some(({ kind }) => guards.includes(kind));
 }
 

@@ -72,11 +72,12 @@ export function isOwnRoute({ name }: Pick<Route, 'name'>): boolean {
 
 /** The allow list comes before the password, so that strangers cannot try passwords. */
 function stepsOf(spec: Labelled): Step[] {
-  const { hasHsts, allow, auth, compresses } = settingsOf(spec).http;
+  const { hasHsts, allow, auth, login, compresses } = settingsOf(spec).http;
   const steps: Step[] = hasHsts ? [hsts] : [];
   if (allow)
     steps.push({ kind: 'allow-list', ranges: [...allow], status: 403, depth: 1, admitsDirect: true });
   if (auth) steps.push({ kind: 'secret-auth', secret: auth });
+  if (login) steps.push({ kind: 'login', allowed: [...login] });
   if (compresses) steps.push({ kind: 'compress', types: compressedTypes });
   return steps;
 }

@@ -27,6 +27,14 @@ export const guards: readonly Guard[] = [
     isOn: (spec) => settingsOf(spec).http.auth !== undefined,
   },
   {
+    label: http.login,
+    off: 'off',
+    protects: 'sites',
+    title: 'its login',
+    group: [http.login],
+    isOn: (spec) => settingsOf(spec).http.login !== undefined,
+  },
+  {
     label: http.allow,
     off: 'off',
     protects: 'sites',
@@ -94,6 +102,6 @@ export function withGuardsOf(current: ServiceSpec, earlier: ServiceSpec): Servic
   return { ...earlier, Labels };
 }
 
-/** True if the service's sites have a password or an allow list, even an invalid one. */
+/** True if the service's sites have a password, a login or an allow list, even an invalid one. */
 export const hasSiteGuard = (spec: Pick<ServiceSpec, 'Labels'>): boolean =>
-  [http.auth, http.allow].some(({ textIn }) => !/^\s*off\s*$/i.test(textIn(spec) ?? 'off'));
+  [http.auth, http.login, http.allow].some(({ textIn }) => !/^\s*off\s*$/i.test(textIn(spec) ?? 'off'));

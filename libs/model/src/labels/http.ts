@@ -10,6 +10,7 @@ import {
   oneOf,
   orOff,
   portNumber,
+  principal,
   quoted,
   routePath,
 } from './values.js';
@@ -107,6 +108,16 @@ export const http = {
       isSensitive: true,
       samples: ['shop_users'],
 
+      scope: 'service',
+      role: 'deployer',
+      needs: 'enxame.http',
+    }),
+    login: label({
+      name: 'enxame.http.login',
+      summary:
+        "Who may visit after a login at the cluster's provider: `group:NAME` and `user:MAIL`, separated by commas. `off` removes the login.",
+      parse: orOff((text): readonly string[] => text.split(',').map(principal)),
+      samples: ['group:staff,user:anna@example.com'],
       scope: 'service',
       role: 'deployer',
       needs: 'enxame.http',

@@ -110,3 +110,12 @@ export const orOff =
   <Value>(parse: (text: string) => Value) =>
   (text: string): Value | undefined =>
     text.toLowerCase() === 'off' ? undefined : parse(text);
+
+/** `group:NAME`, or `user:MAIL` with the address in lower case. */
+export function principal(given: string): string {
+  const text = given.trim();
+  if (/^group:[^,\p{C}]{1,200}$/u.test(text)) return text;
+  return /^user:[^\s,@]{1,100}@[^\s,@]{1,100}$/.test(text)
+    ? text.toLowerCase()
+    : expected('group:NAME or user:MAIL');
+}

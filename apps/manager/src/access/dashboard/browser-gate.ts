@@ -44,6 +44,8 @@ export class BrowserGate implements OnModuleInit {
   /** Returns false if the API should handle the request. */
   async #answer(exchange: Exchange): Promise<boolean> {
     if (await this.#files.answer(exchange)) return true;
+    // A login through the provider needs its own cookies.
+    if (exchange.path.startsWith('/login/')) return false;
     this.#useSession(exchange);
     const { request, path, upgrade } = exchange;
     if (path === sessionPath && request.method === 'POST') await this.#logIn(exchange);
@@ -103,7 +105,7 @@ export class BrowserGate implements OnModuleInit {
 /**
  * Throws unless the request comes from this origin. A SameSite cookie is also sent from other ports and sibling hosts.
  */
-function requireOwnOrigin({ request }: Exchange): void {
+export function requireOwnOrigin({ request }: Exchange): void {
   const { origin = '', host } = request.headers;
   if (URL.canParse(origin) && new URL(origin).host === host) return;
   throw new EnxameError(

@@ -37,7 +37,7 @@ export class DashboardController {
     @Caller() access: Access,
     @Body() { role }: CreateLoginLinkDto,
   ): Promise<LoginLinkDto> {
-    const { name, code, expiresAtMs } = await this.sessions.createLink(role);
+    const { name, code, expiresAtMs } = await this.sessions.createLink({ role });
     access.audit.object = `token ${name} (${role})`;
     const url = await this.listener.update();
     // A caller with a token is probably on another machine, so only local callers get the loopback URL.

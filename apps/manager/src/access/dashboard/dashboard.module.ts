@@ -11,5 +11,6 @@ import { Sessions } from './sessions.js';
   imports: [TokensModule],
   controllers: [DashboardController],
   providers: [BrowserGate, LiveConnections, Sessions, SessionSweeper],
+  exports: [Sessions],
 })
 export class DashboardModule {}

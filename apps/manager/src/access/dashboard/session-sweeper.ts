@@ -6,6 +6,7 @@ import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { isExpired, tokenTable } from '../tokens/token-table.js';
+import { usedJobTokens } from '../logins/login-tables.js';
 
 const intervalMs = 60_000;
 
@@ -29,7 +30,13 @@ export class SessionSweeper extends LeaderLoop {
   protected async run(): Promise<void> {
     const tokens = [...tokenTable.rows(this.store.view()).all()];
     const expired = tokens.filter((token) => token.isSession && isExpired(token, this.clock.nowMs()));
-    if (expired.length > 0)
-      await this.store.propose(expired.map(({ id, version }) => tokenTable.delete(id, version)));
+    const spent = [...usedJobTokens.rows(this.store.view()).all()].filter(
+      ({ expiresAtMs }) => expiresAtMs < this.clock.nowMs(),
+    );
+    const changes = [
+      ...expired.map(({ id, version }) => tokenTable.delete(id, version)),
+      ...spent.map(({ id }) => usedJobTokens.delete(id)),
+    ];
+    if (changes.length > 0) await this.store.propose(changes);
   }
 }

@@ -5,6 +5,7 @@ import { roles } from '../../api/routing/index.js';
 import { AppModule } from '../../app.module.js';
 import { nodeRoutes } from './https/node-routes.js';
 import { TokenApi } from './testing/token-api.js';
+import { JobIssuer } from '../logins/testing/job-issuer.js';
 
 /** The permissions that docs/operate/api.md promises, written independently of the decorators. */
 const promised = {
@@ -43,8 +44,9 @@ describe('roles', function () {
   );
   const routes = [...ofManager, ...nodeRoutes];
   let api: TokenApi;
-  before(async () => void (api = await new TokenApi().start()));
-  after(() => api.close());
+  const issuer = new JobIssuer();
+  before(async () => void ([api] = await Promise.all([new TokenApi().start(), issuer.start()])));
+  after(() => api.close().then(() => issuer.close()));
 
   /** Does not read the body: some routes stream. */
   async function statusOf(token: string | undefined, line: string): Promise<number | undefined> {
@@ -68,19 +70,25 @@ describe('roles', function () {
     expect(api.atAgent).to.deep.equal([]);
   });
 
-  for (const role of roles) {
+  for (const [role, isJob] of roles.flatMap(
+    (each) =>
+      [
+        [each, false],
+        [each, true],
+      ] as const,
+  )) {
     for (const stacks of role === 'admin' ? [undefined] : [undefined, ['shop']]) {
-      it(`let ${role}s${stacks ? ' of one stack' : ''} call their routes and no others`, async () => {
-        const token = await api.token(role, { stacks });
+      it(`let ${role}s${stacks ? ' of one stack' : ''}${isJob ? ', logged in as jobs,' : ''} call their routes and no others`, async () => {
+        const scope = { stacks, previewsOf: stacks };
+        const token = await (isJob ? api.jobToken(issuer, role, scope) : api.token(role, scope));
         for (const { method, path, permission } of routes) {
           // An admin's request for a private route is passed to the agent, so the manager does not refuse it.
           const needed = roles.indexOf(permission.role === 'local' ? 'admin' : permission.role);
-          // A stack's token has no previews.
-          const isInScope = permission.scoped && !path.includes('/previews/:project');
-          const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || isInScope);
+          const isAllowed = roles.indexOf(role) >= needed && (stacks === undefined || permission.scoped);
           const line = `${method} ${path
             .replace(':name+', 'shop_web')
             .replace('/stacks/:stack/', '/stacks/shop/')
+            .replace('/previews/:project/', '/previews/shop/')
             .replace(/\/v1\/volumes\/:name\b/, '/v1/volumes/shop_data')}`;
           const status = await statusOf(token, line);
           expect(status === 403, `${line}: ${status}`).to.equal(!isAllowed);

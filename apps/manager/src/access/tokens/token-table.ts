@@ -1,4 +1,4 @@
-import { FeatureTable, type ObjectMeta } from '#libs/model';
+import { allPreviewsOf, FeatureTable, invalidArgument, type ObjectMeta } from '#libs/model';
 import type { Role } from '../../api/routing/index.js';
 
 export interface Token extends ObjectMeta {
@@ -11,8 +11,10 @@ export interface Token extends ObjectMeta {
   stacks?: string[];
   /** If absent, the token never expires. */
   expiresAtMs?: number;
-  /** Set for a dashboard login's token, which is deleted at logout or when it expires. */
+  /** Set for a login's token, which is deleted at logout or when it expires. */
   isSession?: true;
+  /** The IDs of the grants or trust rules that gave a login its rights. */
+  grantedBy?: string[];
 }
 
 export const tokenTable = new FeatureTable<Token, 'name' | 'hash'>({
@@ -22,4 +24,22 @@ export const tokenTable = new FeatureTable<Token, 'name' | 'hash'>({
 
 export function isExpired({ expiresAtMs }: Readonly<Token>, nowMs: number): boolean {
   return expiresAtMs !== undefined && expiresAtMs <= nowMs;
+}
+
+/** Returns the stacks to store for a token, a grant or a trust rule. Undefined stands for the whole cluster. */
+export function scopeOf({
+  role,
+  stacks,
+  previewsOf,
+}: {
+  role: Role;
+  stacks?: string[];
+  previewsOf?: string[];
+}): string[] | undefined {
+  if (stacks === undefined && previewsOf === undefined) return undefined;
+  const scope = [...new Set([...(stacks ?? []), ...(previewsOf ?? []).map(allPreviewsOf)])];
+  if (scope.length === 0) throw invalidArgument('invalid stacks: list at least one stack, or omit the field');
+  if (role === 'admin')
+    throw invalidArgument('an admin token cannot be limited to stacks: use the deployer role');
+  return scope;
 }

@@ -1,8 +1,8 @@
 import { ArrayMaxSize, Matches } from 'class-validator';
 import { Field, roles, type Role } from '../../api/routing/index.js';
 
-const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.@-]{0,62}$/;
-const nameRule = 'must be 1 to 63 letters, digits or "_.@-" and start with a letter or digit';
+export const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.@-]{0,62}$/;
+export const nameRule = 'must be 1 to 63 letters, digits or "_.@-" and start with a letter or digit';
 const tenYearsSeconds = 10 * 365 * 24 * 3_600;
 
 export class CreateTokenDto {

@@ -1,11 +1,4 @@
-import {
-  allPreviewsOf,
-  describeError,
-  EnxameError,
-  invalidArgument,
-  type ClusterStore,
-  type IdSource,
-} from '#libs/model';
+import { describeError, EnxameError, type ClusterStore, type IdSource } from '#libs/model';
 import { apiTokenSecretBytes, caFingerprint, createApiToken, hashApiToken } from '#libs/pki';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Param, Post } from '@nestjs/common';
 import {
@@ -19,7 +12,7 @@ import { Caller, Operation, Permission, type Access } from '../../api/routing/in
 import type { Clock } from '../../timing/clock.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { HttpsListener } from './https/https-listener.js';
-import { tokenTable, type Token } from './token-table.js';
+import { scopeOf, tokenTable, type Token } from './token-table.js';
 import { CreatedTokenDto, CreateTokenDto, IdentityDto, TokenListDto, type TokenDto } from './token.dto.js';
 
 @Controller('enxame/v1')
@@ -51,13 +44,9 @@ export class TokensController {
   @Permission('admin')
   @Operation({ summary: 'Create an API token', response: CreatedTokenDto })
   async createToken(@Caller() access: Access, @Body() body: CreateTokenDto): Promise<CreatedTokenDto> {
-    const { name, role, previewsOf, expiresInSeconds } = body;
-    const stacks = previewsOf ? [...(body.stacks ?? []), ...previewsOf.map(allPreviewsOf)] : body.stacks;
+    const { name, role, expiresInSeconds } = body;
+    const stacks = scopeOf(body);
     access.audit.object = `token ${name} (${[role, ...(stacks ?? [])].join(', ')})`;
-    if (stacks?.length === 0)
-      throw invalidArgument('invalid stacks: list at least one stack, or omit the field');
-    if (stacks !== undefined && role === 'admin')
-      throw invalidArgument('an admin token cannot be limited to stacks: use the deployer role');
     const root = requireCluster(this.store.view()).rootCa.certificatePem;
     const secret = createApiToken(root, this.randomBytes(apiTokenSecretBytes));
     const createdAtMs = this.clock.nowMs();
@@ -66,7 +55,7 @@ export class TokensController {
       name,
       role,
       hash: hashApiToken(secret),
-      ...(stacks && { stacks: [...new Set(stacks)] }),
+      ...(stacks && { stacks }),
       ...(expiresInSeconds && { expiresAtMs: createdAtMs + expiresInSeconds * 1_000 }),
     };
     await this.store.propose([tokenTable.put(row)]);

@@ -72,9 +72,15 @@ export function rootAccess(): Access {
   return { role: 'admin', audit: {} };
 }
 
-/** The caller's name in a service's history. */
+/** The token of a login is named after its person or trust rule, with this and a random ending. No other token's name has it. */
+export const loginMark = '#';
+
+/** The caller's name in histories and events. */
 export function authorOf({ token }: Access): string {
-  return token === undefined ? 'root' : `token ${token.name}`;
+  if (token === undefined) return 'root';
+  return token.name.includes(loginMark)
+    ? token.name.slice(0, token.name.lastIndexOf(loginMark))
+    : `token ${token.name}`;
 }
 
 export function hasRole(access: Access, role: Role): boolean {

@@ -31,6 +31,7 @@ import { otherBackersOf } from './connected-volumes.js';
 import { firstUsedAtMs, hasOtherKind } from './first-backup.js';
 import type { Fault } from './protection.js';
 import { backupSchedules, type BackupRecord } from './tables.js';
+import { owns, previews } from '../../releases/previews/preview-tables.js';
 
 type Check = [check: string, Found];
 
@@ -45,7 +46,8 @@ export function backupFindings(view: ClusterView, nowMs: number): Identified[] {
     const { volume: name, schedule } = state;
     const users = servicesMounting(view, name).filter(({ spec }) => !isCommandRun(spec));
     const service = schedule?.service ?? setWith(view, name).service ?? users[0]?.spec.Name;
-    if (service === undefined || isLostVolume(view, name)) return [];
+    const isThrowaway = !schedule && [...previews.rows(view).all()].some((preview) => owns(preview, name));
+    if (service === undefined || isThrowaway || isLostVolume(view, name)) return [];
     const checks = [
       ...ofDoubt(view, state),
       ...(schedule ? ofScheduled(view, state, service, nowMs) : ofUnscheduled(view, state, service, nowMs)),

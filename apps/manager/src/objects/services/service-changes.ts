@@ -45,6 +45,7 @@ import { rivalsOf, secondWriterError } from './exclusive-volumes.js';
 import { payloadGuards } from './payload-references.js';
 import { inheritedLogin } from './registry-login.js';
 import { withClosedSites } from './admission/opened-sites.js';
+import { isDoneScrub } from '../../releases/previews/preview-admission.js';
 
 /**
  * Limits the tasks changed in one transaction, because a log entry has a size limit. The leader's loops handle the
@@ -208,6 +209,13 @@ function writeSpec(
 ): ServiceWrite {
   const { view, access, nowMs } = context;
   const { rollback, version = service.version } = intent;
+  if (isDoneScrub(view, service))
+    return {
+      ...planCheck(context, service),
+      warnings: [
+        'a scrub runs once for each copy of the data, so it stays as it is until "enxame preview reset"',
+      ],
+    };
   const guarded = rollback ? withClosedSites(view, service, withGuardsOf(service.spec, sent)) : sent;
   const admission = admit(view, access, service, guarded, { isRollback: rollback !== undefined });
   // Any update starts a service that a deployment has stopped.

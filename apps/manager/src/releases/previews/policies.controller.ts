@@ -4,6 +4,8 @@ import {
   invalidArgument,
   labelValues,
   previewStackOf,
+  serviceLabels,
+  settingsOf,
   stackLabel,
   type ClusterStore,
   type ClusterView,
@@ -102,7 +104,10 @@ export class PreviewPoliciesController {
 }
 
 function termsOf(view: ClusterView, body: PreviewPolicyDto): PreviewTerms {
-  const { dataFrom, memoryBytes = 2 ** 30, allows = [], requiresScrub = false, scrub } = body;
+  const { dataFrom, memoryBytes = 2 ** 30, allows = [], requiresScrub = false, scrub, login } = body;
+  const { http } = settingsOf({ Labels: { [serviceLabels.http.login.name]: login ?? 'off' } });
+  if (login !== undefined && http.login === undefined)
+    throw invalidArgument('invalid --login: expected group:NAME or user:MAIL, separated by commas');
   const { value: domain, error } = attempt(() => labelValues.hostName(body.domain.trim()));
   if (domain === undefined || !/^[^*]{1,180}$/.test(domain))
     throw invalidArgument(
@@ -119,5 +124,5 @@ function termsOf(view: ClusterView, body: PreviewPolicyDto): PreviewTerms {
   const unknown = scrub?.volumes.find((key) => servicesMounting(view, `${dataFrom}_${key}`).length === 0);
   if (unknown !== undefined)
     throw invalidArgument(`invalid --scrub-volume: no service mounts ${dataFrom}_${unknown}`);
-  return { domain, dataFrom, memoryBytes, allows, requiresScrub, scrub: scrub && { ...scrub } };
+  return { domain, dataFrom, memoryBytes, allows, login, requiresScrub, scrub: scrub && { ...scrub } };
 }

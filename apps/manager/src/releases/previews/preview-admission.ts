@@ -11,6 +11,7 @@ import {
   settingsOf,
   stackLabel,
   type ClusterView,
+  type Service,
   type ServiceSpec,
 } from '#libs/model';
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
@@ -52,7 +53,7 @@ export function requirePreviewRules(view: ClusterView, spec: ServiceSpec): void 
 }
 
 function requireNoPreview(view: ClusterView, spec: ServiceSpec): void {
-  if (settingsOf(spec).preview.isScrub)
+  if (isScrub(spec))
     throw refusal(
       `a service with the label ${scrubLabel.name} runs only in a preview, because it would change the real data`,
     );
@@ -106,27 +107,39 @@ function* foreignObjectsOf(
       yield `the host name ${host}: its host names have the form NAME${ending}`;
 }
 
+const isScrub = (spec: ServiceSpec): boolean => settingsOf(spec).preview.isScrub;
+const usesData = (spec: ServiceSpec): boolean =>
+  !isScrub(spec) &&
+  spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type, Source }) => Type === 'volume' && Source) === true;
+
+/** Such a scrub is left as it is, because another run would write to the files of a running database. */
+export const isDoneScrub = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
+  isScrub(spec) && view.tasksOfService(id).some(({ status }) => status.state === 'complete');
+
 /** The label `enxame.depends-on` then holds the service's tasks until the scrub has succeeded. */
 function requireScrubFirst(view: ClusterView, preview: Readonly<Preview>, spec: ServiceSpec): void {
-  if (settingsOf(spec).preview.isScrub) {
-    if (!isJob(spec)) throw refusal(`a service with the label ${scrubLabel.name} must be a job`);
-    return;
-  }
-  const mountsData = spec.TaskTemplate.ContainerSpec?.Mounts?.some(
-    ({ Type, Source }) => Type === 'volume' && Source,
+  const services = [...view.services.all()].filter((each) => owns(preview, each.spec.Name));
+  const scrubs = services.filter((each) => isScrub(each.spec));
+  const isInUse = services.some(
+    (each) =>
+      usesData(each.spec) && view.tasksOfService(each.id).some(({ status }) => status.state === 'running'),
   );
-  if (!preview.terms.requiresScrub || !mountsData) return;
-  const scrubs = [...view.services.all()].filter(
-    (each) => owns(preview, each.spec.Name) && settingsOf(each.spec).preview.isScrub,
-  );
-  const isDone = ({ id }: (typeof scrubs)[number]): boolean =>
-    view.tasksOfService(id).some(({ status }) => status.state === 'complete');
-  const isAwaited = (scrub: (typeof scrubs)[number]): boolean =>
+  const anew = `remove the preview with "enxame preview rm ${preview.name}"`;
+  if (isScrub(spec) && !isJob(spec))
+    throw refusal(`a service with the label ${scrubLabel.name} must be a job`);
+  if (isScrub(spec) && isInUse)
+    throw refusal(
+      `a scrub must be the first to get the data, which is in use already. To start afresh, ${anew}`,
+    );
+  if (!usesData(spec) || (scrubs.length === 0 && !preview.terms.requiresScrub)) return;
+  const isAwaited = (scrub: Readonly<Service>): boolean =>
     dependenciesOf(spec).some(
       ({ name, condition }) => condition === 'completed' && findDependency(view, spec, name) === scrub,
     );
-  if (!scrubs.some((scrub) => isDone(scrub) || isAwaited(scrub)))
-    throw refusal(
-      `the previews of ${preview.project} need a scrub before a service gets their data: add a job with the label ${scrubLabel.name}=true`,
-    );
+  if (scrubs.some((scrub) => isDoneScrub(view, scrub) || isAwaited(scrub))) return;
+  throw refusal(
+    scrubs.length > 0
+      ? `the scrub ${scrubs[0]!.spec.Name} must succeed before a service gets the data. Deploy it again, or ${anew}`
+      : `the previews of ${preview.project} need a scrub before a service gets their data: add a job with the label ${scrubLabel.name}=true`,
+  );
 }

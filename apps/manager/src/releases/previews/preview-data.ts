@@ -4,6 +4,7 @@ import { dataNodesOf, isPerNode, servicesMounting } from '#libs/orchestrator';
 import { historyOf, type DeployedService } from '../deployments/deployment-table.js';
 import type { DeploymentRequestDto } from '../deployments/deployments.dto.js';
 import { scrubNameOf, type Preview } from './preview-tables.js';
+import { servicesOf } from '../deployments/stack-content.js';
 
 export interface VolumeCopy {
   source: string;
@@ -72,9 +73,9 @@ export function scrubRequest(
   };
 }
 
-/** What a reset deploys again: the last deployment, also if it has failed. */
+/** What a reset deploys again: the last deployment, also if it has failed, unless the stack was removed since. */
 export const releaseOf = (view: ClusterView, { id }: Readonly<Preview>): DeployedService[] | undefined =>
-  historyOf(view, id).at(-1)?.content.services;
+  servicesOf(view, id).length > 0 ? historyOf(view, id).at(-1)?.content.services : undefined;
 
 export function releaseRequest(release: readonly DeployedService[]): DeploymentRequestDto {
   const services = release.map(({ spec, after, auth }) => ({

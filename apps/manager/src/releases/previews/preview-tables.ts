@@ -17,6 +17,7 @@ export interface PreviewTerms {
   dataFrom?: string | undefined;
   memoryBytes: number;
   allows: PreviewAllowance[];
+  login?: string | undefined;
   /** The branch must have a scrub. */
   requiresScrub: boolean;
   /** The cluster's own scrub. `volumes` are keys, and the only ones that are copied. */

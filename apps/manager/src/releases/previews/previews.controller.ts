@@ -228,7 +228,7 @@ function stackOf(access: Access, project: string, name: string): string {
 
 function present(view: ClusterView, access: Access, row: Readonly<Preview>): PreviewDto {
   const { id: stack, project, name, state, text, author, data, terms } = row;
-  const { domain, dataFrom, memoryBytes, allows } = terms;
+  const { domain, dataFrom, memoryBytes, allows, login } = terms;
   const sites = [...view.services.all()].flatMap(
     ({ spec }) => (owns(row, spec.Name) && settingsOf(spec).http.sites) || [],
   );
@@ -244,6 +244,7 @@ function present(view: ClusterView, access: Access, row: Readonly<Preview>): Pre
     dataFrom,
     memoryBytes,
     allows,
+    login,
     awaitsNode: row.awaitsNode === true,
     urls: sites
       .map(({ host, path }) => `https://${host}${path}`)

@@ -31,6 +31,11 @@ export class PreviewPolicyDto {
   })
   memoryBytes?: number;
   @Field(['string'], { optional, values: previewAllowances }) allows?: PreviewAllowance[];
+  @Field('string', {
+    optional,
+    description: 'Who may visit, as in the label enxame.http.login. Replaces the password',
+  })
+  login?: string;
   @Field('boolean', {
     optional,
     description: 'Each preview must have a job with the label enxame.preview.scrub',
@@ -79,6 +84,8 @@ export class PreviewDto {
   @Field('string') domain!: string;
   @Field('string', { optional }) dataFrom?: string;
   @Field('integer') memoryBytes!: number;
+  @Field('string', { optional, description: 'Who may visit after a login. The password is then unused' })
+  login?: string;
   @Field(['string'], { values: previewAllowances }) allows!: PreviewAllowance[];
   @Field('boolean', { optional, description: 'The request has created it' }) isNew?: boolean;
 }

@@ -37,6 +37,8 @@ import {
   type Order,
 } from './certificate-tables.js';
 import { sitesIn } from './sites.js';
+import { loginProviders } from '../../access/logins/login-tables.js';
+import { previewPolicies } from '../../releases/previews/preview-tables.js';
 
 /** Plan periodically, because certificates expire and orders become due without any change in the store. */
 const planEveryMs = 60_000;
@@ -47,6 +49,8 @@ const watchedTables = new Set<string>([
   traefikTable.name,
   acmeTable.name,
   certificateTable.name,
+  loginProviders.name,
+  previewPolicies.name,
 ]);
 
 function affectsPlan({ table, before, after }: AppliedChange): boolean {

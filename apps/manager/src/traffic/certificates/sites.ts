@@ -6,19 +6,21 @@ import type { Site } from './certificate-plan.js';
 import { ownCertificateOf } from './own-certificate.js';
 import { acmeSettingsOf } from './certificate-tables.js';
 import { previewPolicies } from '../../releases/previews/preview-tables.js';
+import { providerOf } from '../../access/logins/login-tables.js';
 
 type Routed = Readonly<ServiceRoutes>;
 
 /** Undefined while the cluster has no route. */
 export function sitesIn(view: ClusterView): Site[] | undefined {
   const table = routesIn(view);
-  if (!table.hasRoutes) return undefined;
+  const dashboard = providerOf(view)?.host;
+  if (!table.hasRoutes && dashboard === undefined) return undefined;
   const ownOf = ({ service }: Routed): Site['own'] =>
     ownCertificateOf(view, view.services.get(service.id)!.spec);
   const named = [...table.all()].flatMap((routed) =>
     routed.routes.flatMap(({ certificateNames }) => certificateNames.map((name) => [name, routed] as const)),
   );
-  const deciders = [...grouped(named)].map(([name, sharing]) => {
+  const deciders = [...grouped(named.filter(([name]) => name !== dashboard))].map(([name, sharing]) => {
     if (sharing.length === 1) return [sharing[0]!, name] as const;
     // A service of another stack that adds a path to the host must not replace its certificate.
     const [first] = sharing.sort(
@@ -34,7 +36,7 @@ export function sitesIn(view: ClusterView): Site[] | undefined {
   const wildcards = (acmeSettingsOf(view)?.dns ? [...previewPolicies.rows(view).all()] : [])
     .map(({ terms }) => `*.${terms.domain}`)
     .filter((name) => !named.some(([routed]) => routed === name));
-  return [...sites, ...wildcards.map((name) => ({ names: [name], own: undefined }))];
+  return [...sites, ...wildcards.concat(dashboard ?? []).map((name) => ({ names: [name], own: undefined }))];
 }
 
 /**

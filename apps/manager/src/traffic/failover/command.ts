@@ -1,5 +1,7 @@
 /** Publishes the healthy gateways through an admin's program. */
-import { execFile } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { access, constants, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import type { GatewaySet, Provider } from './failover-tables.js';
@@ -7,6 +9,7 @@ import { ProviderError } from './provider-error.js';
 
 const secondsMax = 20;
 const detailLengthMax = 1_000;
+const lastOutputMs = 200;
 
 export async function checkCommand(path: string): Promise<void> {
   const isProgram = await access(path, constants.X_OK).then(
@@ -32,16 +35,27 @@ export async function runCommand(
     ENXAME_NAMES: names.join(' '),
     ENXAME_TTL: String(ttlSeconds),
   };
-  // `timeout` ends the program's children too, and still does so if this manager is killed.
-  const args = ['--signal=KILL', String(seconds), command];
-  const options = { env, cwd: '/', signal, timeout: (seconds + 1) * 1_000 };
-  await new Promise<void>((resolve, reject) => {
-    const child = execFile('timeout', args, options, (error, stdout, stderr) => {
-      if (error === null) return resolve();
-      const how =
-        error.signal === 'SIGKILL' ? `did not finish within ${seconds} s` : `failed with code ${error.code}`;
-      reject(new ProviderError(`${command} ${how}`, (stdout + stderr).trim().slice(-detailLengthMax)));
-    });
-    child.stdin?.end();
-  });
+  // `timeout` ends the program's children too. It is ended with this manager, or it could undo the next leader's work.
+  const args = ['--pdeathsig', 'TERM', 'timeout', '--signal=KILL', String(seconds), command];
+  const startedAtMs = performance.now();
+  const child = spawn('setpriv', args, { env, cwd: '/', signal, stdio: ['ignore', 'pipe', 'pipe'] });
+  const streams = [child.stdout, child.stderr];
+  let output = '';
+  for (const stream of streams)
+    stream
+      .setEncoding('utf8')
+      .on('data', (text: string) => (output = (output + text).slice(-detailLengthMax)));
+  const closed = new Promise((resolve) => child.once('close', resolve));
+  const [code, killedBy] = (await once(child, 'exit')) as [number | null, string | null];
+  const isLate = performance.now() - startedAtMs >= seconds * 1_000;
+  // A process that the program has left running may keep the pipes open.
+  await Promise.race([closed, sleep(lastOutputMs)]);
+  for (const stream of streams) stream.destroy();
+  if (code === 0) return;
+  const how = isLate
+    ? `did not finish within ${seconds} s`
+    : killedBy
+      ? `was ended by ${killedBy}`
+      : `failed with code ${code}`;
+  throw new ProviderError(`${command} ${how}`, output.trim());
 }

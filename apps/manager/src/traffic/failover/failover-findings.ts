@@ -36,7 +36,7 @@ export function* failoverFindings(
   }
   const nodes = settings.names.length > 0 ? gatewaysWithoutAddress(view) : [];
   if (nodes.length > 0) {
-    const what = `Visitors cannot be sent to ${listed(nodes)}, for lack of a public address.`;
+    const what = `Visitors cannot be sent to ${listed(nodes)}, for lack of a public address, or because the label ${addressesLabel} is malformed.`;
     yield about(check, theCluster, { ...problem(what, ...nodes.map(labelCommand)), nodes }, 'address');
   }
   for (const { id, name, isLeaving, streak } of gateways) {

@@ -35,11 +35,13 @@ export class FailoverLoop extends LeaderLoop {
   /** The version of the settings with which the last run ended, and whether it found a gateway to publish. */
   settled: { version: number; hasGateway: boolean } | undefined;
   #term = new AbortController();
+  /** The probes go on while the provider works, so that its next call gets fresh results. */
+  #isPublishing = false;
 
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
-    @Inject(logToken) log: Log,
+    @Inject(logToken) private readonly log: Log,
   ) {
     super({
       store,
@@ -70,13 +72,18 @@ export class FailoverLoop extends LeaderLoop {
     this.gateways = gateways;
     const view = this.store.view();
     const [settings, last] = [activeSettings(view), publicationOf(view)];
-    if (settings === undefined) return;
+    if (settings === undefined || this.#isPublishing) return;
     const usable = gateways.filter(({ addresses }) => addresses.length > 0 || settings.names.length === 0);
     const wanted = setOf(choose(usable, last?.wanted.nodeIds ?? []));
     const hasGateway = wanted.nodeIds.length > 0;
-    if (hasGateway && isDue(last, wanted, settings.version, this.clock.nowMs()))
-      await this.#publish(settings, wanted, last, signal);
-    this.settled = { version: settings.version, hasGateway };
+    const settle = (): void => void (this.settled = { version: settings.version, hasGateway });
+    if (!hasGateway || !isDue(last, wanted, settings.version, this.clock.nowMs())) return settle();
+    this.#isPublishing = true;
+    void this.#publish(settings, wanted, last, signal)
+      .then(settle, (error: unknown) =>
+        this.log('warn', 'cannot publish the healthy gateways', { error: describeError(error) }),
+      )
+      .finally(() => (this.#isPublishing = false));
   }
 
   #probe(view: ClusterView): Promise<Candidate[]> {
@@ -115,7 +122,7 @@ export class FailoverLoop extends LeaderLoop {
       ? runCommand(settings, wanted, signal)
       : new Cloudflare(settings, signal).publish(wanted.addresses);
     const outcome = await call.then(
-      () => afterSuccess(last, wanted, clock.nowMs()),
+      () => afterSuccess(last, wanted, settings.ttlSeconds, clock.nowMs()),
       (error: unknown) => afterFailure(last, error, clock.nowMs()),
     );
     const row = publicationOf(store.view());
@@ -136,16 +143,20 @@ export function isDue(
   );
 }
 
-function afterSuccess(
+export function afterSuccess(
   last: Readonly<Publication> | undefined,
   wanted: GatewaySet,
+  ttlSeconds: number,
   nowMs: number,
 ): Partial<Publication> {
-  const { sinceMs = nowMs, ...before } = last?.published ?? {};
+  const before = last?.caches ?? { ttlSeconds, anyUntilMs: 0, outdatedUntilMs: 0 };
+  const anyUntilMs = Math.max(before.anyUntilMs, nowMs + before.ttlSeconds * 1_000);
+  const outdatedUntilMs = isDeepStrictEqual(last?.published, wanted) ? before.outdatedUntilMs : anyUntilMs;
   return {
     confirmedAtMs: nowMs,
     reachableNodeIds: wanted.nodeIds,
-    published: { ...wanted, sinceMs: isDeepStrictEqual(before, wanted) ? sinceMs : nowMs },
+    published: wanted,
+    caches: { ttlSeconds, anyUntilMs, outdatedUntilMs },
     failure: undefined,
   };
 }

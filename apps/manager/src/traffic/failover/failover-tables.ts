@@ -38,8 +38,10 @@ export interface Publication extends ObjectMeta {
   reachableNodeIds: string[];
   /** When the last call succeeded. Absent while it runs, and if it has failed. */
   confirmedAtMs?: number | undefined;
-  /** The last set that the provider has accepted, and since when it has it. */
-  published?: GatewaySet & { sinceMs: number };
+  /** The last set that the provider has accepted. */
+  published?: GatewaySet;
+  /** That set's TTL, and how long resolvers may keep an answer from before the last call, or one with another set. */
+  caches?: { ttlSeconds: number; anyUntilMs: number; outdatedUntilMs: number };
   /** `detail` may quote the command's output, so only admins see it. */
   failure?: { reason: string; detail: string; count: number; retryAtMs: number } | undefined;
 }

@@ -195,8 +195,8 @@ export class FailoverController {
     const settings = storedSettings(view);
     if (settings === undefined) return { state: 'off', names: [], gateways: [], cachedSeconds: 0 };
     const { names, ttlSeconds, command } = settings;
-    const { published, failure } = publicationOf(view) ?? {};
-    const cachedMs = (published?.sinceMs ?? 0) + ttlSeconds * 1_000 - this.clock.nowMs();
+    const { published, caches, failure } = publicationOf(view) ?? {};
+    const cachedMs = (caches?.outdatedUntilMs ?? 0) - this.clock.nowMs();
     const gateways = this.loop.gateways.map(({ id, name, addresses, isLeaving, streak: { fault } }) => ({
       node: name,
       addresses,

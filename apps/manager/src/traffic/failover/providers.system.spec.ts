@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cloudflare } from './cloudflare.js';
 import { runCommand } from './command.js';
-import { afterFailure, isDue } from './failover-loop.js';
+import { afterFailure, afterSuccess, isDue } from './failover-loop.js';
 import type { Publication } from './failover-tables.js';
 import type { ProviderError } from './provider-error.js';
 
@@ -166,6 +166,11 @@ describe("a failover's command", () => {
   beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), 'enxame-failover-'))));
   afterEach(() => rmSync(directory, { recursive: true }));
 
+  it('succeeds whatever it prints or leaves running, and is not called slow if it is killed', async () => {
+    await run('head -c 2000000 /dev/zero; sleep 2 & exit 0');
+    expect((await failureOf(run('kill -9 $$'))).message).to.not.include('did not finish');
+  });
+
   it('gets the healthy set', async () => {
     await run('cat; env | grep ^ENXAME | sort > got');
     expect(readFileSync(join(directory, 'got'), 'utf8').trim().split('\n')).to.deep.equal([
@@ -191,5 +196,15 @@ describe("a failover's command", () => {
     await failureOf(run(late, AbortSignal.timeout(200)));
     await sleep(1_600);
     expect(existsSync(join(directory, 'late'))).to.equal(false);
+  });
+});
+
+describe('outdated answers in caches', () => {
+  it('last as long as the TTL that they were given with', () => {
+    const setOf = (...nodeIds: string[]) => ({ nodeIds, nodeNames: nodeIds, addresses: [] });
+    const first = afterSuccess(undefined, setOf('a', 'b'), 120, 0) as Publication;
+    const lowered = afterSuccess(first, setOf('a', 'b'), 1, 500_000) as Publication;
+    expect(lowered.caches?.outdatedUntilMs).to.equal(120_000);
+    expect(afterSuccess(lowered, setOf('a'), 1, 510_000).caches?.outdatedUntilMs).to.equal(620_000);
   });
 });

@@ -18,8 +18,12 @@ import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
 import { isBeingReplaced, oldTaskGraceMs } from './replacement.js';
 import { withoutSites } from './withheld-routes.js';
+import { dashboardEndpoints, dashboardId, dashboardRoutes, hasLogin, withLoginKey } from './login-routes.js';
+import { loginProviders, providerOf } from '../../access/logins/login-tables.js';
 
 const servicesPerPart = 100;
+/** The tables that can turn the gateways on and off. */
+const switchingTables: readonly string[] = [settingsTable.name, loginProviders.name];
 /** The tables that decide whether a waiting task will start soon. */
 const holdingTables: readonly string[] = [volumeLocks, volumeMoves, promotions, heldServices].map(
   ({ name }) => name,
@@ -74,7 +78,7 @@ export function gatewayItemKinds(): ItemKind[] {
     },
     build(view): GatewayItem | undefined {
       const { isEnabled, trustedPeers, expectsProxyProtocol, writesAccessLog } = gatewaySettings(view);
-      if (!isEnabled || !table.hasRoutes) return undefined;
+      if (!isEnabled || !(table.hasRoutes || providerOf(view))) return undefined;
       return {
         kind: 'gateway/settings',
         id: settingsId,
@@ -91,7 +95,7 @@ export function gatewayItemKinds(): ItemKind[] {
       affected = follow(change, view);
       const hasMoved =
         change.table === 'nodes' && change.before?.status.address !== change.after?.status.address;
-      if (change.table === settingsTable.name || hasMoved || hadRoutes !== table.hasRoutes)
+      if (switchingTables.includes(change.table) || hasMoved || hadRoutes !== table.hasRoutes)
         rebuild(settingsId);
     },
   };
@@ -99,8 +103,9 @@ export function gatewayItemKinds(): ItemKind[] {
   const routes: ItemKind = {
     kind: 'gateway/routes',
     ...gatewayAudience,
-    ids: () => Array.from(table.all(), ({ service }) => service.id),
+    ids: () => [dashboardId, ...Array.from(table.all(), ({ service }) => service.id)],
     build(view, id): RoutesItem | undefined {
+      if (id === dashboardId) return dashboardRoutes(view);
       const resolved = table.get(id);
       withholding.delete(id);
       if (!resolved?.routes.length || !gatewaySettings(view).isEnabled) return undefined;
@@ -111,11 +116,14 @@ export function gatewayItemKinds(): ItemKind[] {
         kind: 'gateway/routes',
         id: resolved.service.id,
         name: resolved.service.name,
-        routes: withoutSites(resolved.routes, withheld),
+        routes: withLoginKey(view, withoutSites(resolved.routes, withheld)),
       };
     },
     onChange({ table: name, id, after }, _view, rebuild) {
       for (const each of affected) rebuild(each);
+      if (name === 'clusters' || name === loginProviders.name) rebuild(dashboardId);
+      if (name === loginProviders.name)
+        for (const each of table.all()) if (each.routes.some(hasLogin)) rebuild(each.service.id);
       if (name === 'services' && withholding.has(id)) rebuild(id);
       if (name !== deployments.name) return;
       const { steps = [] } = (after as Deployment | undefined) ?? {};
@@ -127,8 +135,9 @@ export function gatewayItemKinds(): ItemKind[] {
   const endpoints: ItemKind = {
     kind: 'gateway/endpoints',
     ...gatewayAudience,
-    ids: () => table.serviceIds().filter((id) => table.isReached(id)),
+    ids: () => [dashboardId, ...table.serviceIds().filter((id) => table.isReached(id))],
     build(view, id, kept): EndpointsItem | undefined {
+      if (id === dashboardId) return dashboardEndpoints(view);
       const service = view.services.get(id);
       unserved.delete(id);
       if (service === undefined || !table.isReached(id) || !gatewaySettings(view).isEnabled) return undefined;
@@ -148,9 +157,10 @@ export function gatewayItemKinds(): ItemKind[] {
         ...(graceMs !== undefined && { oldTaskGraceMs: graceMs }),
       };
     },
-    reaches: (item) => [item.id as ServiceId],
+    reaches: (item) => (item.id === dashboardId ? [] : [item.id as ServiceId]),
     onChange({ table: name, id, before, after }, view, rebuild) {
       for (const each of affected) rebuild(each);
+      if (name === loginProviders.name || (name === 'nodes' && providerOf(view))) rebuild(dashboardId);
       if (!table.hasRoutes) return;
       const ofService = (serviceId: string): void => void (table.isReached(serviceId) && rebuild(serviceId));
       if (name === 'services') ofService(id);

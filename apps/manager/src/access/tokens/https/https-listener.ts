@@ -1,4 +1,4 @@
-/** The HTTPS port of this manager: open while the cluster has at least one token. */
+/** The HTTPS port of this manager: open while the cluster has a token, or a way to log in for one. */
 import { Turns } from '#libs/concurrency';
 import { createApiServer, keepAliveDelayMs, type ApiServer } from '#libs/docker-api';
 import type { Log } from '#libs/log';
@@ -23,6 +23,8 @@ import type { Clock } from '../../../timing/clock.js';
 import { tokenTable } from '../token-table.js';
 import { tlsSettings } from './server-certificate.js';
 import { TokenGate } from './token-gate.js';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { hasLogins, managerName, providerOf } from '../../logins/login-tables.js';
 
 const checkIntervalMs = 1_000;
 /** Picks up new addresses of the machine and renewed certificate files. */
@@ -48,6 +50,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
   #port: OpenPort | undefined;
   #timer: NodeJS.Timeout | undefined;
   #unwatch: (() => void) | undefined;
+  #forGateways: SecureContext | undefined;
   #isStopped = false;
   #lastProblem: string | undefined;
 
@@ -98,7 +101,8 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
   }
 
   #isWanted(): boolean {
-    return !this.#isStopped && tokenTable.rows(this.store.view()).size > 0;
+    const view = this.store.view();
+    return !this.#isStopped && (tokenTable.rows(view).size > 0 || hasLogins(view));
   }
 
   async #open(): Promise<void> {
@@ -106,13 +110,19 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     const { cluster } = store.view();
     if (cluster === undefined || !this.#isWanted()) return;
     const issuedAtMs = clock.nowMs();
-    const issuedFor = cluster.rootCa.certificatePem + signingCa(cluster).certificatePem;
+    const loginHost = providerOf(store.view())?.host;
+    const issuedFor = cluster.rootCa.certificatePem + signingCa(cluster).certificatePem + loginHost;
     const port = this.#port;
     if (port?.issuedFor === issuedFor && Math.abs(issuedAtMs - port.issuedAtMs) < certificateRefreshMs)
       return;
-    const tls = await tlsSettings(config, cluster, issuedAtMs);
+    const tls = await tlsSettings(config, cluster, issuedAtMs, loginHost);
     port?.server.setSecureContext(tls);
     this.#port = { ...(port ?? (await this.#listen(tls))), issuedFor, issuedAtMs };
+    // A certificate from the settings is not one that gateways trust.
+    if (loginHost !== undefined)
+      this.#forGateways = createSecureContext(
+        await tlsSettings({ ...config, publicApi: {} }, cluster, issuedAtMs, managerName),
+      );
     this.#lastProblem = undefined;
   }
 
@@ -121,6 +131,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     const { address: host, port = publicApiPort } = config.publicApi ?? {};
     const server = createServer({
       ...tls,
+      SNICallback: (name, use) => use(null, name === managerName ? this.#forGateways : undefined),
       requestCert: true,
       rejectUnauthorized: false,
       handshakeTimeout: handshakeWaitMs,

@@ -9,9 +9,10 @@ export async function tlsSettings(
   config: NodeConfig,
   cluster: Readonly<Cluster>,
   nowMs: number,
+  otherName?: string,
 ): Promise<SecureContextOptions> {
   return {
-    ...(await keyAndChain(config, cluster, nowMs)),
+    ...(await keyAndChain(config, cluster, nowMs, otherName)),
     // A throwaway certificate, used only to tell clients the issuer name of token certificates. A browser has no
     // certificate from that issuer, so it does not ask the user to choose one.
     ca: (await createTokenCertificate('', nowMs)).certificatePem,
@@ -24,6 +25,7 @@ async function keyAndChain(
   config: NodeConfig,
   cluster: Readonly<Cluster>,
   nowMs: number,
+  otherName: string | undefined,
 ): Promise<{ key: string; cert: string }> {
   const { tls } = config.publicApi ?? {};
   if (tls !== undefined)
@@ -38,7 +40,11 @@ async function keyAndChain(
       'this manager cannot issue its HTTPS certificate, because the cluster uses an external CA. Provide a certificate and key with the api-tlscert and api-tlskey settings',
     );
   }
-  const { keyPem, certificatePem } = await issueApiCertificate({ ca, names: namesOf(config), nowMs });
+  const { keyPem, certificatePem } = await issueApiCertificate({
+    ca,
+    names: namesOf(config).concat(otherName ?? []),
+    nowMs,
+  });
   // With the root in the chain, `enxame login` can check it against the fingerprint.
   return { key: keyPem, cert: certificatePem + cluster.rootCa.certificatePem };
 }

@@ -2,7 +2,7 @@
  * Every request on the HTTPS port passes through here. A request that no route explicitly permits needs the admin role.
  */
 import { StackDeployWatch, type Exchange } from '#libs/docker-api';
-import { EnxameError, stackLabel, type ClusterStore } from '#libs/model';
+import { EnxameError, stackLabel, type ClusterStore, type ClusterView } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { ApiRouter } from '../../../api/routing/api-router.js';
 import { privatePrefix, publicPrefix } from '../../../api/routing/declarations.js';
@@ -13,10 +13,14 @@ import type { Token } from '../token-table.js';
 import { Authenticator } from './authenticator.js';
 import { NodeRoutes } from './node-routes.js';
 import { storeToken } from '../../../api/edge/providers.js';
+import { type IncomingMessage } from 'node:http';
+import { isIP } from 'node:net';
+import { type TLSSocket } from 'node:tls';
+import { managerName } from '../../logins/login-tables.js';
 
 @Injectable()
 export class TokenGate {
-  #interceptor: ((exchange: Exchange) => Promise<boolean>) | undefined;
+  readonly #interceptors: ((exchange: Exchange) => Promise<boolean>)[] = [];
   readonly #stackDeploys = new StackDeployWatch((report) => this.node.reportStackDeploy(report));
 
   constructor(
@@ -27,19 +31,20 @@ export class TokenGate {
     @Inject(storeToken) private readonly store: ClusterStore,
   ) {}
 
-  /** The interceptor sees each request first, and returns true if it has answered. */
+  /** An interceptor sees each request before the API, and returns true if it has answered. */
   intercept(interceptor: (exchange: Exchange) => Promise<boolean>): void {
-    this.#interceptor = interceptor;
+    this.#interceptors.push(interceptor);
   }
 
   async answer(exchange: Exchange): Promise<void> {
-    if (!(await this.#interceptor?.(exchange))) await this.answerApi(exchange);
+    for (const intercept of this.#interceptors) if (await intercept(exchange)) return;
+    await this.answerApi(exchange);
   }
 
   /** Authenticates the request, and registers it with the audit log. */
   async authenticate(exchange: Exchange): Promise<{ token: Readonly<Token>; access: Access }> {
     const { request } = exchange;
-    const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:/, '');
+    const address = clientAddressOf(this.store.view(), request);
     const token = await this.authenticator.authenticate(exchange, address);
     const access = accessOfToken(token, () => this.store.view());
     // The request may be passed on to other nodes, which have no use for the token.
@@ -90,4 +95,14 @@ export class TokenGate {
  */
 function needsBuildkit({ path, query }: Exchange): boolean {
   return path === '/grpc' || path === '/session' || (query.get('fromImage') ?? '').endsWith('moby/buildkit');
+}
+
+/** A gateway names the client last in `X-Forwarded-For`. */
+function clientAddressOf(view: ClusterView, { socket, headers }: IncomingMessage): string {
+  const peer = (socket.remoteAddress ?? '').replace(/^::ffff:/, '');
+  const isGateway =
+    (socket as TLSSocket).servername === managerName &&
+    [...view.nodes.all()].some(({ status }) => status.address === peer);
+  const client = String(headers['x-forwarded-for']).split(',').at(-1)!.trim();
+  return isGateway && isIP(client) ? client : peer;
 }

@@ -3,7 +3,7 @@
  * query. Pure.
  */
 import { confinedBuildParameter, type BuildConfinement, type ClusterView } from '#libs/model';
-import { forbidden, type Access } from '../../../api/routing/index.js';
+import { authorOf, forbidden, loginMark, type Access } from '../../../api/routing/index.js';
 import { Ownership } from './ownership.js';
 
 const harmless = (
@@ -46,7 +46,12 @@ export function confinedBuildQuery(
   if (tags.length > 0) access.audit.object = `image ${tags.join(', ')}`;
   const ownership = new Ownership(view, access);
   for (const tag of tags) ownership.requireOwnImage(tag);
-  const confinement: BuildConfinement = { token: access.token?.name ?? '', scope: ownership.scope };
+  // Each job of a pipeline has a new token, and should still find the layers of the last.
+  const name = access.token?.name ?? '';
+  const confinement: BuildConfinement = {
+    token: name.includes(loginMark) ? authorOf(access) + loginMark : name,
+    scope: ownership.scope,
+  };
   query.set(confinedBuildParameter, JSON.stringify(confinement));
   return query;
 }

@@ -1,4 +1,5 @@
 /** The real API with its HTTPS port open on loopback. The node's agent is a server that records what reaches it. */
+import { loginPaths } from '#libs/pki';
 import { clusterHealth, EnxameError, stackLabel, type NodeConfig } from '#libs/model';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,6 +13,8 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Role } from '../../../api/routing/index.js';
 import { openTestApi, smallCluster, type TestApi } from '../../../api/testing/test-api.js';
 import type { CreatedTokenDto } from '../token.dto.js';
+import { type JobIssuer } from '../../logins/testing/job-issuer.js';
+import { type LoginsDto } from '../../logins/logins.dto.js';
 
 export interface Reply {
   status: number;
@@ -95,6 +98,39 @@ export class TokenApi {
     const { token, url = '' } = created.body as CreatedTokenDto;
     this.url = url;
     return token;
+  }
+
+  /** Adds a rule for the main branch of repository 123, and returns the audience. */
+  async trust(issuer: JobIssuer, rule: object): Promise<string> {
+    const { store } = this.local;
+    await store.propose(
+      Array.from(store.view().nodes.all(), ({ id, description }) => ({
+        op: 'patch' as const,
+        table: 'nodes' as const,
+        id,
+        fields: { description: { ...description, features: ['logins'] } },
+      })),
+    );
+    const claims = { repository_id: '123', ref: 'refs/heads/main' };
+    const body = { name: `rule-${++this.#count}`, issuer: issuer.url, ca: issuer.caPem, claims, ...rule };
+    const added = await this.local.call('POST', '/enxame/v1/logins/rules', body);
+    if (added.status >= 300) throw new Error(JSON.stringify(added));
+    const { audience, url = '' } = added.body as LoginsDto;
+    this.url = url;
+    return audience;
+  }
+
+  exchange(jobToken: string): Promise<Reply> {
+    return this.call(undefined, `POST ${loginPaths.exchange}`, { jobToken });
+  }
+
+  /** Like `token`, but from a job's login. */
+  async jobToken(issuer: JobIssuer, role: Role, more: object = {}): Promise<string> {
+    const claims = { repository_id: String(++this.#count), ref: 'refs/heads/main' };
+    const aud = await this.trust(issuer, { role, claims, ...more });
+    return (
+      JSON.parse((await this.exchange(await issuer.sign({ aud, ...claims }))).text) as { token: string }
+    ).token;
   }
 
   /** `line` is "METHOD /path". */

@@ -18,6 +18,7 @@ const protections: readonly Label[] = [...guards.map(({ label }) => label), serv
 /** What people call them. */
 const otherWords = new Map([
   [serviceLabels.http.auth.name, /auth|passw/],
+  [serviceLabels.http.login.name, /login|sso|oidc/],
   [serviceLabels.http.allow.name, /allow|whitelist/],
 ]);
 

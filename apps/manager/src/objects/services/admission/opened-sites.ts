@@ -16,6 +16,7 @@ import { routesIn } from '../../../traffic/gateway/cluster-routes.js';
 
 const protections = [
   { label: serviceLabels.http.auth, title: 'password', kinds: ['basic-auth', 'forward-auth'] },
+  { label: serviceLabels.http.login, title: 'login', kinds: ['login'] },
   { label: serviceLabels.http.allow, title: 'allow list', kinds: ['allow-list'] },
 ] satisfies { label: unknown; title: string; kinds: Middleware['kind'][] }[];
 
