@@ -35,8 +35,8 @@ describe('logins', function () {
   async function open(url: string): Promise<Page> {
     const page = await newPage(browser, { ignoreHTTPSErrors: true });
     // Chromium drops its requests when a network device of the machine changes.
-await eventually(url, 30_000, () => page.goto(url).then(() => true));
-return page;
+    await eventually(url, 30_000, () => page.goto(url).then(() => true));
+    return page;
   }
 
   const textAt = async (url: string): Promise<string> => (await open(url)).locator('body').innerText();
@@ -200,8 +200,6 @@ return page;
     await page.locator('#username').fill('anna');
     await page.locator('#password').fill(glewlwyd.password);
     await page.locator('#loginbut').click();
-    await page.waitForTimeout(2500); await page.screenshot({path:'/tmp/g1.png'}); console.log(await page.locator('body').innerHTML());
-    await page.getByRole('button', { name: 'Grant access' }).click();
     await page.getByRole('button', { name: 'Continue' }).first().click();
     await page.getByRole('heading', { name: 'Overview' }).waitFor();
     expect(await admin('enxame token ls')).to.match(/id:.* operator/);
