@@ -206,11 +206,9 @@ describe('previews', function () {
     expect(await shop.visit(await deploy('pr-4'))).to.equal('pr-4 4');
     branch.edit('compose.yaml', 'aid > 4', 'aid > 3');
     for (const _time of [1, 2]) {
-      const output = await deploy('pr-4');
-      expect([await shop.visit(output), output.includes('runs once for each copy')], output).to.deep.equal([
-        'pr-4 4',
-        true,
-      ]);
+      const { stdout, stderr } = await branch.tryDeploy(...shop.previewOptions('pr-4'));
+      expect(stderr).to.include('runs once for each copy');
+      expect(await shop.visit(stdout)).to.equal('pr-4 4');
     }
     expect(await shop.admin('docker service ps -q shop--pr-4_scrub | wc -l')).to.equal('1');
     expect(await shop.visit(await shop.admin('enxame preview reset pr-4'))).to.equal('pr-4 3');

@@ -202,6 +202,10 @@ async function fillOperations(cluster: TestCluster): Promise<void> {
   await enxame(cluster, 'volume drill rows');
   await fillDeployments(cluster);
   await fillStandby(cluster);
+  await enxame(cluster, 'preview enable blog --domain preview.example.test');
+  await enxame(cluster, 'trust add ci --github-repository-id 1 --previews-of blog');
+  await enxame(cluster, 'sso grant group:ops --role admin');
+  await enxame(cluster, 'alert mute destination:ops --for 1h');
   await enxame(cluster, 'backup now');
 }
 

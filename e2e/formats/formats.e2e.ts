@@ -99,6 +99,10 @@ describe('stored state in', function () {
         );
       }
       if (format >= 7) await untilAutomatic(cluster);
+      if (format >= 11) {
+        expect(await enxame(cluster, 'trust ls')).to.match(/ci +deployer +blog--\*/);
+        expect(await enxame(cluster, 'preview ls --json')).to.include('preview.example.test');
+      }
       expect(await cluster.docker(['service', 'rollback', '--detach', 'web'])).to.contain('web');
       await eventually('the service is back at its first version', 60_000, async () => {
         const answer = await run('curl', ['-sS', '--max-time', '5', `http://127.0.0.1:${webPort}/`]);

@@ -62,6 +62,7 @@ export function snapshotAdvice(
   const writes = (each: ServicePlan): boolean => volumes.some(({ name }) => isWrittenBy(each, name));
   const [reason] = services.flatMap((each) => {
     const { action, needsBuild, keepsImage, spec, differences, service } = each;
+    if (settingsOf(spec).preview.isScrub) return [];
     if (isJob(spec))
       return (action !== 'unchanged' || needsBuild) && settingsOf(spec).cron.schedule === undefined
         ? `Job ${service.key} will run`

@@ -209,13 +209,6 @@ function writeSpec(
 ): ServiceWrite {
   const { view, access, nowMs } = context;
   const { rollback, version = service.version } = intent;
-  if (isDoneScrub(view, service))
-    return {
-      ...planCheck(context, service),
-      warnings: [
-        'a scrub runs once for each copy of the data, so it stays as it is until "enxame preview reset"',
-      ],
-    };
   const guarded = rollback ? withClosedSites(view, service, withGuardsOf(service.spec, sent)) : sent;
   const admission = admit(view, access, service, guarded, { isRollback: rollback !== undefined });
   // Any update starts a service that a deployment has stopped.
@@ -249,6 +242,11 @@ function writeSpec(
     else admission.warnings.push(text);
   }
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
+  if (isDoneScrub(view, service)) {
+    const kept =
+      'a scrub runs once for each copy of the data, so it stays as it is until "enxame preview reset"';
+    return { ...planCheck(context, service), spec: admission.spec, warnings: [kept] };
+  }
   let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
   if (rollback === undefined) {
     const isScaling = isScaleCommand(service, sent);

@@ -127,7 +127,8 @@ function requireScrubFirst(view: ClusterView, preview: Readonly<Preview>, spec: 
   const anew = `remove the preview with "enxame preview rm ${preview.name}"`;
   if (isScrub(spec) && !isJob(spec))
     throw refusal(`a service with the label ${scrubLabel.name} must be a job`);
-  if (isScrub(spec) && isInUse)
+  const hasRun = scrubs.some((scrub) => scrub.spec.Name === spec.Name && isDoneScrub(view, scrub));
+  if (isScrub(spec) && isInUse && !hasRun)
     throw refusal(
       `a scrub must be the first to get the data, which is in use already. To start afresh, ${anew}`,
     );
