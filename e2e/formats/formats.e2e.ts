@@ -63,6 +63,7 @@ describe('stored state in', function () {
     [8, '047944f3'],
     [9, '13ec3f2e'],
     [10, '269a1b90'],
+    [11, '1e7308ed'],
   ] as const) {
     it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
