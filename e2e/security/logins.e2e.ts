@@ -131,7 +131,15 @@ describe('logins', function () {
       code: 0,
     });
     expect((await elsewhere(line, job)).stderr).to.include('used already');
-    expect(await admin('enxame audit')).to.include(' ci');
+    const said = await eventually(
+      'the event',
+      30_000,
+      async () => (await admin('enxame events')).match(/Node node-3 .* by job:ci.*/) ?? undefined,
+    );
+    expect([
+      said[0].includes('set a=b'),
+      (await admin('enxame events')).match(/Trust rule ci.*/g),
+    ]).to.deep.equal([true, ['Trust rule ci was added by root.']]);
   });
 
   it('protects a site, and tells it who the visitor is', async () => {
@@ -160,6 +168,23 @@ describe('logins', function () {
       expect((await gateway.send(site, { headers: { cookie } })).status).to.equal(401);
     provider.person = { ...anna, groups: ['guests'] };
     expect(await textAt(site)).to.include('may not visit this site');
+  });
+
+  it("gives a public path of that host name neither the visitor's cookie nor a forged name", async () => {
+    await admin(
+      'docker service create -d -q --no-resolve-image --name open --constraint node.hostname==node-3 -l enxame.http=site.example.test/headers,open.example.test -l enxame.http.port=8080 enxame/demo:1',
+    );
+    await gateway.until(`${site}/headers`);
+    for (const host of ['site.example.test', 'SITE.example.test.:443'])
+      expect(
+        (await gateway.send(`${site}/headers`, { headers: { ...visitor, host, 'remote-user': 'root' } }))
+          .body,
+      )
+        .to.match(/^GET/)
+        .and.not.match(/remote-|enxame-login/);
+    expect(
+      (await gateway.send('https://open.example.test/headers', { headers: { 'remote-user': 'a' } })).body,
+    ).to.include('remote-user: a');
   });
 
   it('sends a ticket to no other site, and keeps the label', async () => {

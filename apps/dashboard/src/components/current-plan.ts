@@ -2,6 +2,8 @@
 interface Plan {
   warnings: readonly string[];
   differences?: readonly object[];
+  /** What else must be the same as in the review. */
+  reviewed?: unknown;
 }
 
 interface Dialog {
@@ -26,7 +28,8 @@ export async function withCurrentPlan<P extends Plan, D extends Dialog>(steps: {
       const current = await steps.read();
       const wasSeen =
         current.warnings.every((warning) => shown.warnings.includes(warning)) &&
-        JSON.stringify(current.differences) === JSON.stringify(shown.differences);
+        JSON.stringify([current.differences, current.reviewed]) ===
+          JSON.stringify([shown.differences, shown.reviewed]);
       return wasSeen ? steps.act(current, value) : dialogOf(current, 'The plan has changed. ');
     };
     return { ...dialog, title: prefix + dialog.title, run };

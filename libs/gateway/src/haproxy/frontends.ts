@@ -1,5 +1,11 @@
 /** The sections that every gateway has: they accept a request and choose its backend. */
-import { clientLeftStatus, type GatewayHost, type GatewayItem, type Scheme } from '../contract.js';
+import {
+  clientLeftStatus,
+  type GatewayHost,
+  type GatewayItem,
+  type Route,
+  type Scheme,
+} from '../contract.js';
 import { pathBytesMax } from '../rules/values.js';
 import { bucketCookie, bucketCount, failingMark, keyHeader, keyMark, versionHeader } from './backends.js';
 import { choiceRules } from './choice-rules.js';
@@ -19,6 +25,7 @@ import {
 import { originalPathRules } from './original-paths.js';
 import { anySite, schemeLetters, toHttps, type RouteMap } from './route-map.js';
 import { answer, redirectRules, regsub, section, word } from './text.js';
+import { privateHostRules } from './middleware-rules.js';
 
 interface Context {
   host: GatewayHost;
@@ -322,7 +329,7 @@ function tlsChallengeSections({ host, settings }: Context): string[] {
 }
 
 /** The `defaults` of the routes' backends. HAProxy runs its rules before each backend's own. */
-export function routeDefaults(settings: GatewayItem): string {
+export function routeDefaults(settings: GatewayItem, routes: readonly Route[]): string {
   const trustsAny = settings.trustedPeers.length > 0;
   const fill = (name: string, value: string): string =>
     `http-request add-header ${name} ${value}${trustsAny ? ` unless { req.fhdr(${name}) -m found }` : ''}`;
@@ -352,6 +359,7 @@ export function routeDefaults(settings: GatewayItem): string {
     // A Host header with a port always misses the first route lookup, so the later rules have set `req.host`.
     'http-request add-header x-forwarded-port %[req.fhdr(host),port_only] if { var(req.host) -m found } { req.fhdr(host),port_only gt 0 } !{ req.fhdr(x-forwarded-port) -m found }',
     'http-request add-header x-forwarded-port %[fe_id] unless { req.fhdr(x-forwarded-port) -m found }',
+    ...privateHostRules(routes),
     // Once the response has begun, an event stream may be idle for a long time.
     'http-response set-timeout server 1h',
     `http-response set-nice ${eventStreamNice} if { res.fhdr(content-type) -i -m beg text/event-stream }`,

@@ -1,5 +1,12 @@
 /** The backend rules of each middleware. Where several behaviours would be reasonable, they follow Traefik. */
-import type { BasicAuth, ClientSource, ForwardAuth, HeaderChanges, Middleware } from '../contract.js';
+import {
+  type BasicAuth,
+  type ClientSource,
+  type ForwardAuth,
+  type HeaderChanges,
+  type Middleware,
+  type Route,
+} from '../contract.js';
 import { answer, digest, formatWord, literalPattern, redirectRules, regsub, section, word } from './text.js';
 import { siteCookie, siteCookieHeader } from '../login.js';
 
@@ -135,12 +142,32 @@ function forwardAuth(auth: ForwardAuth): string[] {
   ];
 }
 
+/**
+ * For all routes, because a public one may share a private one's host name. Its program must get neither a visitor's
+ * cookie, which would open the private route, nor a name that the client has made up.
+ */
+export function privateHostRules(routes: readonly Route[]): string[] {
+  const names = routes.flatMap(({ middlewares, certificateNames }) =>
+    middlewares.some(({ kind }) => kind === 'login') ? certificateNames : [],
+  );
+  if (names.length === 0) return [];
+  const patterns = [...new Set(names)].map((name) => name.split('*').map(literalPattern).join('[^.]+'));
+  const ifPrivate = 'if { var(req.private) -m found }';
+  return [
+    ...patterns.map((pattern) => `acl private req.fhdr(host),host_only -m reg ${word(`^${pattern}\\.*$`)}`),
+    'http-request set-var(req.private) bool(1) if private',
+    `http-request set-var(req.session) req.cook(${siteCookie}) ${ifPrivate}`,
+    `http-request replace-header cookie ${word(`^(.*?)${siteCookie}=[^;]*+;? ?(.*)$`)} ${word(String.raw`\1\2`)} ${ifPrivate}`,
+    `http-request del-header remote- -m beg ${ifPrivate}`,
+    `http-request del-header remote_ -m beg ${ifPrivate}`,
+  ];
+}
+
 /** The agent verifies a cookie once, and a stick table remembers it for this host name and these settings. */
 function login(check: Of<'login'>): string[] {
   const field = (number: number): string => `var(req.session),field(${number},~)`;
   const isKnown = '{ var(req.known) -m found }';
   return [
-    `http-request set-var(req.session) req.cook(${siteCookie})`,
     'http-request set-var(req.visited) req.fhdr(host)',
     `http-request set-var(req.visit) var(req.session),concat(${digest(check)},req.visited),sha2(256)`,
     `http-request set-var(req.ends) ${field(2)}`,
@@ -152,11 +179,9 @@ function login(check: Of<'login'>): string[] {
     `http-request del-header ${siteCookieHeader} unless ${isKnown}`,
     // Counter 0 tracks a password, and only Traefik's routers use the others.
     `http-request track-sc1 var(req.visit) table logins unless ${isKnown}`,
-    'http-request del-header remote- -m beg',
-    'http-request del-header remote_ -m beg',
+
     `http-request add-header remote-user %[${field(3)},url_dec]`,
     `http-request add-header remote-groups %[${field(4)},url_dec]`,
-    `http-request replace-header cookie ${word(`^(.*?)${siteCookie}=[^;]*+;? ?(.*)$`)} ${word(String.raw`\1\2`)}`,
   ];
 }
 

@@ -21,7 +21,8 @@ export function reviewUpdate(id: string, { change, done, ...question }: Review):
         params: { service: id },
         body: { spec: { ...spec } },
       });
-      return { ...plan, save };
+      // A change of the replica count shows only among the effects.
+      return { ...plan, reviewed: plan.effects, save };
     },
     show: (plan) => ({ ...question, ...shownPlan(plan) }),
     act: ({ save }) => save().then(() => done),

@@ -68,7 +68,7 @@ export class JobLogins {
     if (matching.some((rule) => trustRules.rows(this.store.view()).get(rule.id)?.version !== rule.version))
       throw refusal('its trust rule has just changed');
     return this.sessions
-      .issue({ ...rights, owner: rights.grantedBy[0]!, lifeMs: jobLifeMs }, [used])
+      .issue({ ...rights, owner: `job:${rights.grantedBy[0]}`, lifeMs: jobLifeMs }, [used])
       .catch((error: unknown) => {
         throw errorCodeOf(error) === 'conflict' ? refusal('it has been used already') : error;
       });

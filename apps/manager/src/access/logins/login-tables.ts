@@ -30,7 +30,6 @@ export interface LoginProvider extends ObjectMeta, ProviderSettings {
 export const providerId = 'provider';
 export const loginProviders = new FeatureTable<LoginProvider>({
   name: 'logins/provider',
-  events: { type: 'sso', attributes: ({ host, issuer }) => ({ name: host, issuer }) },
 });
 export const providerOf = (view: ClusterView) => loginProviders.rows(view).get(providerId);
 
@@ -47,15 +46,8 @@ export interface Grant extends ObjectMeta, Rights {
   id: string;
 }
 
-const shownRights = ({ id, role, stacks }: Rights & { id: string }) => ({
-  name: id,
-  role,
-  stacks: stacks?.join(' ') ?? 'all',
-});
-
 export const grants = new FeatureTable<Grant>({
   name: 'logins/grant',
-  events: { type: 'grant', attributes: shownRights },
 });
 
 export interface TrustRule extends ObjectMeta, Issuer, Rights {
@@ -66,7 +58,6 @@ export interface TrustRule extends ObjectMeta, Issuer, Rights {
 
 export const trustRules = new FeatureTable<TrustRule>({
   name: 'logins/rule',
-  events: { type: 'trust-rule', attributes: shownRights },
 });
 
 /** A job's token that has been exchanged. The ID is a hash of it. */

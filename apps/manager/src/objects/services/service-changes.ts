@@ -45,7 +45,6 @@ import { rivalsOf, secondWriterError } from './exclusive-volumes.js';
 import { payloadGuards } from './payload-references.js';
 import { inheritedLogin } from './registry-login.js';
 import { withClosedSites } from './admission/opened-sites.js';
-import { isDoneScrub } from '../../releases/previews/preview-admission.js';
 
 /**
  * Limits the tasks changed in one transaction, because a log entry has a size limit. The leader's loops handle the
@@ -242,11 +241,8 @@ function writeSpec(
     else admission.warnings.push(text);
   }
   if (admission.refusals.length > 0) return { ...admission, changes: [] };
-  if (isDoneScrub(view, service)) {
-    const kept =
-      'a scrub runs once for each copy of the data, so it stays as it is until "enxame preview reset"';
-    return { ...planCheck(context, service), spec: admission.spec, warnings: [kept] };
-  }
+  if (admission.whyKept)
+    return { ...planCheck(context, service), spec: admission.spec, warnings: [admission.whyKept] };
   let count: ReturnType<typeof splitUpdate> = { spec: admission.spec, countChanges: [] };
   if (rollback === undefined) {
     const isScaling = isScaleCommand(service, sent);

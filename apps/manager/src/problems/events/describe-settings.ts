@@ -17,7 +17,7 @@ const titles: Record<string, string> = {
   'cron/setting': 'The setting for swarm-cronjob labels',
   'gateway-failover/settings': "The gateway's failover",
   'gateway/settings': "The gateway's configuration",
-  'logins/grant': 'A grant for logins',
+  'logins/grant': 'The grant for NAME',
   'logins/provider': 'The provider for logins',
   'logins/rule': 'Trust rule NAME',
   'placement/rebalance': 'The setting for rebalancing',

@@ -21,7 +21,11 @@ import { checkServiceSpec } from '../service-rules.js';
 import { completed, modeOf } from './defaults.js';
 import { claimRules, specRules } from './rules.js';
 import { essence, isOnlyScaled } from './scaled-spec.js';
-import { requirePreviewRules, withPreviewSettings } from '../../../releases/previews/preview-admission.js';
+import {
+  isDoneScrub,
+  requirePreviewRules,
+  withPreviewSettings,
+} from '../../../releases/previews/preview-admission.js';
 import { isDeepStrictEqual } from 'node:util';
 
 export interface Verdict {
@@ -34,6 +38,8 @@ export interface Admission extends Verdict {
   /** The spec to store, unless it is refused. */
   spec: ServiceSpec;
   settings: ServiceSettings;
+  /** Set if the spec is accepted, but the service stays as it is. */
+  whyKept?: string;
 }
 
 /** `before` is the stored service, or undefined to create one. For a rollback, `sent` is one of the service's earlier specs. */
@@ -60,7 +66,14 @@ export function admit(
       verdict.warnings.push('the rules for previews have changed or dropped some of these settings');
     if (access.policy && before && isOnlyScaled(before.spec, spec))
       verdict.warnings.push(...access.policy.storedWarnings(view, before.spec));
-    return { spec, settings: settingsOf(spec), ...verdict };
+    const whyKept =
+      'a scrub runs once for each copy of the data, so it stays as it is until "enxame preview reset"';
+    return {
+      spec,
+      settings: settingsOf(spec),
+      ...verdict,
+      ...(before && isDoneScrub(view, before) && { whyKept }),
+    };
   } catch (error) {
     if (!isEnxameError(error)) throw error;
     return { spec: sent, settings: settingsOf(sent), refusals: [error], warnings: [] };
