@@ -210,6 +210,8 @@ describe('previews', function () {
       expect(stderr).to.include('runs once for each copy');
       expect(await shop.visit(stdout)).to.equal('pr-4 4');
     }
+    branch.edit('compose.yaml', '  scrub:', '  clean:');
+    expect((await branch.tryDeploy(...shop.previewOptions('pr-4'))).stderr).to.include('in use already');
     expect(await shop.admin('docker service ps -q shop--pr-4_scrub | wc -l')).to.equal('1');
     expect(await shop.visit(await shop.admin('enxame preview reset pr-4'))).to.equal('pr-4 3');
     expect(await shop.project.deploy('--yes', '-p', 'shop', '--resolve-image', 'never')).to.not.include(
@@ -228,6 +230,7 @@ describe('previews', function () {
     expect(
       await shop.admin('docker stack rm --detach=false shop--pr-6; enxame preview reset pr-6'),
     ).to.include('expires in 3 days');
+    expect((await branch.tryDeploy(...shop.previewOptions('pr-6'))).stderr).to.include('need a scrub');
     await shop.admin('enxame preview rm pr-6');
   });
 

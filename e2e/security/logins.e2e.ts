@@ -134,7 +134,7 @@ describe('logins', function () {
     const said = await eventually(
       'the event',
       30_000,
-      async () => (await admin('enxame events')).match(/Node node-3 .* by job:ci.*/) ?? undefined,
+      async () => (await admin('enxame events')).match(/node node-3 .* by job:ci.*/) ?? undefined,
     );
     expect([
       said[0].includes('set a=b'),

@@ -1,7 +1,7 @@
 /** What `enxame deploy --preview` does beside an ordinary deployment. */
 import type { ApiClient, Operations } from '#libs/api-client';
 import { previewStack, volumesToCopy, type Project, type Stack } from '#libs/compose';
-import { previewAllowances, previewStackOf, type PreviewAllowance } from '#libs/model';
+import { previewAllowances, previewStackOf, settingsOf, type PreviewAllowance } from '#libs/model';
 import { linkLines, untilOpen, untilRemoved, type Preview } from '../previews/previews.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { origin } from '../stacks/deployments.js';
@@ -56,6 +56,7 @@ export class PreviewDeployment {
   /** The cluster admits a preview's services only once it exists, so even a dry run creates it for a moment. */
   async reserve(stack: Stack, isPlanOnly: boolean): Promise<Stack> {
     this.#request.body.volumes = volumesToCopy(stack);
+    this.#request.body.hasScrub = stack.services.some(({ spec }) => settingsOf(spec).preview.isScrub);
     this.#preview = await this.#api.call('reservePreview', this.#request);
     this.#isUnused = this.#preview.isNew === true;
     if (this.#preview.state === 'failed' && !isPlanOnly) await this.prepare();

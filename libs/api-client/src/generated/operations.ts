@@ -1117,6 +1117,8 @@ export interface PreviewProject {
 }
 
 export interface PreviewRequest {
+  /** The branch has a scrub, so the preview needs one from now on */
+  hasScrub?: boolean;
   /** The keys of the volumes that should get a copy */
   volumes: Array<string>;
   /** Default: three days */

@@ -51,16 +51,12 @@ export async function discover(settings: Issuer & Partial<ProviderSettings>): Pr
     timeout: timeoutSeconds,
     execute: [client.enableNonRepudiationChecks],
   };
-  const authenticate: ClientAuth = (server, ...rest) => {
-    const acceptsBasic =
-      server.token_endpoint_auth_methods_supported?.includes('client_secret_basic') ?? true;
-    const method =
-      clientSecret === undefined
-        ? client.None
-        : acceptsBasic
-          ? client.ClientSecretBasic
-          : client.ClientSecretPost;
-    method(clientSecret)(server, ...rest);
+  const authenticate: ClientAuth = (server, own, body, headers) => {
+    if (clientSecret === undefined) return client.None()(server, own, body, headers);
+    if (server.token_endpoint_auth_methods_supported?.includes('client_secret_basic') === false)
+      return client.ClientSecretPost(clientSecret)(server, own, body, headers);
+    // The library would also escape `-`, `_` and `.`, and some providers decode nothing.
+    headers.set('authorization', `Basic ${btoa([clientId, clientSecret].map(encodeURIComponent).join(':'))}`);
   };
   return client
     .discovery(new URL(issuer), clientId, undefined, authenticate, options)

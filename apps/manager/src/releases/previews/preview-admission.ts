@@ -120,27 +120,31 @@ export const isDoneScrub = (view: ClusterView, { id, spec }: Readonly<Service>):
 function requireScrubFirst(view: ClusterView, preview: Readonly<Preview>, spec: ServiceSpec): void {
   const services = [...view.services.all()].filter((each) => owns(preview, each.spec.Name));
   const scrubs = services.filter((each) => isScrub(each.spec));
-  const isInUse = services.some(
-    (each) =>
-      usesData(each.spec) && view.tasksOfService(each.id).some(({ status }) => status.state === 'running'),
-  );
+  const awaits = (user: ServiceSpec, scrub: string): boolean =>
+    dependenciesOf(user).some(
+      ({ name, condition }) =>
+        condition === 'completed' && findDependency(view, user, name)?.spec.Name === scrub,
+    );
   const anew = `remove the preview with "enxame preview rm ${preview.name}"`;
-  if (isScrub(spec) && !isJob(spec))
-    throw refusal(`a service with the label ${scrubLabel.name} must be a job`);
-  const hasRun = scrubs.some((scrub) => scrub.spec.Name === spec.Name && isDoneScrub(view, scrub));
-  if (isScrub(spec) && isInUse && !hasRun)
+  if (isScrub(spec)) {
+    if (!isJob(spec)) throw refusal(`a service with the label ${scrubLabel.name} must be a job`);
+    const hasRun = scrubs.some((scrub) => scrub.spec.Name === spec.Name && isDoneScrub(view, scrub));
+    const isHeld = (user: Readonly<Service>): boolean =>
+      awaits(user.spec, spec.Name) &&
+      !view.tasksOfService(user.id).some(({ status }) => status.state === 'running');
+    if (!hasRun && services.some((each) => usesData(each.spec) && !isHeld(each)))
+      throw refusal(
+        `a scrub must be the first to get the data, which is in use already. To start afresh, ${anew}`,
+      );
+  }
+  if (!usesData(spec)) return;
+  if (scrubs.length === 0 && preview.terms.requiresScrub)
     throw refusal(
-      `a scrub must be the first to get the data, which is in use already. To start afresh, ${anew}`,
+      `the services of preview ${preview.name} need a scrub before they get its data: add a job with the label ${scrubLabel.name}=true`,
     );
-  if (!usesData(spec) || (scrubs.length === 0 && !preview.terms.requiresScrub)) return;
-  const isAwaited = (scrub: Readonly<Service>): boolean =>
-    dependenciesOf(spec).some(
-      ({ name, condition }) => condition === 'completed' && findDependency(view, spec, name) === scrub,
+  const open = scrubs.find((scrub) => !isDoneScrub(view, scrub) && !awaits(spec, scrub.spec.Name));
+  if (open)
+    throw refusal(
+      `the scrub ${open.spec.Name} must succeed before a service gets the data. Deploy it again, or ${anew}`,
     );
-  if (scrubs.some((scrub) => isDoneScrub(view, scrub) || isAwaited(scrub))) return;
-  throw refusal(
-    scrubs.length > 0
-      ? `the scrub ${scrubs[0]!.spec.Name} must succeed before a service gets the data. Deploy it again, or ${anew}`
-      : `the previews of ${preview.project} need a scrub before a service gets their data: add a job with the label ${scrubLabel.name}=true`,
-  );
 }

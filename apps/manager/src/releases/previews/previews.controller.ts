@@ -110,6 +110,7 @@ export class PreviewsController {
     return this.#change(access, project, name, (row) => ({
       expiresAtMs: this.#expiryOf(body),
       ...(row.state !== 'filling' && { volumes: body.volumes }),
+      ...(body.hasScrub && { terms: { ...row.terms, requiresScrub: true } }),
       ...(row.data === undefined && this.#refill(row)),
     }));
   }

@@ -46,6 +46,8 @@ export class PreviewPolicyDto {
 }
 
 export class PreviewRequestDto {
+  @Field('boolean', { optional, description: 'The branch has a scrub, so the preview needs one from now on' })
+  hasScrub?: boolean;
   @ArrayMaxSize(200)
   @Matches(...volumeKey)
   @Field(['string'], { description: 'The keys of the volumes that should get a copy' })
