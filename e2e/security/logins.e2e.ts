@@ -175,13 +175,21 @@ describe('logins', function () {
       'docker service create -d -q --no-resolve-image --name open --constraint node.hostname==node-3 -l enxame.http=site.example.test/headers,open.example.test -l enxame.http.port=8080 enxame/demo:1',
     );
     await gateway.until(`${site}/headers`);
-    for (const host of ['site.example.test', 'SITE.example.test.:443'])
-      expect(
-        (await gateway.send(`${site}/headers`, { headers: { ...visitor, host, 'remote-user': 'root' } }))
-          .body,
-      )
-        .to.match(/^GET/)
-        .and.not.match(/remote-|enxame-login/);
+    // A missing secret closes the private route.
+    for (const [auth, status] of [
+      ['missing', 404],
+      ['off', 401],
+    ] as const) {
+      await admin(`docker service update -d --label-add enxame.http.auth=${auth} site`);
+      await gateway.until(site, status);
+      for (const host of ['site.example.test', 'SITE.example.test.:443'])
+        expect(
+          (await gateway.send(`${site}/headers`, { headers: { ...visitor, host, 'remote-user': 'root' } }))
+            .body,
+        )
+          .to.match(/^GET/)
+          .and.not.match(/remote-|enxame-login/);
+    }
     expect(
       (await gateway.send('https://open.example.test/headers', { headers: { 'remote-user': 'a' } })).body,
     ).to.include('remote-user: a');

@@ -139,7 +139,7 @@ function layoutOf({ host, settings, routes: items }: GatewayInput, previous: Lay
     open,
     map,
     // The comment makes a new script or source address cause a reload.
-    head: `# ${digest([luaScript, repairScript, host.source])}\n${fixedSections({ host, settings }, map.choices)}${routeDefaults(settings, open)}`,
+    head: `# ${digest([luaScript, repairScript, host.source])}\n${fixedSections({ host, settings }, map.choices)}${routeDefaults(settings, routes)}`,
     maps: [
       [mapFiles.routes, map.routes],
       [mapFiles.sites, map.sites],

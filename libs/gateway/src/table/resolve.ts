@@ -93,7 +93,11 @@ export function resolveService(service: ServiceFacts, others: Others): ServiceRo
       schemes,
       certificateNames: schemes.includes('https') ? certificateNames : [],
       ...(redirectsToHttps && { redirectsToHttps }),
-      ...(value ?? { middlewares: [], isClosed: true }),
+      // A closed route keeps its login, because its visitors' cookies must still not reach other routes.
+      ...(value ?? {
+        middlewares: declared.steps?.filter((step) => step.kind === 'login') ?? [],
+        isClosed: true,
+      }),
     });
   }
   return resolved;
