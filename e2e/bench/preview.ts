@@ -24,8 +24,10 @@ async function withShop(
   const shop = new PreviewShop(cluster);
   await cluster.purge();
   const disk = makeLoopDisk(type, 8_000);
-  mkdirSync(cluster.stateDir, { recursive: true });
-  execFileSync('mount', ['--bind', disk.directory, cluster.stateDir]);
+  // A cluster needs an empty directory, and the root of ext4 has lost+found.
+  const empty = `${disk.directory}/cluster`;
+  for (const directory of [empty, cluster.stateDir]) mkdirSync(directory, { recursive: true });
+  execFileSync('mount', ['--bind', empty, cluster.stateDir]);
   try {
     await cluster.start(['--heartbeat-ms', '5000']);
     await shop.start(scale);
