@@ -125,7 +125,7 @@ function requireScrubFirst(view: ClusterView, preview: Readonly<Preview>, spec: 
       ({ name, condition }) =>
         condition === 'completed' && findDependency(view, user, name)?.spec.Name === scrub,
     );
-  const anew = `remove the preview with "enxame preview rm ${preview.name}"`;
+  const removal = `remove the preview with "enxame preview rm -p ${preview.project} ${preview.name}"`;
   if (isScrub(spec)) {
     if (!isJob(spec)) throw refusal(`a service with the label ${scrubLabel.name} must be a job`);
     const hasRun = scrubs.some((scrub) => scrub.spec.Name === spec.Name && isDoneScrub(view, scrub));
@@ -134,7 +134,7 @@ function requireScrubFirst(view: ClusterView, preview: Readonly<Preview>, spec: 
       !view.tasksOfService(user.id).some(({ status }) => status.state === 'running');
     if (!hasRun && services.some((each) => usesData(each.spec) && !isHeld(each)))
       throw refusal(
-        `a scrub must be the first to get the data, which is in use already. To start afresh, ${anew}`,
+        `a scrub must be the first to get the data, which is in use already. To start again, ${removal}`,
       );
   }
   if (!usesData(spec)) return;
@@ -145,6 +145,6 @@ function requireScrubFirst(view: ClusterView, preview: Readonly<Preview>, spec: 
   const open = scrubs.find((scrub) => !isDoneScrub(view, scrub) && !awaits(spec, scrub.spec.Name));
   if (open)
     throw refusal(
-      `the scrub ${open.spec.Name} must succeed before a service gets the data. Deploy it again, or ${anew}`,
+      `the scrub ${open.spec.Name} must succeed before a service gets the data. Deploy it again, or ${removal}`,
     );
 }
