@@ -24,7 +24,7 @@ import { refreshAppArmor, withAppArmor } from './sandbox/app-armor.js';
 import { defaultUserPool } from './sandbox/own-users.js';
 import type { ContainerWorld } from './container/container-world.js';
 import { EndedNetworks } from './container/network-hold.js';
-import { nameInUse, notRunning } from './container/refusals.js';
+import { isGone, nameInUse, notRunning } from './container/refusals.js';
 import { readNode, type Node } from './container/node-facts.js';
 import { probeStart } from './container/probe-start.js';
 import { forEachLimited } from '#libs/concurrency';
@@ -33,7 +33,7 @@ import { folderSize } from './files/folder-size.js';
 import { noHealth } from './health/health-state.js';
 import { createLauncherClient, type LauncherClient } from './launcher/client.js';
 import { readLog } from './logs/log-reader.js';
-import type { ContainerRuntimeOptions } from './options.js';
+import { sleepOn, type ContainerRuntimeOptions } from './options.js';
 import type {
   ContainerAttachment,
   ContainerChange,
@@ -65,7 +65,7 @@ export function createContainerRuntime(options: ContainerRuntimeOptions): Contai
 }
 
 class ShimRuntime implements ContainerRuntime {
-  /** By directory, for the volumes that are not plain. */
+  /** The last known `layoutOf` each volume's directory. Absent if nothing is linked or mounted there. */
   readonly #layouts = new Map<string, string>();
   readonly fences: Fences;
   readonly #options: ContainerRuntimeOptions;
@@ -101,11 +101,9 @@ class ShimRuntime implements ContainerRuntime {
       binaryPath: options.launcherPath,
       socketPath: join(options.runDir, 'launcher.sock'),
       logPath: join(options.stateDir, 'launcher.log'),
-      ...(options.launcherOutput === undefined ? {} : { output: options.launcherOutput }),
-      ...(options.launcherCommandPrefix === undefined
-        ? {}
-        : { commandPrefix: options.launcherCommandPrefix }),
-      ...(options.faults === undefined ? {} : { faults: options.faults }),
+      output: options.launcherOutput,
+      commandPrefix: options.launcherCommandPrefix,
+      faults: options.faults,
       hung: options.launcherHung,
       homes: () => (this.#node === undefined ? [] : sharedCgroups(this.#node.cgroups, options.cgroupParent)),
     });
@@ -143,7 +141,7 @@ class ShimRuntime implements ContainerRuntime {
       parent: this.#options.cgroupParent,
       isOfContainer: (name) => idPattern.test(name),
       isKnown: (name) => this.#containers.has(name as ContainerId),
-      sleep: (delayMs) => this.#sleep(delayMs),
+      sleep: (delayMs) => sleepOn(this.#options.clock, delayMs),
       log: (error, what) => this.#log(error, what),
     });
   }
@@ -250,7 +248,7 @@ class ShimRuntime implements ContainerRuntime {
       initProgram: join(dirname(launcherPath), 'enxame-init'),
       clock,
       cgroupParent,
-      ...(routeTable === undefined ? {} : { routeTable }),
+      routeTable,
       resolverSocket,
       node: () => this.#startedNode(),
       mayRestart: () => this.#mayRestart,
@@ -298,7 +296,7 @@ class ShimRuntime implements ContainerRuntime {
     return this.#find(id).unpause();
   }
 
-  /** A directory that containers already use may be mounted into a volume later. */
+  /** Updates all containers' `inVolumes` if the layout has changed: a directory that they use may now be in a volume. */
   async #followLayout(directory: string): Promise<void> {
     const layout = await layoutOf(directory);
     if (layout === (this.#layouts.get(directory) ?? '')) return;
@@ -444,7 +442,7 @@ class ShimRuntime implements ContainerRuntime {
 
   #find(id: ContainerId): Container {
     const container = this.#containers.get(id);
-    if (container === undefined) throw new EnxameError('not-found', `No such container: ${id}`);
+    if (container === undefined) throw isGone(id);
     return container;
   }
 
@@ -462,10 +460,6 @@ class ShimRuntime implements ContainerRuntime {
 
   #log(error: unknown, what: string): void {
     this.#options.log?.(error, what);
-  }
-
-  #sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => this.#options.clock.setTimeout(resolve, delayMs));
   }
 }
 

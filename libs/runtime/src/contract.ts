@@ -4,7 +4,7 @@
  */
 import type { ContainerId, ContainerInterface, EnxameError } from '#libs/model';
 import type { Readable, Writable } from 'node:stream';
-import type { UsageDetail } from './cgroup/usage.js';
+import type { CgroupUsage } from './cgroup/usage.js';
 import type { UsageCounters } from './cgroup/usage-counters.js';
 import type { PropagationWord } from './launcher/launch-plan.js';
 import type { MountFlag } from './launcher/mount-flags.js';
@@ -301,7 +301,7 @@ export interface ContainerState {
   exit?: ContainerExit;
   /** When the previous run ended. */
   lastFinishedAtMs?: number;
-  /** The latest run was told to stop, so its exit code 0 does not show that it had finished. */
+  /** The latest run was told to stop, so an exit code of 0 does not mean that it finished its work. */
   wasStopped?: boolean;
   health: HealthState;
   paused?: boolean;
@@ -354,7 +354,7 @@ export interface ContainerAttachment {
   stdin: Writable;
   stdout: Readable;
   stderr: Readable;
-  /** Resolves when the container has exited or this connection has closed. */
+  /** Resolves when the container exits or the connection closes, as it does if the reader falls far behind. */
   ended: Promise<void>;
   close(): void;
 }
@@ -395,19 +395,10 @@ export interface LogQuery {
   signal?: AbortSignal;
 }
 
-export interface ContainerStats {
+export interface ContainerStats extends CgroupUsage {
   atMs: number;
-  cpuNanoseconds: number;
-  cpuUserNanoseconds: number;
-  cpuSystemNanoseconds: number;
-  memoryBytes: number;
+  /** The node's memory, if the container has no lower limit. */
   memoryLimitBytes: number;
-  memoryInactiveFileBytes: number;
-  pids: number;
-  /** Absent: no limit. */
-  pidsLimit?: number;
-  /** Counters that few clients read, as the kernel reports them. */
-  detail?: UsageDetail;
   network: Record<string, InterfaceCounters>;
 }
 
@@ -427,23 +418,21 @@ export interface InterfaceCounters {
   sentDropped: number;
 }
 
-export type RuntimeEvent =
-  | {
-      type: 'create' | 'start' | 'stop' | 'restart' | 'pause' | 'unpause' | 'update' | 'destroy';
-      id: ContainerId;
-      atMs: number;
-    }
+export type RuntimeEvent = EventDetail & { id: ContainerId; atMs: number };
+
+export type EventDetail =
+  | { type: 'create' | 'start' | 'stop' | 'restart' | 'pause' | 'unpause' | 'update' | 'destroy' }
   /** The container has joined or left a network. */
-  | { type: 'networks'; id: ContainerId; atMs: number }
-  | { type: 'rename'; id: ContainerId; atMs: number; oldName: string }
-  | { type: 'die'; id: ContainerId; atMs: number; exit: ContainerExit; restarts?: true }
-  | { type: 'oom'; id: ContainerId; atMs: number }
-  | { type: 'kill'; id: ContainerId; atMs: number; signal: string }
+  | { type: 'networks' }
+  | { type: 'rename'; oldName: string }
+  | { type: 'die'; exit: ContainerExit; restarts?: true }
+  | { type: 'oom' }
+  | { type: 'kill'; signal: string }
   /** A health check has run once. */
-  | { type: 'probe'; id: ContainerId; atMs: number; hasPassed: boolean }
-  | { type: 'health'; id: ContainerId; atMs: number; status: HealthState['status'] }
-  | { type: 'exec_start'; id: ContainerId; atMs: number; execId: string; argv: string[] }
-  | { type: 'exec_die'; id: ContainerId; atMs: number; execId: string; exitCode: number };
+  | { type: 'probe'; hasPassed: boolean }
+  | { type: 'health'; status: HealthState['status'] }
+  | { type: 'exec_start'; execId: string; argv: string[] }
+  | { type: 'exec_die'; execId: string; exitCode: number };
 
 export interface StopOptions {
   signal?: string;

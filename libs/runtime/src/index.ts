@@ -1,5 +1,5 @@
 export * from './contract.js';
-export * from './options.js';
+export type * from './options.js';
 export { createContainerRuntime } from './container-runtime.js';
 export type { ManagedPlugin } from './plugins/managed-plugins.js';
 export type { PluginScope } from './plugins/network-plugins.js';

@@ -42,3 +42,7 @@ export interface RuntimeClock {
   nowMs(): number;
   setTimeout(callback: () => void, delayMs: number): () => void;
 }
+
+export function sleepOn(clock: RuntimeClock, delayMs: number): Promise<void> {
+  return new Promise((resolve) => clock.setTimeout(resolve, delayMs));
+}

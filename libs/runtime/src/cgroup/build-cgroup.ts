@@ -1,7 +1,7 @@
 /** The cgroup that all build steps of a node share, so that together they can neither starve nor kill its services. */
 import { Turns } from '#libs/concurrency';
 import { readFile, writeFile } from 'node:fs/promises';
-import { isMissing } from '../files/errno.js';
+import { unlessMissing } from '../files/errno.js';
 import { prepareGivenParent, removeIdleCgroups } from './cgroup-files.js';
 import { detectCgroups, type CgroupLayout } from './detect.js';
 
@@ -61,10 +61,8 @@ export class BuildCgroup {
   async #create(layout: CgroupLayout, path: string): Promise<void> {
     await prepareGivenParent(layout, path);
     this.#memoryBytes = buildMemoryOf(await readFile('/proc/meminfo', 'utf8'));
+    // Skip missing files, because a kernel without one of the controllers can still build.
     for (const [file, value] of buildLimitsOf(layout, path, this.#memoryBytes))
-      await writeFile(file, String(value), { flag: 'r+' }).catch((error: unknown) => {
-        // A kernel without that controller can still build.
-        if (!isMissing(error)) throw error;
-      });
+      await writeFile(file, String(value), { flag: 'r+' }).catch(unlessMissing);
   }
 }

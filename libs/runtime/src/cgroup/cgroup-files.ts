@@ -1,10 +1,11 @@
 /** Creates the parent cgroups of containers, lists and kills their processes, and removes their cgroups. */
-import { errorCode, isMissing, isOfNothing } from '../files/errno.js';
+import { errorCode, isMissing, unlessMissing } from '../files/errno.js';
 import { readFileSync, rmdirSync } from 'node:fs';
 import { mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { CgroupLayout } from './detect.js';
 import { cgroupDirectories, type CgroupRequest } from './cgroup-plan.js';
+import { readKernelFileAsync } from '../files/kernel-file.js';
 
 const removeRetriesMax = 100;
 const removeRetryMs = 10;
@@ -87,7 +88,7 @@ export async function readPids(layout: CgroupLayout, parent: string, id: string)
   if (directory === undefined) return [];
   const found = new Set<number>();
   for (const path of await treeOf(directory)) {
-    for (const line of (await readOrEmpty(join(path, 'cgroup.procs'))).split('\n')) {
+    for (const line of (await readKernelFileAsync(join(path, 'cgroup.procs'))).split('\n')) {
       if (line !== '' && line !== '0') found.add(Number(line));
     }
   }
@@ -166,24 +167,10 @@ export function memberDirectories(layout: CgroupLayout, parent: string, id: stri
 
 /** Returns the directory and all directories below it, parents first. Empty if it does not exist. */
 async function treeOf(directory: string): Promise<string[]> {
-  let entries;
-  try {
-    entries = await readdir(directory, { withFileTypes: true });
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
-  }
+  const entries = await readdir(directory, { withFileTypes: true }).catch(unlessMissing);
+  if (entries === undefined) return [];
   const inner = entries
     .filter((entry) => entry.isDirectory())
     .map((entry) => treeOf(join(directory, entry.name)));
   return [directory, ...(await Promise.all(inner)).flat()];
-}
-
-async function readOrEmpty(path: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (isOfNothing(error)) return '';
-    throw error;
-  }
 }

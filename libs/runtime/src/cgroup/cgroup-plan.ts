@@ -4,6 +4,7 @@ import type { ContainerResources } from '../contract.js';
 import { allowedDevices } from '../sandbox/default-sandbox.js';
 import { compileDeviceRules } from './device-program.js';
 import { v1Controllers, type CgroupLayout, type V1Controller } from './detect.js';
+import type { LaunchOperation } from '../launcher/launch-plan.js';
 
 export interface CgroupWriteStep {
   path: string;
@@ -86,6 +87,15 @@ export function planCgroup(request: CgroupRequest): CgroupPlan {
     : planV2(request, request.layout.root);
 }
 
+export function planCgroupOperations(cgroup: CgroupPlan): LaunchOperation[] {
+  return [
+    ...cgroup.directories.map((path) => ({ kind: 'cgroup-directory', path }) as const),
+    ...cgroup.writes.map((write) => ({ kind: 'cgroup-write', ...write }) as const),
+    ...cgroup.devicePrograms.map((rules) => ({ kind: 'device-program', ...rules }) as const),
+    ...cgroup.joins.map((entry) => ({ kind: 'cgroup-join', ...entry }) as const),
+  ];
+}
+
 function planV1(request: CgroupRequest, mounts: Readonly<Partial<Record<V1Controller, string>>>): CgroupPlan {
   const { resources, parent, id } = request;
   const directoryOf = (controller: V1Controller): string | undefined => {
@@ -104,16 +114,14 @@ function planV1(request: CgroupRequest, mounts: Readonly<Partial<Record<V1Contro
     if (directory === undefined) throw missing(controller, limit);
     writes.push({ path: `${directory}/${file}`, value, optional });
   };
-  const { cpus, mems } = cpusetOf(request);
-  const { everywhere = false } = request;
-  const isLimited = cpus !== undefined || mems !== undefined;
-  const hasCpuset = isLimited || (everywhere && mounts.cpuset !== undefined);
+  const { cpusetCpus: cpus, cpusetMems: mems } = resources;
+  const hasCpuset = Boolean(cpus || mems) || (request.everywhere === true && mounts.cpuset !== undefined);
   const joined = v1Controllers.filter(
     (controller) => mounts[controller] !== undefined && (controller !== seldomJoined || hasCpuset),
   );
   if (hasCpuset) {
-    write('cpuset', 'CpusetCpus', 'cpuset.cpus', cpus ?? request.cpusetCpus ?? '0');
-    write('cpuset', 'CpusetMems', 'cpuset.mems', mems ?? request.cpusetMems ?? '0');
+    write('cpuset', 'CpusetCpus', 'cpuset.cpus', cpus || (request.cpusetCpus ?? '0'));
+    write('cpuset', 'CpusetMems', 'cpuset.mems', mems || (request.cpusetMems ?? '0'));
   }
   if (resources.cpuShares) {
     write('cpu', 'CpuShares', 'cpu.shares', String(clampShares(resources.cpuShares)));
@@ -192,9 +200,8 @@ function planV2(request: CgroupRequest, root: string): CgroupPlan {
   const write = (file: string, value: string, optional = false): void => {
     writes.push({ path: `${directory}/${file}`, value, optional });
   };
-  const { cpus, mems } = cpusetOf(request);
-  if (cpus !== undefined) write('cpuset.cpus', cpus);
-  if (mems !== undefined) write('cpuset.mems', mems);
+  if (resources.cpusetCpus) write('cpuset.cpus', resources.cpusetCpus);
+  if (resources.cpusetMems) write('cpuset.mems', resources.cpusetMems);
   if (resources.cpuShares) write('cpu.weight', String(cpuWeight(resources.cpuShares)));
   const quota = quotaOf(resources);
   if (quota !== undefined) {
@@ -243,21 +250,11 @@ const blockRates = [
   ['blkioWriteIops', 'wiops', 'write_iops_device'],
 ] as const;
 
-function cpusetOf({ resources }: CgroupRequest): { cpus?: string; mems?: string } {
-  return {
-    ...(resources.cpusetCpus ? { cpus: resources.cpusetCpus } : {}),
-    ...(resources.cpusetMems ? { mems: resources.cpusetMems } : {}),
-  };
-}
-
 function quotaOf(resources: ContainerResources): { periodUs?: number; quotaUs?: number } | undefined {
   const { nanoCpus, cpuPeriodUs, cpuQuotaUs } = resources;
   if (nanoCpus) return cpuQuota(nanoCpus);
   if (!cpuPeriodUs && !cpuQuotaUs) return undefined;
-  return {
-    ...(cpuPeriodUs ? { periodUs: cpuPeriodUs } : {}),
-    ...(cpuQuotaUs ? { quotaUs: cpuQuotaUs } : {}),
-  };
+  return { periodUs: cpuPeriodUs, quotaUs: cpuQuotaUs };
 }
 
 /** Maps v1's range of 10 to 1000 onto v2's 1 to 10000. */

@@ -48,6 +48,6 @@ export function detectCgroups(mountInfo: string): CgroupLayout {
 }
 
 /** Spaces, tabs and backslashes in mount points are written as three octal digits. */
-function unescapeOctal(text: string): string {
+export function unescapeOctal(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_match, digits: string) => String.fromCharCode(parseInt(digits, 8)));
 }

@@ -1,9 +1,10 @@
 /** Freezes and thaws all processes of a container at once, without a signal that they could notice. */
 import { EnxameError } from '#libs/model';
-import { readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isOfNothing } from '../files/errno.js';
 import type { CgroupLayout } from './detect.js';
+import { readKernelFileAsync } from '../files/kernel-file.js';
 
 const checkMs = 5;
 const freezeMsMax = 10_000;
@@ -23,14 +24,8 @@ export function freezerOf(
   wait: (delayMs: number) => Promise<void>,
 ): Freezer {
   const files = layout.version === 2 ? filesV2(layout.root, parent, id) : filesV1(layout.mounts, parent, id);
-  const isFrozen = async (): Promise<boolean> => {
-    try {
-      return files !== undefined && (await readFile(files.state, 'utf8')).includes(files.frozenLine);
-    } catch (error) {
-      if (isOfNothing(error)) return false;
-      throw error;
-    }
-  };
+  const isFrozen = async (): Promise<boolean> =>
+    files !== undefined && (await readKernelFileAsync(files.state)).includes(files.frozenLine);
   const change = async (frozen: boolean): Promise<void> => {
     if (files === undefined) {
       throw new EnxameError(

@@ -2,11 +2,10 @@
  * Removes the cgroups of deleted containers. They are left behind if an agent is killed between removing a container
  * and its cgroup.
  */
-import { readdir } from 'node:fs/promises';
-import { isMissing } from '../files/errno.js';
 import { killAll, removeCgroups } from './cgroup-files.js';
 import { cgroupDirectories } from './cgroup-plan.js';
 import type { CgroupLayout } from './detect.js';
+import { entriesOf } from '../files/entries.js';
 
 export async function removeStrayCgroups(options: {
   layout: CgroupLayout;
@@ -19,8 +18,9 @@ export async function removeStrayCgroups(options: {
 }): Promise<void> {
   const { layout, parent } = options;
   for (const folder of cgroupDirectories(layout, parent, '')) {
-    for (const name of await foldersIn(folder)) {
-      if (!options.isOfContainer(name) || options.isKnown(name)) continue;
+    for (const entry of await entriesOf(folder)) {
+      const { name } = entry;
+      if (!entry.isDirectory() || !options.isOfContainer(name) || options.isKnown(name)) continue;
       try {
         await killAll(layout, parent, name);
         await removeCgroups(layout, parent, name, (delayMs) => options.sleep(delayMs));
@@ -28,15 +28,5 @@ export async function removeStrayCgroups(options: {
         options.log(error, `cannot remove the cgroups of deleted container ${name}`);
       }
     }
-  }
-}
-
-async function foldersIn(folder: string): Promise<string[]> {
-  try {
-    const entries = await readdir(folder, { withFileTypes: true });
-    return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
   }
 }

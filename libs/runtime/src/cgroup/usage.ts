@@ -1,8 +1,7 @@
 /** Resource usage of a container, from its cgroup's files of either version. */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isOfNothing } from '../files/errno.js';
 import type { CgroupLayout } from './detect.js';
+import { readKernelFileAsync } from '../files/kernel-file.js';
 
 export interface CgroupUsage {
   cpuNanoseconds: number;
@@ -83,71 +82,43 @@ function pathsOf(
   });
 }
 
-function usageOf(layout: CgroupLayout, texts: Record<string, string>): CgroupUsage {
-  return layout.version === 2 ? usageOfV2(texts as TextsV2) : usageOfV1(texts as TextsV1);
-}
-
 export async function readUsage(layout: CgroupLayout, parent: string, id: string): Promise<CgroupUsage> {
   const texts = await Promise.all(
     pathsOf(layout, parent, id).map(async ([name, path]) => [
       name,
-      path === undefined ? '' : await readOrEmpty(path),
+      path === undefined ? '' : await readKernelFileAsync(path),
     ]),
   );
-  return usageOf(layout, Object.fromEntries(texts) as Record<string, string>);
-}
-
-async function readOrEmpty(path: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (isOfNothing(error)) return '';
-    throw error;
-  }
+  const byName = Object.fromEntries(texts) as TextsV1 & TextsV2;
+  return layout.version === 2 ? usageOfV2(byName) : usageOfV1(byName);
 }
 
 /** Without a memory limit, the kernel reports the largest page-aligned number. */
 const unlimitedFrom = 2 ** 62;
 
 function usageOfV1(texts: TextsV1): CgroupUsage {
-  const {
-    total,
-    user,
-    system,
-    memory,
-    limit,
-    stat,
-    pids,
-    pidsMax,
-    peak,
-    failures,
-    eachProcessor,
-    cpu,
-    bytes,
-    requests,
-  } = texts;
-  const limitBytes = Number(limit);
+  const limitBytes = Number(texts.limit);
   return {
-    cpuNanoseconds: Number(total),
-    cpuUserNanoseconds: Number(user),
-    cpuSystemNanoseconds: Number(system),
-    memoryBytes: Number(memory),
+    cpuNanoseconds: Number(texts.total),
+    cpuUserNanoseconds: Number(texts.user),
+    cpuSystemNanoseconds: Number(texts.system),
+    memoryBytes: Number(texts.memory),
     ...(limitBytes > 0 && limitBytes < unlimitedFrom ? { memoryLimitBytes: limitBytes } : {}),
-    memoryInactiveFileBytes: keyedNumber(stat, 'total_inactive_file'),
-    pids: Number(pids),
-    ...pidsLimitOf(pidsMax),
+    memoryInactiveFileBytes: keyedNumber(texts.stat, 'total_inactive_file'),
+    pids: Number(texts.pids),
+    ...pidsLimitOf(texts.pidsMax),
     detail: {
-      memory: keyedNumbers(stat),
-      memoryPeakBytes: Number(peak),
-      memoryFailures: Number(failures),
-      cpuPerProcessor: eachProcessor.trim().split(/\s+/).map(Number),
+      memory: keyedNumbers(texts.stat),
+      memoryPeakBytes: Number(texts.peak),
+      memoryFailures: Number(texts.failures),
+      cpuPerProcessor: texts.eachProcessor.trim().split(/\s+/).map(Number),
       throttling: {
-        periods: keyedNumber(cpu, 'nr_periods'),
-        throttledPeriods: keyedNumber(cpu, 'nr_throttled'),
-        throttledNanoseconds: keyedNumber(cpu, 'throttled_time'),
+        periods: keyedNumber(texts.cpu, 'nr_periods'),
+        throttledPeriods: keyedNumber(texts.cpu, 'nr_throttled'),
+        throttledNanoseconds: keyedNumber(texts.cpu, 'throttled_time'),
       },
-      blockBytes: blockCountsV1(bytes),
-      blockRequests: blockCountsV1(requests),
+      blockBytes: blockCountsV1(texts.bytes),
+      blockRequests: blockCountsV1(texts.requests),
     },
   };
 }

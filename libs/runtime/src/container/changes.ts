@@ -30,8 +30,8 @@ async function updateNamesOf(container: Container, now: ContainerConfig): Promis
   try {
     await updateNames({ before, now, paths, shim, resolverSocket: world.resolverSocket });
   } catch (error) {
-    // Only log the error, because the network change itself has succeeded. This happens, for example, if the shim is
-    // from an earlier version that cannot open a resolver.
+    // Only log the error, because the network change itself has succeeded. This happens, for example, if the shim has
+    // kept running through upgrades and cannot open a resolver.
     world.log(error, `cannot set up DNS for container ${container.id}`);
   }
 }

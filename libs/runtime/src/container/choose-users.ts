@@ -1,5 +1,5 @@
 /** Decides whether a new container gets a user namespace, and which one. Pure. */
-import { EnxameError, type ContainerId } from '#libs/model';
+import { invalidArgument, type ContainerId } from '#libs/model';
 import type { ContainerConfig } from '../contract.js';
 import { ownUsers, type OwnUsers } from '../sandbox/own-users.js';
 import type { UserNamespace } from '../sandbox/user-namespace.js';
@@ -29,7 +29,7 @@ export function withUsers(config: ContainerConfig, node: UsersOfNode): Container
   const users = joined === undefined ? newUsers(asked, node) : node.peer(joined.container)?.userNamespace;
   if (users !== undefined) return { ...config, userNamespace: users };
   if (asked === undefined) return config;
-  throw refusal(
+  throw invalidArgument(
     "cannot share the other container's network, PID or IPC namespace: this container uses a user namespace, and the other one does not",
   );
 }
@@ -45,16 +45,12 @@ function newUsers(
 
 function refuseNamespacesOfNode({ namespaces, security, network }: ContainerConfig): void {
   if (security.privileged) {
-    throw refusal(
+    throw invalidArgument(
       'privileged mode is incompatible with user namespaces.  You must run the container in the host namespace when running privileged mode',
     );
   }
   if (network.mode === 'host')
-    throw refusal("cannot share the host's network namespace when user namespaces are enabled");
+    throw invalidArgument("cannot share the host's network namespace when user namespaces are enabled");
   if (namespaces?.pid === 'host')
-    throw refusal('cannot share the host PID namespace when user namespaces are enabled');
-}
-
-function refusal(message: string): EnxameError {
-  return new EnxameError('invalid-argument', message);
+    throw invalidArgument('cannot share the host PID namespace when user namespaces are enabled');
 }

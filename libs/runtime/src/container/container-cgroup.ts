@@ -6,12 +6,13 @@ import { planCgroup, type CgroupPlan } from '../cgroup/cgroup-plan.js';
 import { hasMemoryController, withoutMemoryLimits } from '../cgroup/memory-controller.js';
 import { readUsageSample } from '../cgroup/usage-sample.js';
 import { readUsageCounters } from '../cgroup/usage-counters.js';
-import { readUsage, type CgroupUsage } from '../cgroup/usage.js';
+import { readUsage } from '../cgroup/usage.js';
 import type { ContainerConfig, ContainerCounters, ContainerRuntime, ContainerStats } from '../contract.js';
 import type { ContainerWorld } from './container-world.js';
 import { readKernelFile } from '../files/kernel-file.js';
 import { notRunning } from './refusals.js';
 import { parseNetworkCounters } from './network-counters.js';
+import { sleepOn } from '../options.js';
 
 /** Returns the parent of the container's cgroup, relative to the root of each hierarchy. */
 export function cgroupParentOf(world: ContainerWorld, config: ContainerConfig): string {
@@ -37,8 +38,8 @@ export function containerCgroup(world: ContainerWorld, config: ContainerConfig):
 }
 
 /**
- * Drops the cgroups that do not exist from an exec's plan. Earlier versions created no `blkio` cgroup for a container
- * without I/O limits, and such a container may still be running.
+ * Drops the cgroups that do not exist from an exec's plan. A container that has kept running through upgrades may
+ * have no `blkio` cgroup.
  */
 export function withExistingCgroups(plan: CgroupPlan): CgroupPlan {
   return { ...plan, joins: plan.joins.filter(({ path }) => existsSync(path)) };
@@ -77,12 +78,11 @@ export class ContainerCgroups {
     const { node, clock } = this.#world;
     const { id } = this.#config;
     const parent = cgroupParentOf(this.#world, this.#config);
-    const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimeout(resolve, ms));
     try {
       // Normally no process is left, because the kernel kills a pid namespace's processes when the first one exits.
       if (!removeIdleCgroups(node().cgroups, parent, id)) {
         await killAll(node().cgroups, parent, id);
-        await removeCgroups(node().cgroups, parent, id, sleep);
+        await removeCgroups(node().cgroups, parent, id, (ms) => sleepOn(clock, ms));
       }
       this.#mayBeThere = false;
     } catch (error) {
@@ -124,7 +124,13 @@ export async function measure(
     readUsage(world.node().cgroups, cgroupParentOf(world, config), config.id),
     readFile(`/proc/${pid}/net/dev`, 'utf8').catch(() => ''),
   ]);
-  return statsOf(world, config, usage, devices);
+  const { memoryBytes } = world.node();
+  return {
+    atMs: world.clock.nowMs(),
+    ...usage,
+    memoryLimitBytes: Math.min(usage.memoryLimitBytes ?? memoryBytes, memoryBytes),
+    network: config.network.mode === 'host' ? {} : parseNetworkCounters(devices),
+  };
 }
 
 /** Throws `not running` if the container is not running. */
@@ -141,20 +147,5 @@ export function countersOf(world: ContainerWorld, config: ContainerConfig, pid: 
       hasMemoryLimit: Boolean(memoryBytes),
     }),
     network: config.network.mode === 'host' ? {} : parseNetworkCounters(networkDevices(pid)),
-  };
-}
-
-function statsOf(
-  world: ContainerWorld,
-  config: ContainerConfig,
-  usage: CgroupUsage,
-  devices: string,
-): ContainerStats {
-  const node = world.node();
-  return {
-    atMs: world.clock.nowMs(),
-    ...usage,
-    memoryLimitBytes: Math.min(usage.memoryLimitBytes ?? node.memoryBytes, node.memoryBytes),
-    network: config.network.mode === 'host' ? {} : parseNetworkCounters(devices),
   };
 }

@@ -17,7 +17,7 @@ export async function withRoot<T>(container: Container, view: RootView, use: Use
     const running = view === 'own' && container.isRunning ? { pid: container.pid } : {};
     return roots.use(() => held({ view, ...running }));
   }
-  // Callers use synchronous file calls, so a share that hangs would stop the whole agent.
+  // Check that the mounts respond. Callers use synchronous file calls, so a share that hangs would stop the agent.
   for (const mount of container.config.mounts)
     if (mount.type === 'bind') await requireAnswer(mount.source);
     else if (mount.type === 'volume') await requireAnswers(mount.source);

@@ -14,7 +14,7 @@ import type {
   ContainerExit,
   ContainerFiles,
   ContainerState,
-  RuntimeEvent,
+  EventDetail,
   RunOptions,
 } from '../contract.js';
 import { StartFailure } from '../start-failure.js';
@@ -57,7 +57,7 @@ export class Container {
   readonly roots = new Users();
   /** PID of the first process; 0 when the container does not run. */
   pid = 0;
-  /** Unlike the record's `launching`, this never outlasts a launch that threw. */
+  /** True during a launch. Unlike the record's `launching`, it is also cleared if the launch throws. */
   isLaunching = false;
   /** The latest run was told to stop. Kept only in memory. */
   wasStopped = false;
@@ -204,7 +204,7 @@ export class Container {
     });
   }
 
-  /** Network plugins create their devices again for each run. */
+  /** Asks network plugins for this run's devices, and returns the resulting change to the record. */
   async #joinPlugins(): Promise<Partial<ContainerRecord>> {
     const { config } = this;
     const interfaces = await this.world.networkPlugins.join(config);
@@ -273,7 +273,8 @@ export class Container {
         .take(async () => {
           const [sealed] = await sealedVolumesOf(this.config, this.world.stateDir);
           if (!this.restarts.isWaiting || this.#removed || this.world.disk.isClosed) return;
-          // A refused start would end the restarts, although the lease may return, and a handover may fail.
+          // Keep waiting while a volume is sealed or has no lease. Both may be temporary, and a refused start would
+          // end the restarts for good.
           if ((sealed ?? this.world.fences.endedFor(this.config)) !== undefined)
             return this.#runAgainAfter(leaseCheckMs);
           const count = this.restarts.count + 1;
@@ -414,7 +415,7 @@ export class Container {
     return containerCgroup(this.world, config);
   }
 
-  /** No process of the container may be running. */
+  /** Removes the cgroups and releases the volumes. Call it only when the container is not running. */
   async #cleanUp(): Promise<void> {
     await this.#cgroups.remove();
     await this.world.volumeMounts.leave(this.id);
@@ -430,7 +431,7 @@ export class Container {
   }
 
   emit(event: EventDetail): void {
-    this.world.emit({ ...event, id: this.id, atMs: this.world.clock.nowMs() } as RuntimeEvent);
+    this.world.emit({ ...event, id: this.id, atMs: this.world.clock.nowMs() });
   }
 
   /** Processes of the container, as the node sees them. */
@@ -468,9 +469,3 @@ export class Container {
     });
   }
 }
-
-type EventDetail = RuntimeEvent extends infer Event
-  ? Event extends RuntimeEvent
-    ? Omit<Event, 'id' | 'atMs'>
-    : never
-  : never;

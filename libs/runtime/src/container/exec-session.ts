@@ -1,6 +1,5 @@
 /** Starts a process in a running container and wraps it as an `ExecSession`. */
 import { randomBytes } from 'node:crypto';
-import type { ShimExecSession } from '../launcher/shim-client.js';
 import { planExec } from '../plan/container-plan.js';
 import { signalNumber } from '../plan/signals.js';
 import type { ExecConfig, ExecSession } from '../contract.js';
@@ -24,25 +23,12 @@ export async function startExec(container: Container, exec: ExecConfig): Promise
   const plan = planExec({ container: config, exec, user, cgroup, node: facts, killOnDisconnect: false });
   const outcome = await shim.exec(await execWithRuntime(config, paths, plan));
   if (!outcome.ok) throw new StartFailure(outcome);
-  const session = execSessionOf(exec.id ?? randomBytes(execIdBytes).toString('hex'), outcome.session);
-  const execId = session.id;
+  const { session } = outcome;
+  const execId = exec.id ?? randomBytes(execIdBytes).toString('hex');
   container.emit({ type: 'exec_start', execId, argv: exec.argv });
   session.exited.then(
     ({ exitCode }) => container.emit({ type: 'exec_die', execId, exitCode }),
     (error: unknown) => world.log(error, `exec in container ${container.id} failed`),
   );
-  return session;
-}
-
-function execSessionOf(id: string, session: ShimExecSession): ExecSession {
-  return {
-    id,
-    pid: session.pid,
-    stdin: session.stdin,
-    stdout: session.stdout,
-    stderr: session.stderr,
-    resize: (size) => session.resize(size),
-    kill: (signal) => session.kill(signalNumber(signal)),
-    exited: session.exited,
-  };
+  return { ...session, id: execId, kill: (signal) => session.kill(signalNumber(signal)) };
 }

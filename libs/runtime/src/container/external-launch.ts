@@ -47,7 +47,10 @@ export async function withRuntime(
   return external.plan;
 }
 
-/** A hook finds the container's root in the config.json of its bundle. An external runtime's own file replaces this one. */
+/**
+ * Adds the hooks to the plan, and writes a minimal config.json, where they look up the container's root. For an external
+ * runtime, `withRuntime` then replaces that file.
+ */
 export async function withHooks(
   plan: LaunchPlan,
   paths: ContainerPaths,

@@ -21,7 +21,7 @@ interface FenceOptions {
   log(error: unknown, what: string): void;
 }
 
-/** After a reboot, containers with a restart policy are started before the first renewal has arrived. */
+/** How long a start waits for a lease. After a reboot, restart policies start containers before the first renewal. */
 const renewalWaitMs = 15_000;
 const pollMs = 100;
 
@@ -39,7 +39,7 @@ export class Fences implements VolumeFences {
     this.#options = options;
   }
 
-  /** The folder is named after the boot, because the run directory may be on a disk, and the clock starts again at zero. */
+  /** Loads this boot's deadlines and removes older ones, because `runDir` may be on a disk and a reboot resets the clock. */
   start(): void {
     const root = join(this.#options.runDir, 'fences');
     const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
@@ -50,7 +50,7 @@ export class Fences implements VolumeFences {
       this.#deadlines.set(volume, Number(readFileSync(this.#deadlineFile(volume), 'utf8')));
   }
 
-  /** Unlike Node's monotonic clock, this one goes on while the machine sleeps. */
+  /** Returns the uptime, because Node's monotonic clock stops while the machine sleeps. */
   nowMs(): number {
     return Math.round(Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1_000);
   }
@@ -71,7 +71,7 @@ export class Fences implements VolumeFences {
   delete(volume: string): void {
     rmSync(this.#deadlineFile(volume), { force: true });
     this.#deadlines.delete(volume);
-    // These guards may be about to exit.
+    // Forget the volume's guards, which may be about to exit, so that a new deadline gets new ones.
     for (const [id, { volumes }] of this.#guards) if (volumes.includes(volume)) this.#guards.delete(id);
   }
 
@@ -159,7 +159,7 @@ export class Fences implements VolumeFences {
       try {
         this.#write(numberFile, number);
       } catch (error) {
-        // A full /run must not keep the container from starting. Two guards do no harm.
+        // Only log this, so that a full /run does not keep the container from starting. Two guards do no harm.
         log(error, `cannot stop an earlier guard of container ${config.id}`);
       }
     });
@@ -183,7 +183,7 @@ export class Fences implements VolumeFences {
     return join(this.#folder, 'deadlines', volume);
   }
 
-  /** A guard must never read half a number. */
+  /** Replaces the file by a rename, so that a guard never reads half a number. */
   #write(file: string, number: number): void {
     const draft = join(this.#folder, 'draft');
     mkdirSync(dirname(file), { recursive: true });
@@ -191,7 +191,8 @@ export class Fences implements VolumeFences {
       writeFileSync(draft, String(number));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOSPC' || !existsSync(file)) throw error;
-      // On a full /run, the alternative is a certain kill. A guard reads again within 100 ms, so a torn number cannot prolong a lease.
+      // On a full /run, overwrite in place, or the guard would kill the container at the old deadline. A guard reads
+      // again within 100 ms, so a torn number cannot prolong a lease.
       return writeFileSync(file, String(number).padEnd(20), { flag: 'r+' });
     }
     renameSync(draft, file);

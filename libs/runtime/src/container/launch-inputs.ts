@@ -4,7 +4,7 @@ import { EnxameError } from '#libs/model';
 import { lstatSync } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { errorCode, isMissing } from '../files/errno.js';
+import { errorCode, unlessMissing } from '../files/errno.js';
 import type { ContainerPaths } from '../plan/container-plan.js';
 import { LayeredRoot } from '../plan/layered-root.js';
 import { linkedSocket } from '../plan/recreated-sockets.js';
@@ -72,11 +72,11 @@ export async function prepareMounts(config: ContainerConfig, stateDir: string): 
     }
     const kind = await requireAnswer(mount.source);
     if (kind !== 'directory' && mount.type === 'bind' && mount.createSource === true) {
-      // It may be missing because its volume has just left.
+      // Do not recreate a source that is missing because its volume has just moved to another node.
       await requireVolumesHere(config, stateDir);
       await makeSource(mount.source);
     }
-    if (!(await exists(mount.source))) {
+    if ((await stat(mount.source).catch(unlessMissing)) === undefined) {
       throw new EnxameError(
         'invalid-argument',
         mount.type === 'bind'
@@ -106,15 +106,5 @@ async function makeSource(path: string): Promise<void> {
       `error while creating mount source path '${path}': ${error instanceof Error ? error.message : String(error)}`,
       { cause: error },
     );
-  }
-}
-
-async function exists(path: string): Promise<boolean> {
-  try {
-    await stat(path);
-    return true;
-  } catch (error) {
-    if (isMissing(error)) return false;
-    throw error;
   }
 }

@@ -19,6 +19,7 @@ import { nodeDevices } from './node-devices.js';
 import { withDevices } from '../devices/device-edits.js';
 import { readNodeDevices } from '../devices/device-files.js';
 import { type Hook } from '../launcher/launch-plan.js';
+import { sleepOn } from '../options.js';
 
 /** How long the launcher may still be working on a plan after the agent that sent it has died. */
 const launchSettleMs = 2_000;
@@ -62,7 +63,7 @@ export async function launchContainer(options: {
       cgroup: options.cgroup(config),
       node: world.node().facts,
       thermalPaths: world.node().thermalPaths,
-      ...(world.routeTable === undefined ? {} : { routeTable: world.routeTable }),
+      routeTable: world.routeTable,
       pidOf: (id) => runningPid(world, id),
       shared: await sharedPlaces(world, config),
       files: run.files ?? [],
@@ -101,13 +102,13 @@ export async function launchContainer(options: {
   return startHeld(world, config, shim);
 }
 
-/** The guard comes first, so that the program never runs without one, however long this process stalls. */
+/** Starts the guard and then the program, so that it never runs unguarded, however long this process stalls. */
 async function startHeld(
   world: ContainerWorld,
   config: ContainerConfig,
   shim: ShimClient,
 ): Promise<Launched> {
-  // A volume may have begun to leave during the launch.
+  // Check the volumes again, because a move may have begun during the launch.
   const refusal =
     (await requireVolumesHere(config, world.stateDir).catch((error: EnxameError) => error)) ??
     (await world.fences.admit(config));
@@ -184,7 +185,7 @@ async function settledStatus(
   for (;;) {
     const status = await shim.status();
     if (status.phase !== 'gone' || !launching || clock.nowMs() >= until) return status;
-    await new Promise<void>((resolve) => clock.setTimeout(resolve, launchSettleStepMs));
+    await sleepOn(clock, launchSettleStepMs);
   }
 }
 

@@ -5,7 +5,7 @@
 import { resolvedFile, resolverFile, type ResolverAsker } from '#libs/model';
 import { readFileSync } from 'node:fs';
 import { writeSmallFile } from '../files/small-file.js';
-import { isMissing } from '../files/errno.js';
+import { unlessMissing } from '../files/errno.js';
 import type { Resolver } from '../launcher/launch-plan.js';
 import type { ShimClient } from '../launcher/shim-client.js';
 import type { ContainerPaths } from '../plan/container-plan.js';
@@ -75,7 +75,6 @@ function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
-    if (isMissing(error)) return '';
-    throw error;
+    return unlessMissing(error) ?? '';
   }
 }

@@ -1,9 +1,8 @@
 /** Every device node below the node's /dev, which a privileged container has as well. */
 import type { Device } from '../launcher/launch-plan.js';
-import type { Dirent } from 'node:fs';
-import { lstat, readdir } from 'node:fs/promises';
+import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isMissing } from '../files/errno.js';
+import { entriesOf } from '../files/entries.js';
 
 const folder = '/dev';
 /** Directories that are skipped, because a container has its own. */
@@ -48,13 +47,4 @@ export function deviceNumbersOf(rdev: number): { major: number; minor: number } 
     major: Number(((number >> 8n) & 0xfffn) | ((number >> 32n) & 0xfffff000n)),
     minor: Number((number & 0xffn) | ((number >> 12n) & 0xffffff00n)),
   };
-}
-
-async function entriesOf(path: string): Promise<Dirent[]> {
-  try {
-    return await readdir(path, { withFileTypes: true });
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
-  }
 }

@@ -17,7 +17,7 @@ export interface Node {
 const cpuFolder = '/sys/devices/system/cpu';
 
 export async function readNode(): Promise<Node> {
-  const [mountInfo, limits, status, oomScoreAdj] = await Promise.all(
+  const [mountInfo = '', limits = '', status = '', oomScoreAdj = '0'] = await Promise.all(
     ['mountinfo', 'limits', 'status', 'oom_score_adj'].map((name) => readFile(`/proc/self/${name}`, 'utf8')),
   );
   return {
@@ -25,13 +25,9 @@ export async function readNode(): Promise<Node> {
       architecture: architecture(),
       kernelRelease: release(),
       appArmor: hasAppArmor(),
-      limits: parseNodeLimits({
-        limits: limits ?? '',
-        status: status ?? '',
-        oomScoreAdj: oomScoreAdj ?? '0',
-      }),
+      limits: parseNodeLimits({ limits, status, oomScoreAdj }),
     },
-    cgroups: detectCgroups(mountInfo ?? ''),
+    cgroups: detectCgroups(mountInfo),
     memoryBytes: totalmem(),
     thermalPaths: await thermalPaths(),
   };

@@ -5,6 +5,7 @@ import { freezerOf, type Freezer, type FreezerFiles } from '../cgroup/freezer.js
 import type { ContainerConfig } from '../contract.js';
 import { cgroupParentOf } from './container-cgroup.js';
 import type { ContainerWorld } from './container-world.js';
+import { sleepOn } from '../options.js';
 
 export class Pausing {
   readonly #world: ContainerWorld;
@@ -92,7 +93,7 @@ export class Pausing {
 
   #freezer(): Freezer {
     const { node, clock } = this.#world;
-    const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimeout(resolve, ms));
+    const sleep = (ms: number): Promise<void> => sleepOn(clock, ms);
     return freezerOf(node().cgroups, cgroupParentOf(this.#world, this.#config), this.#config.id, sleep);
   }
 }

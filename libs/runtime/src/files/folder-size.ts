@@ -1,8 +1,8 @@
 /** Returns the total size of the files below a directory. Hard-linked files are counted once. */
-import type { Dirent, Stats } from 'node:fs';
-import { lstat, readdir } from 'node:fs/promises';
+import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isMissing } from './errno.js';
+import { unlessMissing } from './errno.js';
+import { entriesOf } from './entries.js';
 
 export async function folderSize(folder: string): Promise<number> {
   const seen = new Set<string>();
@@ -15,7 +15,7 @@ export async function folderSize(folder: string): Promise<number> {
         folders.push(path);
         continue;
       }
-      const stats = await statOf(path);
+      const stats = await lstat(path).catch(unlessMissing);
       if (stats === undefined) continue;
       if (stats.nlink > 1) {
         const key = `${stats.dev}:${stats.ino}`;
@@ -26,23 +26,4 @@ export async function folderSize(folder: string): Promise<number> {
     }
   }
   return bytes;
-}
-
-async function entriesOf(folder: string): Promise<Dirent[]> {
-  try {
-    return await readdir(folder, { withFileTypes: true });
-  } catch (error) {
-    // The folder may have been removed while it is being measured.
-    if (isMissing(error)) return [];
-    throw error;
-  }
-}
-
-async function statOf(path: string): Promise<Stats | undefined> {
-  try {
-    return await lstat(path);
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
 }

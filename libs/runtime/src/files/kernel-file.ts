@@ -4,6 +4,7 @@
  */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { isOfNothing } from './errno.js';
+import { readFile } from 'node:fs/promises';
 
 const pageBytes = 4096;
 const lineBytesMax = 1024;
@@ -32,4 +33,12 @@ export function readKernelFile(path: string): string {
   } finally {
     closeSync(file);
   }
+}
+
+/** Like `readKernelFile`, without blocking. */
+export function readKernelFileAsync(path: string): Promise<string> {
+  return readFile(path, 'utf8').catch((error: unknown) => {
+    if (isOfNothing(error)) return '';
+    throw error;
+  });
 }

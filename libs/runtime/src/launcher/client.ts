@@ -12,30 +12,8 @@ import { startLauncher } from './start-launcher.js';
 import { frameTypes, PayloadReader, text, u32, type Frame } from './wire.js';
 import type { LauncherClientOptions } from './start-launcher.js';
 
-/**
- * The agent's client for the launcher's socket. It connects on first use, and again after the launcher has died. If no
- * launcher of this build answers, it starts one. Running shims are not affected.
- */
-export interface LauncherClient {
-  /** Makes sure that a launcher is running, and returns its pid. */
-  connect(): Promise<{ pid: number }>;
-  /**
-   * Many may be in flight. Throws `unavailable` when the launcher died before it answered: the container may or may
-   * not run, so look for its shim (`ShimClient.status`) before trying again.
-   */
-  launch(plan: LaunchPlan): Promise<LaunchOutcome>;
-  /**
-   * Removes a directory of exited containers with its contents. Does not start a launcher: throws `unavailable` if none
-   * is connected.
-   */
-  remove(path: string): Promise<void>;
-  /** Stops the launcher. Shims and containers keep running. */
-  shutdown(): Promise<void>;
-  /** Closes the socket. The launcher keeps running. */
-  close(): void;
-}
-
-const startMsDefault = 5000;
+/** How long a launcher may take to answer after it was started. */
+const startMsMax = 5000;
 
 interface Waiter {
   resolve(answer: { type: number; payload: PayloadReader }): void;
@@ -43,10 +21,14 @@ interface Waiter {
 }
 
 export function createLauncherClient(options: LauncherClientOptions): LauncherClient {
-  return new SocketLauncherClient(options);
+  return new LauncherClient(options);
 }
 
-class SocketLauncherClient implements LauncherClient {
+/**
+ * The agent's client for the launcher's socket. It connects on first use, and again after the launcher has died. If no
+ * launcher of this build answers, it starts one. Running shims are not affected.
+ */
+export class LauncherClient {
   #connecting: Promise<{ pid: number }> | undefined;
   #connection: FrameConnection | undefined;
   readonly #waiters = new Map<number, Waiter>();
@@ -60,6 +42,7 @@ class SocketLauncherClient implements LauncherClient {
     this.#logLimiter = new LogLimiter(options.logPath);
   }
 
+  /** Makes sure that a launcher is running, and returns its pid. */
   connect(): Promise<{ pid: number }> {
     this.#logLimiter.start();
     const { faults = undivided } = this.#options;
@@ -72,6 +55,10 @@ class SocketLauncherClient implements LauncherClient {
     return this.#connecting;
   }
 
+  /**
+   * Many may be in flight. Throws `unavailable` when the launcher died before it answered: the container may or may
+   * not run, so look for its shim (`ShimClient.status`) before trying again.
+   */
   async launch(plan: LaunchPlan): Promise<LaunchOutcome> {
     const encoded = encodeLaunchPlan(plan);
     await this.connect();
@@ -84,6 +71,10 @@ class SocketLauncherClient implements LauncherClient {
     );
   }
 
+  /**
+   * Removes a directory of exited containers with its contents. Does not start a launcher: throws `unavailable` if none
+   * is connected.
+   */
   async remove(path: string): Promise<void> {
     if (this.#connection === undefined)
       throw new EnxameError('unavailable', `cannot remove ${path}: not connected to the container launcher`);
@@ -92,12 +83,14 @@ class SocketLauncherClient implements LauncherClient {
       throw new EnxameError('internal', `cannot remove ${path}: ${readFailed(payload).message}`);
   }
 
+  /** Stops the launcher. Shims and containers keep running. */
   async shutdown(): Promise<void> {
     await this.connect();
     await this.#ask(frameTypes.shutdown);
     this.close();
   }
 
+  /** Closes the socket. The launcher keeps running. */
   close(): void {
     this.#logLimiter.stop();
     this.#hangs?.stop();
@@ -107,7 +100,7 @@ class SocketLauncherClient implements LauncherClient {
   async #open(): Promise<{ pid: number }> {
     const build = await buildOf(this.#options.binaryPath);
     await endLauncherOfOtherBuild(this.#options.socketPath, build);
-    const deadline = Date.now() + (this.#options.startMsMax ?? startMsDefault);
+    const deadline = Date.now() + startMsMax;
     this.#connection =
       (await this.#tryConnect()) ??
       (await startLauncher(this.#options, build, deadline, () => this.#tryConnect()));
@@ -123,11 +116,10 @@ class SocketLauncherClient implements LauncherClient {
   }
 
   #tryConnect(): Promise<FrameConnection | undefined> {
-    const connection = FrameConnection.open(this.#options.socketPath, {
+    return FrameConnection.open(this.#options.socketPath, {
       frame: (frame) => this.#take(frame),
       closed: (error) => this.#lose(error),
     });
-    return connection;
   }
 
   #ask(type: number, ...payload: Buffer[]): Promise<{ type: number; payload: PayloadReader }> {

@@ -48,9 +48,9 @@ export async function endLauncherOfOtherBuild(socketPath: string, build: string)
   }
 }
 
-/** Decodes the launcher's reply to HELLO. Launchers of the first releases send no build identifier. */
+/** Decodes the launcher's reply to HELLO. A reply without a build identifier counts as another build. */
 export function readHello(payload: PayloadReader): { pid: number; build?: string } {
-  // Skip the protocol version. It never changes, because the first agents reject any other.
+  // Skip the protocol version. It must never change, because an agent of another build may reject any other.
   payload.u32();
   const pid = payload.u32();
   return payload.isAtEnd ? { pid } : { pid, build: payload.text() };

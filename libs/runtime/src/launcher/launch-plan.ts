@@ -297,13 +297,8 @@ export interface File {
  * Mounts a read-only file from its own tmpfs over `path`, which is created if it is missing. The content is never
  * written to a disk.
  */
-export interface MemoryFile {
+export interface MemoryFile extends Omit<File, 'kind'> {
   kind: 'memory-file';
-  path: string;
-  data: Buffer;
-  mode: number;
-  uid: number;
-  gid: number;
 }
 
 /** Binds the container's terminal on /dev/console. Only with `stdio.tty`. */

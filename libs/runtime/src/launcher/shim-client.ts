@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
-import type { Readable, Writable } from 'node:stream';
 import { EnxameError } from '#libs/model';
-import type { ContainerExit } from '../contract.js';
+import type { ContainerAttachment, ContainerExit, ExecSession } from '../contract.js';
 import { readExit, readFailed, readStarted } from './answers.js';
 import { FrameConnection } from './connection.js';
 import { lostExit, readExitFile } from './exit-file.js';
@@ -32,69 +31,28 @@ export interface TerminalSize {
   columns: number;
 }
 
-/** Live output from now on (earlier output is in the log), and stdin. */
-export interface AttachSession {
-  stdin: Writable;
-  stdout: Readable;
-  stderr: Readable;
-  /**
-   * Resolves when the container has exited or the connection has closed. A reader that falls too far behind is
-   * disconnected.
-   */
-  ended: Promise<void>;
-  close(): void;
-}
-
 /**
  * The caller must read, resume or destroy both `stdout` and `stderr`. If one fills up, the process blocks, as on a full
- * pipe.
+ * pipe. The exit code is 137 if the container died first.
  */
-export interface ShimExecSession {
-  pid: number;
-  stdin: Writable;
-  stdout: Readable;
-  stderr: Readable;
-  resize(size: TerminalSize): Promise<void>;
+export interface ShimExecSession extends Omit<ExecSession, 'id' | 'kill'> {
   /** Linux signal number. */
   kill(signal: number): Promise<void>;
-  /**
-   * Resolves when the process has exited and its output has been delivered. The code is 137 if the container died
-   * first.
-   */
-  exited: Promise<{ exitCode: number }>;
   /** Disconnects. See `ExecPlan.killOnDisconnect`. */
   close(): void;
 }
 
 export type ExecOutcome = { ok: true; session: ShimExecSession } | LaunchFailure;
 
-/** Talks to one container's shim. Each call uses its own connection; there is nothing to reconnect. */
-export interface ShimClient {
-  status(): Promise<ShimStatus>;
-  /** Lets a held container run its program. */
-  start(): Promise<LaunchOutcome>;
-  /** Sends a Linux signal number to the container's PID 1. Throws `not-found` if it has exited. */
-  signal(signal: number): Promise<void>;
-  resize(size: TerminalSize): Promise<void>;
-  /** Gives a resolver to a container that was started without one; an existing one stays. */
-  openResolver(resolver: Resolver): Promise<void>;
-  /**
-   * Resolves when the container exits, or at once if it already has. If the shim was killed, the container died with it
-   * and left no record. The exit then has code 137 and an `error`.
-   */
-  wait(): Promise<ContainerExit>;
-  attach(options: { stdin: boolean }): Promise<AttachSession>;
-  exec(plan: ExecPlan): Promise<ExecOutcome>;
-}
-
 /** The process number that stands for the container's first process in signal and resize requests. */
 const containerItself = 0;
 
 export function createShimClient(options: ShimClientOptions): ShimClient {
-  return new SocketShimClient(options);
+  return new ShimClient(options);
 }
 
-class SocketShimClient implements ShimClient {
+/** Talks to one container's shim. Each call uses its own connection; there is nothing to reconnect. */
+export class ShimClient {
   readonly #options: ShimClientOptions;
 
   constructor(options: ShimClientOptions) {
@@ -112,6 +70,7 @@ class SocketShimClient implements ShimClient {
     return { phase: phase === 0 ? 'held' : 'running', pid, startedAtMs, shimPid: payload.u32() };
   }
 
+  /** Lets a held container run its program. */
   async start(): Promise<LaunchOutcome> {
     const frame = await this.#ask(frameTypes.start);
     if (frame === undefined)
@@ -120,6 +79,7 @@ class SocketShimClient implements ShimClient {
     return frame.type === frameTypes.started ? readStarted(payload) : readFailed(payload);
   }
 
+  /** Sends a Linux signal number to the container's PID 1. Throws `not-found` if it has exited. */
   async signal(signal: number): Promise<void> {
     await this.#command(frameTypes.signal, u32(containerItself), u32(signal));
   }
@@ -128,10 +88,15 @@ class SocketShimClient implements ShimClient {
     await this.#command(frameTypes.resize, u32(containerItself), u32(size.rows), u32(size.columns));
   }
 
+  /** Gives a resolver to a container that was started without one; an existing one stays. */
   async openResolver(resolver: Resolver): Promise<void> {
     await this.#command(frameTypes.resolver, encodeOperations([resolver]));
   }
 
+  /**
+   * Resolves when the container exits, or at once if it already has. If the shim was killed, the container died with it
+   * and left no record. The exit then has code 137 and an `error`.
+   */
   async wait(): Promise<ContainerExit> {
     const frame = await this.#ask(frameTypes.wait);
     if (frame?.type === frameTypes.exit) return readExit(new PayloadReader(frame.payload));
@@ -140,7 +105,7 @@ class SocketShimClient implements ShimClient {
     return (await this.#readExit()) ?? lostExit(existsSync(socketPath) ? 'shim killed' : 'machine restarted');
   }
 
-  async attach(options: { stdin: boolean }): Promise<AttachSession> {
+  async attach(options: { stdin: boolean }): Promise<ContainerAttachment> {
     const streams = new ShimStreams();
     await streams.open(this.#options.socketPath);
     const answer = await streams.request(frameTypes.attach, u32(options.stdin ? 1 : 0));
@@ -214,8 +179,8 @@ class SocketShimClient implements ShimClient {
   }
 }
 
-/** Explains a plan that an older shim could not decode. A shim keeps the version that started its container. Pure. */
-export function explainVersion(failure: LaunchFailure): LaunchFailure {
+/** Explains a plan that the shim could not decode. An upgrade does not replace the shims of running containers. */
+function explainVersion(failure: LaunchFailure): LaunchFailure {
   if (!failure.step.startsWith('decode plan')) return failure;
   const words =
     'this container was started by another version of Enxame, and that version does not support this operation; restart the container';

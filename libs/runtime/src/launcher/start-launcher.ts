@@ -81,8 +81,6 @@ export interface LauncherClientOptions {
   logPath: string;
   /** Descriptor for its output instead of the file: systemd's journal. */
   output?: number;
-  /** How long a launcher may take to answer after it was started. Default 5000. */
-  startMsMax?: number;
   /** Wraps the command line that starts the launcher, e.g. `['nsenter', '--net=/run/netns/NAME']`. */
   commandPrefix?: readonly string[];
   /** Called when the launcher is killed because it hangs. */

@@ -1,6 +1,6 @@
 /** The files of one rotated log (`x`, `x.1`, `x.2`, ... newest first) and reading them in pieces. */
 import { open, stat, type FileHandle } from 'node:fs/promises';
-import { isMissing } from '../files/errno.js';
+import { unlessMissing } from '../files/errno.js';
 
 /** The most files that the writer ever keeps. */
 const filesMax = 1_000;
@@ -28,37 +28,25 @@ export async function openLogFiles(path: string): Promise<FileHandle[]> {
   return found.reverse().map(({ handle }) => handle);
 }
 
-async function openIfThere(path: string): Promise<FileHandle | undefined> {
-  try {
-    return await open(path, 'r');
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
-}
+const openIfThere = (path: string): Promise<FileHandle | undefined> => open(path, 'r').catch(unlessMissing);
 
 /** Opens the file that was written after the one with this inode. Returns undefined if that one is the newest. */
 export async function openNextFile(path: string, inode: number): Promise<FileHandle | undefined> {
   for (let number = 0; number < filesMax; number++) {
-    const current = await inodeOf(number === 0 ? path : `${path}.${number}`);
+    const current = (await stat(number === 0 ? path : `${path}.${number}`).catch(unlessMissing))?.ino;
     if (current === undefined && number > 0) break;
     if (current !== inode) continue;
     if (number === 0) return undefined;
     return openIfThere(number === 1 ? path : `${path}.${number - 1}`);
   }
   // The file has been rotated out. Continue with the oldest remaining one.
+  return openOldestFile(path);
+}
+
+export async function openOldestFile(path: string): Promise<FileHandle | undefined> {
   const [oldest, ...newer] = await openLogFiles(path);
   for (const handle of newer) await handle.close();
   return oldest;
-}
-
-async function inodeOf(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).ino;
-  } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
-  }
 }
 
 /** Cuts a growing file into lines. What has no newline yet is kept for the next read. */

@@ -2,10 +2,9 @@
 import { watch } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { isMissing } from '../files/errno.js';
 import type { RuntimeClock } from '../options.js';
 import type { LogLine, LogQuery } from '../contract.js';
-import { findTail, LineReader, openLogFiles, openNextFile } from './log-files.js';
+import { findTail, LineReader, openLogFiles, openNextFile, openOldestFile } from './log-files.js';
 import { readLogRecord, timeOfNano } from './log-record.js';
 
 export interface LogSource {
@@ -111,10 +110,7 @@ class Judge {
 }
 
 async function openNewer(path: string, current: FileHandle | undefined): Promise<FileHandle | undefined> {
-  if (current !== undefined) return openNextFile(path, (await current.stat()).ino);
-  const [oldest, ...newer] = await openLogFiles(path);
-  for (const handle of newer) await handle.close();
-  return oldest;
+  return current === undefined ? openOldestFile(path) : openNextFile(path, (await current.stat()).ino);
 }
 
 async function* drain(reader: LineReader, judge: Judge): AsyncGenerator<readonly LogLine[], void, undefined> {
@@ -195,7 +191,7 @@ function tryWatch(folder: string, notice: () => void): () => void {
     watcher.on('error', () => watcher.close());
     return () => watcher.close();
   } catch (error) {
-    if (isMissing(error) || (error instanceof Error && 'code' in error)) return () => undefined;
+    if (error instanceof Error && 'code' in error) return () => undefined;
     throw error;
   }
 }

@@ -118,7 +118,7 @@ export function readResources(resources: Field): ContainerResources {
   ) as ContainerResources;
 }
 
-function isEmpty(value: unknown): boolean {
+export function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.keys(value).length === 0;
 }
 

@@ -4,7 +4,7 @@
  * /dev is a bind mount, which are ignored.
  */
 import { isAbsolute, join } from 'node:path';
-import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
+import { planCgroupOperations, type CgroupPlan } from '../cgroup/cgroup-plan.js';
 import type { CgroupLayout } from '../cgroup/detect.js';
 import {
   hookStages,
@@ -23,7 +23,7 @@ import {
   type NamespaceSet,
 } from './bundle-namespaces.js';
 import { planBundleProcess, planStdio, type ProcessContext } from './bundle-process.js';
-import { planBundleCgroup, type ParentCpuset } from './bundle-resources.js';
+import { isEmpty, planBundleCgroup, type ParentCpuset } from './bundle-resources.js';
 import { Field } from './field.js';
 
 export interface BundleContext {
@@ -88,15 +88,6 @@ export function planBundleExec(config: unknown, process: Field, context: BundleC
   };
 }
 
-function planCgroupOperations(cgroup: CgroupPlan): LaunchOperation[] {
-  return [
-    ...cgroup.directories.map((path) => ({ kind: 'cgroup-directory', path }) as const),
-    ...cgroup.writes.map((write) => ({ kind: 'cgroup-write', ...write }) as const),
-    ...cgroup.devicePrograms.map((rules) => ({ kind: 'device-program', ...rules }) as const),
-    ...cgroup.joins.map((entry) => ({ kind: 'cgroup-join', ...entry }) as const),
-  ];
-}
-
 function readVersion(root: Field): string {
   const field = root.at('ociVersion');
   const version = field.text();
@@ -120,9 +111,7 @@ function readAnnotations(root: Field): string {
 function checkLinux(linux: Field): void {
   linux.at('mountLabel').refuseIfAny((value) => value === '');
   for (const name of ['intelRdt', 'personality', 'netDevices', 'memoryPolicy'])
-    linux
-      .at(name)
-      .refuseIfAny((value) => typeof value === 'object' && value !== null && Object.keys(value).length === 0);
+    linux.at(name).refuseIfAny(isEmpty);
 }
 
 function planHooks(hooks: Field): Hook[] {

@@ -1,6 +1,6 @@
 /** Translates a container's configuration into a launch plan, and an exec's into an exec plan. Pure. */
 import { anySourceSysctls, EnxameError, kernelLinksOf } from '#libs/model';
-import type { CgroupPlan } from '../cgroup/cgroup-plan.js';
+import { planCgroupOperations, type CgroupPlan } from '../cgroup/cgroup-plan.js';
 import type {
   ExecPlan,
   HostSysctl,
@@ -23,12 +23,10 @@ import {
 import { enteredNamespaces, idMapsOf, ownsNetwork, planNamespaces, type PidOf } from './namespaces.js';
 import { planProcess, type NodeFacts } from './process-plan.js';
 import type { ResolvedUser } from './users.js';
+import type { OverlayFolders } from './image-folders.js';
 
 /** Where a container's files are on the node. */
-export interface ContainerPaths {
-  upperDir: string;
-  workDir: string;
-  mountPoint: string;
+export interface ContainerPaths extends OverlayFolders {
   logFile: string;
   exitFile: string;
   shimSocket: string;
@@ -74,10 +72,7 @@ export function planLaunch(input: PlanInput): LaunchPlan {
     id: config.id,
     shim: { socketPath: paths.shimSocket, exitPath: paths.exitFile, held: false },
     operations: [
-      ...cgroup.directories.map((path) => ({ kind: 'cgroup-directory', path }) as const),
-      ...cgroup.writes.map((write) => ({ kind: 'cgroup-write', ...write }) as const),
-      ...cgroup.devicePrograms.map((rules) => ({ kind: 'device-program', ...rules }) as const),
-      ...cgroup.joins.map((join) => ({ kind: 'cgroup-join', ...join }) as const),
+      ...planCgroupOperations(cgroup),
       ...planNamespaces(config, input.pidOf),
       {
         kind: 'stdio',

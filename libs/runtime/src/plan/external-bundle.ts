@@ -222,27 +222,12 @@ function sysctlsOf(operations: readonly LaunchOperation[]): Record<string, strin
   };
 }
 
-const typeNames = {
-  pid: 'pid',
-  network: 'network',
-  ipc: 'ipc',
-  mount: 'mount',
-  uts: 'uts',
-  cgroup: 'cgroup',
-} as const;
-
 function namespacesOf(operations: readonly LaunchOperation[]): unknown[] {
   const made = finderOf(operations)('namespaces');
-  const fresh = (Object.keys(typeNames) as (keyof typeof typeNames)[]).filter(
-    (type) => made?.[type] === true,
-  );
+  const fresh = (['pid', 'network', 'ipc', 'mount', 'uts', 'cgroup'] as const).filter((type) => made?.[type]);
   const joined = all(operations, 'join-namespace').map(({ namespace, path }) => ({ type: namespace, path }));
   const isMapped = all(operations, 'id-maps').length > 0 && !joined.some(({ type }) => type === 'user');
-  return [
-    ...(isMapped ? [{ type: 'user' }] : []),
-    ...fresh.map((type) => ({ type: typeNames[type] })),
-    ...joined,
-  ];
+  return [...(isMapped ? [{ type: 'user' }] : []), ...fresh.map((type) => ({ type })), ...joined];
 }
 
 interface BundleMount {
@@ -310,13 +295,7 @@ function deviceRules(rules: readonly string[] | 'all'): unknown[] {
   const lines = [...allowedDevices, ...rules].map((line) => {
     const [type, numbers = '', access] = line.split(' ');
     const [major, minor] = numbers.split(':').map((text) => (text === '*' ? undefined : Number(text)));
-    return {
-      allow: true,
-      type,
-      ...(major === undefined ? {} : { major }),
-      ...(minor === undefined ? {} : { minor }),
-      access,
-    };
+    return { allow: true, type, major, minor, access };
   });
   return [{ allow: false, access: 'rwm' }, ...lines];
 }

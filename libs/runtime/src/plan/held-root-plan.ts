@@ -10,6 +10,7 @@ import {
   rootPropagationOf,
   type NameFilePaths,
 } from './mounts.js';
+import type { OverlayFolders } from './image-folders.js';
 
 /** Where the held process mounts the root of a running container. */
 export const runningRoot = '/running';
@@ -70,12 +71,7 @@ export function planRunningRoot(input: {
 }
 
 /** Plans an overlay root from these directories, in new PID, network, IPC, mount and UTS namespaces. */
-export function planProbe(folders: {
-  lowerDirs: readonly string[];
-  upperDir: string;
-  workDir: string;
-  mountPoint: string;
-}): LaunchOperation[] {
+export function planProbe(folders: OverlayFolders & { lowerDirs: readonly string[] }): LaunchOperation[] {
   return [
     { ...namespaces, network: true, ipc: true, uts: true },
     stdio,

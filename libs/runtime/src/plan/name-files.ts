@@ -2,12 +2,6 @@
 import type { ContainerConfig } from '../contract.js';
 import { oneLine, resolverFileOf, type NodeResolverFiles } from './resolver-file.js';
 
-export interface NameFiles {
-  hostname: string;
-  hosts: string;
-  resolvConf: string;
-}
-
 /** The content of the node's own files. */
 export interface NodeNameFiles {
   hosts: string;
@@ -27,7 +21,7 @@ const wellKnown = [
 export function nameFilesOf(
   config: Pick<ContainerConfig, 'hostname' | 'domainName' | 'network'>,
   node: NodeNameFiles,
-): NameFiles {
+): Record<'hostname' | 'hosts' | 'resolvConf', string> {
   const { network, hostname, domainName } = config;
   const full = domainName ? `${hostname}.${domainName}` : hostname;
   const [short = ''] = full.split('.');

@@ -35,7 +35,7 @@ export function givenServers(network: ContainerNetwork): string[] {
   return ofNow(network).nameservers;
 }
 
-/** Upgrades the settings of a container from an earlier version, which has the node's own address as its server. */
+/** Converts a stored record that has no `names`, and has the node's own address as its only server. */
 function ofNow(network: ContainerNetwork): ContainerNetwork {
   const { names, nameservers, interfaces } = network;
   const isEarlier =

@@ -109,8 +109,8 @@ export interface ProfileOwners {
 }
 
 /**
- * Whether to replace a default profile that is already loaded. An earlier Enxame may have loaded it, and an upgrade
- * must correct its rules. An administrator's profile is never replaced, and dockerd's only where it would keep our
+ * Whether to replace a default profile that is already loaded. The previous release may have loaded it, and an
+ * upgrade must correct its rules. An administrator's profile is never replaced, and dockerd's only where it would keep our
  * containers from sending signals.
  */
 export function mayReplaceProfile({ hasOwnFile, hasDockerd, stacksLabels }: ProfileOwners): boolean {

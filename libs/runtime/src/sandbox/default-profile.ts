@@ -131,7 +131,7 @@ export const defaultSeccompProfile: SeccompProfile = {
       includes: { caps: [], arches: [], minKernel: '4.8' },
     }),
     ...whenFirstArgumentIn('socket', Object.values(socketFamilies)),
-    // No other family has pairs, but the kernel would load its module before it finds that out.
+    // Allow only the families that have pairs. For any other, the kernel would load its module before it refuses.
     ...whenFirstArgumentIn('socketpair', [socketFamilies.unix, socketFamilies.tipc]),
     ...whenFirstArgumentIn('personality', [0n, 8n, 0x20000n, 0x20008n, 0xffff_ffffn]),
     onArches(['ppc64le'], 'sync_file_range2 swapcontext'),

@@ -1,7 +1,7 @@
 /** Docker's default sandbox, which every container gets unless its configuration says otherwise. */
 import type { Device, FilesystemMount, Symlink } from '../launcher/launch-plan.js';
 
-/** In the order that `docker inspect` has always shown them in. */
+/** In the order in which `docker inspect` shows them. */
 export const maskedPaths: readonly string[] = [
   '/proc/asound',
   '/proc/acpi',

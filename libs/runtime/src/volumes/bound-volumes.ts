@@ -11,7 +11,7 @@ import type { LocalVolume } from './volume-options.js';
 import { leftMarkerOf, recordFile } from './volume-store.js';
 
 const answerMs = 1_000;
-/** The leader lifts the seal of a failed handover, but the node may have lost its cluster. */
+/** A seal expires after this long. The leader lifts it after a failed handover, but may be unreachable. */
 const sealMsMax = 600_000;
 
 export const volumesReachedBy = (mount: ContainerMount): string[] => [
@@ -83,7 +83,7 @@ export async function requireVolumesHere(
       );
   }
   const sealed = await sealedVolumesOf({ mounts }, stateDir);
-  // The leader holds back the volumes' own tasks, and starts them again if the handover fails.
+  // Let the volumes' own tasks through: the leader holds them back, and starts them again if the handover fails.
   const isOwnTask =
     labels?.['com.docker.swarm.task.id'] !== undefined &&
     mounts.some((mount) => mount.type === 'volume' && sealed.includes(mount.name));
@@ -102,7 +102,7 @@ export async function sealedVolumesOf(
   return names.filter((_, at) => Math.abs(Date.now() - (times[at] ?? -Infinity)) < sealMsMax);
 }
 
-/** The record of a volume that was renamed still has its old name, and notes that no longer apply. */
+/** Returns no notes if the record has another name, because the volume was then renamed and they no longer apply. */
 async function notesOf(root: string, name: string): Promise<LocalVolume['notes']> {
   const record: Partial<LocalVolume> = await readFile(join(root, name, recordFile), 'utf8')
     .then(JSON.parse)
@@ -110,7 +110,7 @@ async function notesOf(root: string, name: string): Promise<LocalVolume['notes']
   return record.name === name ? record.notes : undefined;
 }
 
-/** Links and mounts give a directory several paths, so this compares places on the disks. */
+/** Finds the volumes that contain `source` through a link or a mount, by comparing locations on the disks. */
 async function findElsewhere(root: string, source: string): Promise<string[]> {
   const [mounts, directory] = [await readMounts(), await resolved(root)];
   const placeOf = (path: string): string => originOf(mounts, path);
@@ -118,7 +118,7 @@ async function findElsewhere(root: string, source: string): Promise<string[]> {
   const place = placeOf(path);
   const found = nameIn(directory, path) ?? nameIn(placeOf(directory), place);
   if (found !== undefined) return [found];
-  // Anonymous volumes can be very many, and nobody gives one a disk of its own.
+  // Skip anonymous volumes: there can be very many, and nobody gives one a disk of its own.
   const names = (await readdir(directory).catch(() => [])).filter(
     (name) => !/^(\.|[0-9a-f]{64}$)/.test(name),
   );

@@ -2,6 +2,7 @@
 import { requireAnswer } from '#libs/files';
 import { readFile, realpath } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { unescapeOctal } from '../cgroup/detect.js';
 
 /** In the order they were mounted. */
 export const mountedPaths = async (): Promise<Set<string>> =>
@@ -16,14 +17,11 @@ interface Mount {
 
 export async function readMounts(pid = 'self'): Promise<Mount[]> {
   const lines = (await readFile(`/proc/${pid}/mountinfo`, 'utf8')).split('\n');
-  // mountinfo writes spaces and similar characters as octal escapes.
-  const plain = (path: string): string =>
-    path.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
   return lines.filter(Boolean).map((line) => {
     const [, , device, root = '', target = '', options = ''] = line.split(' ');
     return {
-      target: plain(target),
-      origin: `/${device}${plain(root)}`,
+      target: unescapeOctal(target),
+      origin: `/${device}${unescapeOctal(root)}`,
       isWritable: options.startsWith('rw'),
     };
   });

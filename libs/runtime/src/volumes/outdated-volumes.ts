@@ -26,7 +26,7 @@ export class OutdatedVolumes {
     try {
       return text === undefined ? undefined : (JSON.parse(text) as Outdated);
     } catch {
-      // A damaged record must not hide the volume.
+      // Ignore a damaged record, so that it does not hide the volume.
       return undefined;
     }
   }
@@ -35,7 +35,7 @@ export class OutdatedVolumes {
     const known = await this.get(name);
     if (known?.beforeMs === record.beforeMs && known.keptAs === record.keptAs) return;
     makeFolderSync(this.#folder);
-    // No volume's name begins with a dot.
+    // The dot keeps the temporary file apart from the records, because no volume's name begins with one.
     const temporary = join(this.#folder, `.${name}`);
     await replaceDurably(join(this.#folder, name), JSON.stringify(record), { temporary });
   }

@@ -10,7 +10,7 @@ type Place = Pick<LocalVolume, 'name' | 'source'>;
 
 const sealOf = ({ name, source }: Place): string => join(dirname(source), `sealed-${name}`);
 
-/** A disk that takes no writes must not prevent a handover. */
+/** Ignores errors, so that a disk that takes no writes does not prevent a handover. */
 export const setSealed = (volume: Place, isSealed: boolean): Promise<void> =>
   (isSealed ? writeFile(sealOf(volume), '') : rm(sealOf(volume))).catch(() => undefined);
 

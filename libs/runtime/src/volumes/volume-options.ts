@@ -99,11 +99,11 @@ export interface VolumeNotes {
   replica?: { serviceId: string; slot: number; target: string } | undefined;
   /** By service name: the image of the last task that became healthy on these files. */
   images?: Record<string, { id: string; reference: string }>;
-  /** The `mountsIn` the volume at its standby's last round. Without one of them, its data counts as missing. */
+  /** The volume's mounts (`mountsIn`) at its standby's last round. If one is gone, its data counts as missing. */
   mounts?: Record<string, number> | undefined;
   /** The user has chosen this copy, so a task that waits for its data starts even if it is empty. */
   isChosen?: true | undefined;
-  /** The `diskAbsenceOf` the node when this volume was created, arrived or was chosen without the volumes' disk. */
+  /** Set to `diskAbsenceOf` if this volume was created, arrived or was chosen while the volumes' disk was missing. */
   diskAbsence?: string;
   /** The move that left this copy behind. */
   leftBy?: string;

@@ -16,7 +16,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isMissing } from '../files/errno.js';
+import { isMissing, unlessMissing } from '../files/errno.js';
 import { folderSize } from '../files/folder-size.js';
 import { mountsBelow, requireAnswers } from './mounted-paths.js';
 import { OutdatedVolumes, type Outdated } from './outdated-volumes.js';
@@ -36,57 +36,8 @@ export interface VolumeRequest {
   beforeCreating?(): void;
 }
 
-export interface VolumeStore {
-  start(): Promise<void>;
-  /** Loads the volumes of a disk that was mounted on the store's directory after the start, and sets outdated ones aside. */
-  noticeLateDisk(): Promise<void>;
-  /** Set if the store's directory has had a disk of its own, and is without it. */
-  whyNoDisk(): Promise<string | undefined>;
-  /** Lets the volume be used as it is, without the disks that it or the store's directory once had. */
-  acceptWithoutDisks(name: string): Promise<void>;
-  /** Creates the volume, or returns the existing one. Throws `invalid-argument` for an invalid name. */
-  create(request: VolumeRequest): Promise<LocalVolume>;
-  get(name: string): LocalVolume | undefined;
-  list(): LocalVolume[];
-  /** Adds to the volume's notes, durably. Does nothing if the volume is gone. */
-  note(name: string, notes: VolumeNotes): Promise<void>;
-  /**
-   * Returns the volumes that the plugins in use on this node list but that this node has no record of, such as those of
-   * other nodes.
-   */
-  others(): Promise<LocalVolume[]>;
-  /** The plugin's description of a volume; `{}` for the local driver. */
-  statusOf(volume: LocalVolume): Promise<Pick<PluginVolume, 'Mountpoint' | 'Status'>>;
-  /** Returns the size of the volume's files in bytes, or undefined if their disk fails or hangs. */
-  sizeOf(name: string): Promise<number | undefined>;
-  /** A directory on the volumes' disk for copies that are not volumes. Its user creates it and cleans it up. */
-  scratchOf(use: (typeof scratchUses)[number]): string;
-  /** Where a volume of this name is or would be. */
-  sourceOf(name: string): string;
-  /** The directory in which a copy from another node is assembled. Its parent is removed at the next start. */
-  stagingOf(name: string): string;
-  /**
-   * Durably turns the staged copy into the volume of this name. Call it while no container runs on the volume. An
-   * existing volume with files is renamed, never deleted, and its new name is returned. `staged` is the parent of the
-   * copy's `_data`, if that is not in the staging directory.
-   */
-  adoptStaged(
-    volume: Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>> &
-      Partial<Pick<LocalVolume, 'anonymous' | 'notes'>>,
-    staged?: string,
-  ): Promise<string | undefined>;
-  /**
-   * Durably renames the volume to `keptAs`. Returns false if it was created after `createdByMs`, or does not exist. In
-   * that case it is renamed if a disk brings it back.
-   */
-  setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean>;
-  /** Removes the volume, but moves its files to `directory`. Call it while no container runs on the volume. */
-  takeOut(name: string, directory: string): Promise<void>;
-  /** True after `takeOut` or `setAside`, until the node has a volume of this name again. */
-  hasLeft(name: string): boolean;
-  /** Throws `not-found`, or `conflict` if a container uses the volume. */
-  remove(name: string): Promise<void>;
-}
+type StagedVolume = Required<Pick<LocalVolume, 'name' | 'labels' | 'moveId'>> &
+  Pick<Partial<LocalVolume>, 'anonymous' | 'notes'>;
 
 const namePattern = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 /** A name plus a prefix must still fit into a file name. */
@@ -105,10 +56,10 @@ export function createVolumeStore(options: {
   plugins?: VolumePlugins;
   log?: (error: unknown, what: string) => void;
 }): VolumeStore {
-  return new FolderVolumeStore(options);
+  return new VolumeStore(options);
 }
 
-class FolderVolumeStore implements VolumeStore {
+export class VolumeStore {
   readonly #folder: string;
   readonly #nowMs: () => number;
   readonly #usedBy: (name: string) => readonly string[];
@@ -118,7 +69,7 @@ class FolderVolumeStore implements VolumeStore {
   readonly #volumes = new Map<string, LocalVolume>();
   /** Volumes whose record is being written. */
   readonly #making = new Map<string, Promise<LocalVolume>>();
-  /** Callers share a walk, because each one that hangs would occupy a thread. */
+  /** Size measurements in progress. Callers share them, because each one that hangs would occupy a thread. */
   readonly #measuring = new Map<string, Promise<number>>();
   /** Removals in progress. Creating a volume of the same name waits for them. */
   readonly #removing = new Map<string, Promise<void>>();
@@ -147,12 +98,13 @@ class FolderVolumeStore implements VolumeStore {
           (path) => leftovers.push(path),
           (error: unknown) => this.#log?.(error, `cannot remove the leftover ${entry.name}`),
         );
-      // A disk of its own has `lost+found`.
+      // The pattern skips `lost+found`, which exists if the volumes have a disk of their own.
       else if (namePattern.test(entry.name)) await this.#loadIfReadable(entry.name);
     }
     await removeLeftovers(leftovers, this.#log);
   }
 
+  /** Loads the volumes of a disk that was mounted on the store's directory after the start, and sets outdated ones aside. */
   async noticeLateDisk(): Promise<void> {
     const { dev = this.#device } = (await stat(this.#folder).catch(() => undefined)) ?? {};
     if (dev === this.#device) return;
@@ -163,13 +115,13 @@ class FolderVolumeStore implements VolumeStore {
     await noteVolumesDisk(dirname(this.#folder), dev);
   }
 
-  /** One volume on a failed disk must not keep the node from starting. It counts as missing. */
+  /** Loads a volume, or sets it aside if it is outdated. An unreadable one counts as missing, so the node starts. */
   async #loadIfReadable(name: string): Promise<void> {
     try {
       const createdAtMs = await this.#load(name);
       const outdated = await this.#outdated.get(name);
       if (outdated === undefined || (createdAtMs ?? Infinity) >= outdated.beforeMs) return;
-      // It counts as missing even if the disk refuses the new name.
+      // Forget it first, so that it counts as missing even if the rename fails.
       this.#volumes.delete(name);
       const { keptAs } = outdated;
       const isFree = keptAs !== undefined && !existsSync(join(this.#folder, keptAs));
@@ -181,7 +133,7 @@ class FolderVolumeStore implements VolumeStore {
     }
   }
 
-  /** A full state disk must not fail a takeover. */
+  /** Only logs a failure, so that a full state disk does not fail a takeover. */
   #noteOutdated(name: string, record: Outdated): Promise<void> {
     return this.#outdated
       .set(name, record)
@@ -226,6 +178,7 @@ class FolderVolumeStore implements VolumeStore {
     return record.createdAtMs;
   }
 
+  /** Creates the volume, or returns the existing one. Throws `invalid-argument` for an invalid name. */
   async create(request: VolumeRequest): Promise<LocalVolume> {
     const { name, options = {} } = request;
     if (!request.anonymous) await this.noticeLateDisk();
@@ -276,7 +229,7 @@ class FolderVolumeStore implements VolumeStore {
     return volume;
   }
 
-  /** A new volume is never outdated, even if the clock was set back. */
+  /** Deletes a record that would make a new volume look outdated, as happens if the clock was set back. */
   async #spare(name: string, createdAtMs: number): Promise<void> {
     const { beforeMs = -Infinity } = (await this.#outdated.get(name)) ?? {};
     if (createdAtMs < beforeMs) await this.#outdated.delete(name);
@@ -295,10 +248,12 @@ class FolderVolumeStore implements VolumeStore {
     await syncFolder(this.#folder);
   }
 
+  /** Set if the store's directory has had a disk of its own, and is without it. */
   whyNoDisk(): Promise<string | undefined> {
     return whyNoVolumesDisk(dirname(this.#folder));
   }
 
+  /** Lets the volume be used as it is, without the disks that it or the store's directory once had. */
   async acceptWithoutDisks(name: string): Promise<void> {
     const [notes, absence] = [this.get(name)?.notes, await this.#absenceNote()];
     if (notes?.mounts || (absence && absence.diskAbsence !== notes?.diskAbsence))
@@ -310,8 +265,9 @@ class FolderVolumeStore implements VolumeStore {
     return diskAbsence === undefined ? undefined : { diskAbsence };
   }
 
+  /** Adds to the volume's notes, durably. Does nothing if the volume is gone. */
   async note(name: string, notes: VolumeNotes): Promise<void> {
-    // The record in memory may be of a volume that a disk now hides.
+    // Reload first, because the record in memory may be of a volume that a newly mounted disk hides.
     await this.noticeLateDisk();
     while (this.#removing.has(name) || this.#making.has(name))
       await (this.#removing.get(name) ?? this.#making.get(name))?.catch(() => undefined);
@@ -336,16 +292,21 @@ class FolderVolumeStore implements VolumeStore {
     return [...this.#volumes.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
+  /** The plugin's description of a volume; `{}` for the local driver. */
   async statusOf({ driver, name }: LocalVolume): Promise<Pick<PluginVolume, 'Mountpoint' | 'Status'>> {
     if (driver === undefined) return {};
     const { Mountpoint = '', Status } = (await this.#plugins.get(driver, name)) ?? {};
     return { Mountpoint, ...(Status ? { Status } : {}) };
   }
 
+  /**
+   * Returns the volumes that the plugins in use on this node list but that this node has no record of, such as those of
+   * other nodes.
+   */
   async others(): Promise<LocalVolume[]> {
     const drivers = new Set(this.list().flatMap(({ driver }) => driver ?? []));
     const lists = [...drivers].map(async (driver) => {
-      // An unavailable plugin must not hide the other volumes.
+      // Skip an unavailable plugin, so that the other volumes are still listed.
       const volumes = await this.#plugins.list(driver).catch(() => []);
       return volumes
         .filter(({ Name }) => !this.#volumes.has(Name))
@@ -361,6 +322,7 @@ class FolderVolumeStore implements VolumeStore {
     return (await Promise.all(lists)).flat();
   }
 
+  /** Returns the size of the volume's files in bytes, or undefined if their disk fails or hangs. */
   async sizeOf(name: string): Promise<number | undefined> {
     const source = this.sourceOf(name);
     try {
@@ -370,32 +332,44 @@ class FolderVolumeStore implements VolumeStore {
       this.#measuring.set(name, size);
       return await size;
     } catch {
-      // One bad disk must not hide the other volumes from a list.
+      // Do not throw, so that one bad disk does not fail a list of all volumes.
       return undefined;
     }
   }
 
-  scratchOf(use: string): string {
+  /** A directory on the volumes' disk for copies that are not volumes. Its user creates it and cleans it up. */
+  scratchOf(use: (typeof scratchUses)[number]): string {
     return join(this.#folder, `.${use}`);
   }
 
+  /** Where a volume of this name is or would be. */
   sourceOf(name: string): string {
     return join(this.#folder, name, '_data');
   }
 
+  /** The directory in which a copy from another node is assembled. Its parent is removed at the next start. */
   stagingOf(name: string): string {
     if (!namePattern.test(name) || name.length > nameLengthMax)
       throw new EnxameError('invalid-argument', `${JSON.stringify(name)} is not a valid volume name`);
     return join(this.#folder, `.incoming-${name}`, '_data');
   }
 
+  /**
+   * Durably turns the staged copy into the volume of this name. Call it while no container runs on the volume. An
+   * existing volume with files is renamed, never deleted, and its new name is returned. `staged` is the parent of the
+   * copy's `_data`, if that is not in the staging directory.
+   */
   adoptStaged(
-    volume: Parameters<VolumeStore['adoptStaged']>[0],
+    volume: StagedVolume,
     staged = dirname(this.stagingOf(volume.name)),
   ): Promise<string | undefined> {
     return this.#alone(volume.name, () => this.#adoptStaged(volume, staged));
   }
 
+  /**
+   * Durably renames the volume to `keptAs`. Returns false if it was created after `createdByMs`, or does not exist. In
+   * that case it is renamed if a disk brings it back.
+   */
   setAside(name: string, keptAs: string, createdByMs: number): Promise<boolean> {
     return this.#alone(name, async () => {
       const volume = this.#volumes.get(name);
@@ -412,6 +386,7 @@ class FolderVolumeStore implements VolumeStore {
     });
   }
 
+  /** Removes the volume, but moves its files to `directory`. Call it while no container runs on the volume. */
   takeOut(name: string, directory: string): Promise<void> {
     return this.#alone(name, async () => {
       await this.#markLeft(name);
@@ -420,6 +395,7 @@ class FolderVolumeStore implements VolumeStore {
     });
   }
 
+  /** True after `takeOut` or `setAside`, until the node has a volume of this name again. */
   hasLeft(name: string): boolean {
     return (
       namePattern.test(name) &&
@@ -432,7 +408,7 @@ class FolderVolumeStore implements VolumeStore {
     return join(this.#folder, leftMarkerOf(name));
   }
 
-  /** A full disk must not keep a volume from leaving. */
+  /** Ignores errors, so that a full disk does not keep a volume from leaving. */
   #markLeft(name: string): Promise<void> {
     return writeFile(this.#leftMarkerOf(name), '').catch(() => undefined);
   }
@@ -459,10 +435,7 @@ class FolderVolumeStore implements VolumeStore {
     await this.#load(newName);
   }
 
-  async #adoptStaged(
-    volume: Parameters<VolumeStore['adoptStaged']>[0],
-    staged: string,
-  ): Promise<string | undefined> {
+  async #adoptStaged(volume: StagedVolume, staged: string): Promise<string | undefined> {
     const { name } = volume;
     const createdAtMs = this.#nowMs();
     await this.#spare(name, createdAtMs);
@@ -480,6 +453,7 @@ class FolderVolumeStore implements VolumeStore {
     return keptAs;
   }
 
+  /** Throws `not-found`, or `conflict` if a container uses the volume. */
   async remove(name: string): Promise<void> {
     while (this.#making.has(name)) await this.#making.get(name)?.catch(() => undefined);
     if (!this.#volumes.has(name)) throw new EnxameError('not-found', `get ${name}: no such volume`);
@@ -522,8 +496,3 @@ class FolderVolumeStore implements VolumeStore {
 
 const stillMounted = (name: string, path: string): EnxameError =>
   new EnxameError('conflict', `remove ${name}: a file system is mounted at ${path}. Unmount it first`);
-
-/** Ignores a folder that was removed by hand. */
-function unlessMissing(error: unknown): undefined {
-  if (!isMissing(error)) throw error;
-}

@@ -7,7 +7,7 @@ import type { LocalVolume } from './volume-options.js';
 
 const markerIn = (stateDir: string): string => join(stateDir, 'volumes-disk');
 
-/** `device` is that of the volumes' directory. A full disk must not keep the node from starting. */
+/** `device` is that of the volumes' directory. Ignores a failed write, so that the node starts on a full disk. */
 export async function noteVolumesDisk(stateDir: string, device: number): Promise<void> {
   if (device !== (await stat(stateDir)).dev)
     await writeFile(markerIn(stateDir), randomUUID()).catch(() => undefined);
