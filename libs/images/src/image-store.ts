@@ -109,7 +109,7 @@ class DiskImageStore implements ImageStore {
       temporaryDir: this.#temporaryDir,
       program: this.#program,
       layerBytesMax: options.layerBytesMax ?? defaultLayerBytesMax,
-      // Unpacking a slow download mostly waits, and must not block other layers.
+      // Add a slot for each download, because unpacking a slow one mostly waits and would block other layers.
       unpackingMax: () => availableParallelism() + downloadsMax(),
       backgroundSync: this.#backgroundSync,
       faults,
@@ -177,8 +177,7 @@ class DiskImageStore implements ImageStore {
   }
 
   async load(archive: Readable, progress: (line: Progress) => void, platform?: Platform): Promise<Image[]> {
-    const lease = this.#garbage.lease();
-    try {
+    return this.#garbage.withLease(async (lease) => {
       const loaded = await loadArchive(this.#storage, lease, archive as AsyncIterable<Buffer>, {
         progress,
         platform,
@@ -192,9 +191,7 @@ class DiskImageStore implements ImageStore {
         images.push(this.#imageOf(id));
       }
       return images;
-    } finally {
-      await this.#garbage.collect(lease.release());
-    }
+    });
   }
 
   async pull(text: string, options: PullOptions): Promise<Image> {
@@ -236,17 +233,14 @@ class DiskImageStore implements ImageStore {
     }
     progress({ status: `The push refers to repository [${repositoryOf(reference)}]` });
     for (const tagged of tags) {
-      const lease = this.#garbage.lease();
-      try {
+      await this.#garbage.withLease(async (lease) => {
         const request = { reference: tagged, auth, progress, signal };
         const { id, digest, size } = await pushImage(this.#context, request, lease);
         const Tag = tagged.tag ?? 'latest';
         progress({ status: `${Tag}: digest: ${digest} size: ${size}` });
         progress({ progressDetail: {}, aux: { Tag, Digest: digest, Size: size } });
         this.#emit('push', id, familiarString(tagged));
-      } finally {
-        await this.#garbage.collect(lease.release());
-      }
+      });
     }
   }
 
@@ -365,11 +359,7 @@ class DiskImageStore implements ImageStore {
   }
 
   remove(text: string, options: RemovalOptions): Promise<RemovedLine[]> {
-    const remover = {
-      storage: this.#storage,
-      garbage: this.#garbage,
-      emit: (type: ImageEvent['type'], id: string, name: string) => this.#emit(type, id, name),
-    };
+    const remover = { storage: this.#storage, garbage: this.#garbage, emit: this.#emit.bind(this) };
     return removeImage(remover, text, options);
   }
 

@@ -76,15 +76,7 @@ export class ArchiveFiles {
       this.#heldBytes += bytes.length;
       return { digest: digestOf(bytes), size: bytes.length, bytes };
     }
-    const writer = await this.#content.writer();
-    try {
-      for await (const chunk of source) await writer.write(chunk);
-    } catch (error) {
-      await writer.abort();
-      throw error;
-    }
-    this.#lease.hold(writer.digest);
-    return { digest: await writer.commit(), size: sizeBytes };
+    return this.#content.write(source, this.#lease);
   }
 
   has(name: string): boolean {

@@ -3,7 +3,7 @@
  */
 import { isEnxameError, type Digest, type ImageId } from '#libs/model';
 import type { ContentStore } from '../content/content-store.js';
-import { digestOf } from '../content/digest.js';
+import { blobName, digestOf } from '../content/digest.js';
 import type { ImageConfig } from '../content/image-config.js';
 import type { Lease } from '../content/leases.js';
 import {
@@ -11,7 +11,6 @@ import {
   configBytesMax,
   manifestBytesMax,
   mediaTypes,
-  parseJson,
   parseManifest,
   type Descriptor,
   type Manifest,
@@ -40,6 +39,7 @@ import {
 } from '../store/finish-image.js';
 import { ArchiveFiles, invalid } from './archive-files.js';
 import { hasOldImages, readOldImages } from './old-images.js';
+import { fieldsIn, parseJson } from '../content/json.js';
 
 const indexDepthMax = 4;
 
@@ -47,10 +47,6 @@ interface FoundImage extends ImageParts {
   references: Reference[];
   /** The digest that the names refer to: that of the index containing the image, or else of its manifest. */
   topDigest: Digest;
-}
-
-function blobName(digest: Digest): string {
-  return `blobs/sha256/${digest.slice('sha256:'.length)}`;
 }
 
 /** Reads one manifest from the archive and stores its blobs. */
@@ -147,8 +143,8 @@ function readSavedManifest(bytes: Buffer): SavedImage[] {
   const isTexts = (value: unknown): value is string[] =>
     Array.isArray(value) && value.every((item) => typeof item === 'string');
   return list.map((item: unknown) => {
-    const fields = (typeof item === 'object' && item !== null ? item : {}) as Record<string, unknown>;
-    const { Config: config, RepoTags: tags } = fields;
+    const fields = fieldsIn(item);
+    const { Config: config, RepoTags: tags, Parent: parent } = fields;
     // `Layers` may be null or absent for an image without layers.
     const layers = fields['Layers'] ?? [];
     if (typeof config !== 'string') throw invalid('manifest.json: Config must be a file name');
@@ -156,12 +152,11 @@ function readSavedManifest(bytes: Buffer): SavedImage[] {
     if (tags !== null && tags !== undefined && !isTexts(tags))
       throw invalid('manifest.json: RepoTags must be a list of image names');
     const references = (tags ?? []).map((tag) => withDefaultTag(parseReference(tag)));
-    const { Parent: parent } = fields;
     return {
       config,
       layers,
       references,
-      ...(typeof parent === 'string' ? { parent: parent as Digest } : {}),
+      parent: typeof parent === 'string' ? (parent as Digest) : undefined,
     };
   });
 }
@@ -208,8 +203,7 @@ async function composeImage(
 ): Promise<FoundImage> {
   const { configBytes } = image;
   const config = { digest: digestOf(configBytes), size: configBytes.length };
-  lease.hold(config.digest);
-  await content.put(configBytes);
+  await content.keep(configBytes, lease);
   const layers: { digest: Digest; size: number; mediaType: string }[] = [];
   for (const name of image.layers) {
     layers.push({ ...(await files.keep(name)), mediaType: await files.layerMediaType(name) });
@@ -217,8 +211,7 @@ async function composeImage(
   const bytes = composeManifest(config, layers);
   // A generated manifest is subject to the same limits.
   parseManifest(bytes);
-  lease.hold(digestOf(bytes));
-  const digest = await content.put(bytes);
+  const digest = await content.keep(bytes, lease);
   return {
     configDigest: config.digest,
     configBytes,
@@ -235,8 +228,7 @@ async function readDockerArchive(parts: LoadDependencies): Promise<FoundImage[]>
     const configBytes = await files.read(saved.config, configBytesMax);
     const known = await findOciManifests(files, digestOf(configBytes), saved.references);
     const images = known.length > 0 ? known : [await composeImage(parts, { ...saved, configBytes })];
-    const { parent } = saved;
-    found.push(...(parent === undefined ? images : images.map((image) => ({ ...image, parent }))));
+    found.push(...images.map((image) => ({ ...image, parent: saved.parent })));
   }
   return found;
 }

@@ -4,9 +4,10 @@
  */
 import type { Digest } from '#libs/model';
 import { posix } from 'node:path';
-import { configBytesMax, manifestBytesMax, parseJson } from '../content/manifest.js';
+import { configBytesMax, manifestBytesMax } from '../content/manifest.js';
 import { parseReference, withDefaultTag, type Reference } from '../reference/reference.js';
 import { invalid, type ArchiveFiles } from './archive-files.js';
+import { isRecord, parseJson, type Fields } from '../content/json.js';
 
 const layersMax = 200;
 
@@ -17,8 +18,6 @@ export interface OldImage {
   layers: string[];
   references: Reference[];
 }
-
-type Fields = Record<string, unknown>;
 
 /** Per-layer fields that the current configuration format does not have. */
 const fieldsOfLayer = ['id', 'parent', 'parent_id', 'layer_id', 'throwaway', 'Size'];
@@ -107,7 +106,6 @@ function parentOf({ parent }: Fields): string | undefined {
 
 function fieldsOf(bytes: Buffer, name: string): Fields {
   const value = parseJson(bytes, name);
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw invalid(`${name} is not a JSON object`);
-  return value as Fields;
+  if (!isRecord(value)) throw invalid(`${name} is not a JSON object`);
+  return value;
 }

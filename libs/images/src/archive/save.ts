@@ -4,7 +4,7 @@
  * `docker load`.
  */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
-import { hexOf } from '../content/digest.js';
+import { blobName, hexOf } from '../content/digest.js';
 import type { Lease } from '../content/leases.js';
 import { mediaTypes } from '../content/manifest.js';
 import {
@@ -17,6 +17,7 @@ import {
 import type { ImageStorage } from '../store/finish-image.js';
 import type { ImageRecord, ManifestRecord } from '../store/image-records.js';
 import { tarEnd, tarFile, tarHeader, tarPadding } from './tar-writer.js';
+import type { ContentDescriptor } from '../content/external-content.js';
 
 export interface SavedName {
   reference: Reference;
@@ -77,21 +78,10 @@ export function selectNamed(storage: ImageStorage, names: readonly string[]): Sa
   });
 }
 
-interface OciDescriptor {
-  mediaType: string;
-  digest: Digest;
-  size: number;
-  annotations?: Record<string, string>;
-}
-
-function blobName(digest: Digest): string {
-  return `blobs/sha256/${hexOf(digest)}`;
-}
-
 /**
  * Returns the manifest with this digest, or one under an index with this digest, or else the image's first manifest.
  */
-function manifestFor(record: ImageRecord, digest: Digest | undefined): ManifestRecord {
+export function manifestFor(record: ImageRecord, digest: Digest | undefined): ManifestRecord {
   const found =
     record.manifests.find((manifest) => manifest.digest === digest) ??
     record.manifests.find(({ indexes }) => indexes.some((index) => index.digest === digest)) ??
@@ -103,7 +93,7 @@ function manifestFor(record: ImageRecord, digest: Digest | undefined): ManifestR
 class Archive {
   /** The blobs and their modification times in the archive. A configuration gets the image's creation time. */
   readonly #blobs = new Map<Digest, number>();
-  readonly #descriptors: OciDescriptor[] = [];
+  readonly #descriptors: ContentDescriptor[] = [];
   readonly #documents: object[] = [];
   readonly #repositories: Record<string, Record<string, string>> = {};
   readonly #storage: ImageStorage;

@@ -6,8 +6,9 @@
 import { EnxameError, type Digest } from '#libs/model';
 import type { ContentDescriptor } from '../content/external-content.js';
 import { parseImageConfig } from '../content/image-config.js';
-import { dockerTypeOf, mediaTypes, parseJson, readDescriptor } from '../content/manifest.js';
+import { dockerTypeOf, mediaTypes, readDescriptor } from '../content/manifest.js';
 import { isDigest } from '../reference/reference.js';
+import { isRecord, parseJson, type Fields } from '../content/json.js';
 
 export const cacheConfigType = 'application/vnd.buildkit.cacheconfig.v0';
 /** An annotation on a layer's descriptor. */
@@ -118,12 +119,6 @@ export function createdAnnotationOf(createdAtMs: number): Record<string, string>
 export interface CacheDocument {
   config: ContentDescriptor;
   layers: ReadonlyMap<Digest, CacheLayer>;
-}
-
-type Fields = Record<string, unknown>;
-
-function isRecord(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function listIn(value: unknown): unknown[] {

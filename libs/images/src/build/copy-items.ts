@@ -1,9 +1,9 @@
 /** The sources of COPY and ADD: files from a context, a stage, an image, an archive or a here-document. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { createHash } from 'node:crypto';
 import { isIgnored, type IgnoreRules } from './ignore-file.js';
 import { baseOf, hasWildcard, insidePath } from './source/path-walk.js';
-import type { SourceEntry, SourceTree } from './source/source-tree.js';
+import { rootEntry, type SourceEntry, type SourceTree } from './source/source-tree.js';
 
 /** A file to copy, or the contents of a directory. */
 export interface CopyItem {
@@ -32,10 +32,6 @@ export class MissingSource extends EnxameError {
   }
 }
 
-function failed(verb: string, message: string): EnxameError {
-  return new EnxameError('invalid-argument', `${verb} failed: ${message}`);
-}
-
 export interface ItemOptions {
   keepsOwner: boolean;
 }
@@ -49,7 +45,7 @@ export function selectItems(
 ): CopyItem[] {
   const path = insidePath(source);
   if (path === undefined) {
-    throw failed(verb, `forbidden path outside the build context: ${source} ()`);
+    throw invalidArgument(`${verb} failed: forbidden path outside the build context: ${source} ()`);
   }
   if (hasWildcard(path)) {
     return tree.match(path).map((each) => itemOf(tree, each, tree.resolve(each) ?? tree.get(each), options));
@@ -93,16 +89,11 @@ export function itemOfBytes(
 ): CopyItem {
   const contentHash = createHash('sha256').update(bytes).digest('hex');
   const entry: SourceEntry = {
+    ...rootEntry,
+    ...file,
     path: name,
     type: 'file',
-    ...file,
-    uid: 0,
-    gid: 0,
-    link: '',
-    device: { major: 0, minor: 0 },
-    xattrs: new Map(),
     sizeBytes: bytes.length,
-    offset: 0,
     contentHash,
   };
   return {

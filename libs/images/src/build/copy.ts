@@ -4,7 +4,7 @@ import { tarEnd, tarHeader, tarPadding } from '../archive/tar-writer.js';
 import type { CopyItem } from './copy-items.js';
 import type { FileMode } from './file-mode.js';
 import { foldersAbove } from './source/path-walk.js';
-import type { SourceEntry } from './source/source-tree.js';
+import { rootEntry, type SourceEntry } from './source/source-tree.js';
 
 /** A destination, resolved in the image built so far. */
 export interface CopyTarget {
@@ -144,15 +144,11 @@ function folderEntry(path: string, target: CopyTarget, options: CopyOptions): La
   }
   const { uid, gid } = existing ?? options.owner ?? { uid: 0, gid: 0 };
   return {
-    type: 'folder',
+    ...rootEntry,
     mode: existing?.mode ?? options.mode?.ofNewFolders ?? 0o755,
     uid,
     gid,
     mtimeSeconds: existing?.mtimeSeconds ?? options.nowSeconds,
-    link: '',
-    device: { major: 0, minor: 0 },
-    xattrs: new Map(),
-    sizeBytes: 0,
   };
 }
 

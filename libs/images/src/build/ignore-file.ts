@@ -3,7 +3,7 @@
  * engine only checks the Dockerfile and the ignore file themselves, which clients always send.
  */
 import { EnxameError } from '#libs/model';
-import { foldersAbove } from './source/path-walk.js';
+import { foldersAbove, rootedPath } from './source/path-walk.js';
 
 interface Rule {
   /**
@@ -64,12 +64,7 @@ export function mayKeepBelow(rules: IgnoreRules, folder: string): boolean {
 }
 
 function cleaned(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split('/')) {
-    if (part === '..') parts.pop();
-    else if (part !== '' && part !== '.') parts.push(part);
-  }
-  return parts.length === 0 && path !== '' ? '.' : parts.join('/');
+  return path === '' ? '' : rootedPath(path) || '.';
 }
 
 /**

@@ -114,17 +114,14 @@ export class ClusterPulls {
     } = options;
     const asked = { auth, platform, keepsNames, forTask, forDeploy };
     const key = JSON.stringify([canonicalString(reference), asked, sources.digest, sources.copy]);
-    return this.#pulls.run(key, { listener: progress, signal }, async (emit, sharedSignal) => {
-      const lease = garbage.lease();
-      try {
+    return this.#pulls.run(key, { listener: progress, signal }, (emit, sharedSignal) =>
+      garbage.withLease(async (lease) => {
         const request = { reference, ...asked, ...sources, progress: emit, signal: sharedSignal };
         const id = await pullImage(context, request, lease);
         pulled(id, familiarString(reference));
         return id;
-      } finally {
-        await garbage.collect(lease.release());
-      }
-    });
+      }),
+    );
   }
 
   async describe(text: string, auth?: RegistryAuth, cluster?: ClusterImages): Promise<RemoteDescription> {

@@ -5,8 +5,7 @@
 import { EnxameError, type Digest, type RegistryAuth } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { canonicalString, familiarString, type Reference } from '../reference/reference.js';
-import { RegistryClient } from '../registry/client.js';
-import { retriesOf, type RegistryContext } from '../registry/context.js';
+import { clientFor, type RegistryContext } from '../registry/context.js';
 import { fromMirrorsFirst } from '../registry/mirrors.js';
 
 const patienceMsDefault = 5_000;
@@ -88,11 +87,11 @@ export class RegistryProbe {
     const signal = AbortSignal.any([this.#closing.signal, deadline.signal]);
     const startMs = performance.now();
     try {
-      const options = { ...retriesOf(context), attemptsMax: 2, reference, auth, signal };
+      const options = { attemptsMax: 2, reference, auth, signal };
       const digest = await fromMirrorsFirst(
         context,
         reference,
-        (endpoint) => new RegistryClient({ ...options, endpoint }).manifestDigest(reference.tag ?? 'latest'),
+        (endpoint) => clientFor(context, endpoint, options).manifestDigest(reference.tag ?? 'latest'),
         signal,
       );
       this.#tookMs.set(reference.domain, performance.now() - startMs);

@@ -3,12 +3,12 @@
  * names.
  */
 import { EnxameError, type Digest } from '#libs/model';
-// Not by name: Node.js 20 has no zstd, and would refuse to load the whole program.
+// Import the whole module: Node.js 20 has no zstd, and a named import of it would keep the program from loading.
 import * as zlib from 'node:zlib';
-import { Readable, type Transform } from 'node:stream';
+import type { Transform } from 'node:stream';
 import type { ContentStore } from './content-store.js';
 import type { Lease } from './leases.js';
-import { decompress } from './decompress.js';
+import { decompress, through } from './decompress.js';
 import { isForeign, mediaTypes } from './manifest.js';
 
 export type CompressionType = 'uncompressed' | 'gzip' | 'zstd';
@@ -83,35 +83,18 @@ export async function packedLayer(
   const before = typeOf(layer.mediaType);
   const isWanted = before === compression.type || (before !== 'uncompressed' && !compression.force);
   if (isWanted || isForeign(layer)) return layer;
-  const writer = await content.writer();
-  try {
-    const stored = content.stream(layer.digest);
-    const plain = decompress(stored as AsyncIterable<Buffer>, `the layer ${layer.digest}`);
-    if (compression.type === 'uncompressed') for await (const chunk of plain) await writer.write(chunk);
-    else for await (const chunk of compressed(plain, compression)) await writer.write(chunk);
-  } catch (error) {
-    await writer.abort();
-    throw error;
+  // Open the layer lazily, so that nothing stays open if the new blob cannot be created.
+  async function* repacked(): AsyncGenerator<Buffer> {
+    const plain = decompress(content.stream(layer.digest), `the layer ${layer.digest}`);
+    yield* compression.type === 'uncompressed' ? plain : compressed(plain, compression);
   }
-  const size = writer.sizeBytes;
-  lease.hold(writer.digest);
   const mediaType = `${mediaTypes.ociLayer}${suffixes[compression.type]}`;
-  return { digest: await writer.commit(), size, mediaType };
+  return { ...(await content.write(repacked(), lease)), mediaType };
 }
 
 export async function* compressed(
   plain: AsyncIterable<Buffer>,
   compression: Compression,
 ): AsyncGenerator<Buffer> {
-  const packing = packer(compression);
-  const input = Readable.from(plain, { objectMode: false });
-  // `pipe` does not forward errors, so pass them on to the output.
-  input.on('error', (error) => packing.destroy(error));
-  input.pipe(packing);
-  try {
-    yield* packing as AsyncIterable<Buffer>;
-  } finally {
-    input.destroy();
-    packing.destroy();
-  }
+  yield* through(plain, packer(compression));
 }

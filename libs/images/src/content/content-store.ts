@@ -14,9 +14,15 @@ import { isDigest } from '../reference/reference.js';
 import { digestOf, hexOf } from './digest.js';
 import { diskError, isZeros, temporaryName } from './disk.js';
 import type { BackgroundSync } from './background-sync.js';
+import type { Lease } from './leases.js';
 
 /** Limit on bytes queued while a write is under way; above it `write` waits. */
 const waitingBytesMax = 1024 * 1024;
+
+type Publish = (
+  temporary: string,
+  blob: { digest: Digest; sizeBytes: number; durable: boolean },
+) => Promise<void>;
 
 /** A blob that is being written. It is invisible to others until `commit`, and is discarded by `abort`. */
 export class BlobWriter {
@@ -32,19 +38,13 @@ export class BlobWriter {
 
   #endsInHole = false;
   readonly #file: FileHandle;
-  readonly #publish: (
-    temporary: string,
-    blob: { digest: Digest; sizeBytes: number; durable: boolean },
-  ) => Promise<void>;
+  readonly #publish: Publish;
 
   constructor(
     file: FileHandle,
     /** The file's path until it is committed. */
     readonly temporary: string,
-    publish: (
-      temporary: string,
-      blob: { digest: Digest; sizeBytes: number; durable: boolean },
-    ) => Promise<void>,
+    publish: Publish,
   ) {
     this.#file = file;
     this.#publish = publish;
@@ -217,15 +217,30 @@ export class ContentStore {
 
   async put(bytes: Uint8Array): Promise<Digest> {
     const digest = digestOf(bytes);
-    if (this.has(digest)) return digest;
+    if (!this.has(digest)) await this.write([bytes]);
+    return digest;
+  }
+
+  /** Like `put`, and protects the blob from garbage collection. */
+  keep(bytes: Uint8Array, lease: Lease): Promise<Digest> {
+    lease.hold(digestOf(bytes));
+    return this.put(bytes);
+  }
+
+  /** Stores a stream as a blob. `lease` holds it from before it becomes visible. */
+  async write(
+    chunks: AsyncIterable<Uint8Array> | Uint8Array[],
+    lease?: Lease,
+  ): Promise<{ digest: Digest; size: number }> {
     const writer = await this.writer();
     try {
-      await writer.write(bytes);
+      for await (const chunk of chunks) await writer.write(chunk);
     } catch (error) {
       await writer.abort();
       throw error;
     }
-    return writer.commit();
+    lease?.hold(writer.digest);
+    return { digest: await writer.commit(), size: writer.sizeBytes };
   }
 
   /** Streams the bytes from `from` up to, but not including, `end`. */

@@ -6,7 +6,7 @@ import { EnxameError } from '#libs/model';
 import { Decompress } from 'fzstd';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { Readable } from 'node:stream';
+import { Readable, type Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { errnoOf } from './disk.js';
@@ -29,8 +29,8 @@ export function detectCompression(start: Uint8Array): Compression {
 const zstdStepBytes = 1024;
 
 /**
- * Not `node:zlib`, which in Node.js 24.16 loses data without an error: it accepts a truncated frame, and stops at a frame
- * that ends inside a chunk. `pzstd` and zstd:chunked layers have many frames.
+ * Uses fzstd, because `node:zlib` in Node.js 24.16 loses data without an error: it accepts a truncated frame, and
+ * stops at a frame that ends inside a chunk. `pzstd` and zstd:chunked layers have many frames.
  */
 async function* unzstd(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let ready: Buffer[] = [];
@@ -49,17 +49,16 @@ async function* unzstd(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   yield* ready;
 }
 
-async function* gunzip(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const unzipped = createGunzip({ chunkSize: 256 * 1024 });
+export async function* through(source: AsyncIterable<Buffer>, transform: Transform): AsyncGenerator<Buffer> {
   const input = Readable.from(source, { objectMode: false });
   // `pipe` does not forward errors, so pass them on to the output.
-  input.on('error', (error) => unzipped.destroy(error));
-  input.pipe(unzipped);
+  input.on('error', (error) => transform.destroy(error));
+  input.pipe(transform);
   try {
-    yield* unzipped as AsyncIterable<Buffer>;
+    yield* transform as AsyncIterable<Buffer>;
   } finally {
     input.destroy();
-    unzipped.destroy();
+    transform.destroy();
   }
 }
 
@@ -128,7 +127,7 @@ export async function* decompress(source: AsyncIterable<Buffer>, what: string): 
     return;
   }
   try {
-    yield* compression === 'gzip' ? gunzip(all) : unzstd(all);
+    yield* compression === 'gzip' ? through(all, createGunzip({ chunkSize: 256 * 1024 })) : unzstd(all);
   } catch (error) {
     const isDamage =
       compression === 'zstd' ? !(error instanceof EnxameError) && errnoOf(error) === undefined : false;

@@ -9,3 +9,6 @@ export function digestOf(content: Uint8Array | string): Digest {
 export function hexOf(digest: string): string {
   return digest.slice('sha256:'.length);
 }
+
+/** The path of a blob in an OCI layout. */
+export const blobName = (digest: Digest): string => `blobs/sha256/${hexOf(digest)}`;

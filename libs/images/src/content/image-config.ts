@@ -2,7 +2,7 @@
 import { EnxameError, type Digest } from '#libs/model';
 import { isDigest } from '../reference/reference.js';
 import type { Image, ImageRunConfig } from '../contract.js';
-import { parseJson } from './manifest.js';
+import { isRecord, parseJson, type Fields } from './json.js';
 
 export interface ImageConfig {
   architecture: string;
@@ -22,12 +22,6 @@ const historyMax = 1000;
 function invalid(field: string, rule: string): EnxameError {
   return new EnxameError('invalid-argument', `invalid image config: ${field} ${rule}`);
 }
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-type Fields = Record<string, unknown>;
 
 /** Go writes absent lists and maps as null. */
 function isAbsent(value: unknown): value is null | undefined {

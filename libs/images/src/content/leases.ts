@@ -2,23 +2,11 @@
  * Protects the blobs and layers of images under construction from garbage collection, while no image refers to them
  * yet.
  */
-export class Leases {
-  readonly #counts = new Map<string, number>();
-
-  isHeld(digest: string): boolean {
-    return this.#counts.has(digest);
-  }
-
-  /** Opens a lease for one build, pull or load, which releases everything at once. */
-  open(): Lease {
-    return new Lease(this.#counts);
-  }
-}
-
 export class Lease {
   readonly #held = new Set<string>();
   readonly #counts: Map<string, number>;
 
+  /** `counts` is shared by all leases of a store: how many of them hold each digest. */
   constructor(counts: Map<string, number>) {
     this.#counts = counts;
   }

@@ -2,6 +2,7 @@
 import { EnxameError, type Digest } from '#libs/model';
 import { isDigest } from '../reference/reference.js';
 import type { Platform } from './platform.js';
+import { isRecord, parseJson } from './json.js';
 
 export const manifestBytesMax = 4 * 1024 * 1024;
 export const configBytesMax = 4 * 1024 * 1024;
@@ -78,20 +79,8 @@ function invalid(message: string): EnxameError {
   return new EnxameError('invalid-argument', `invalid manifest: ${message}`);
 }
 
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 function stringOr(value: unknown, otherwise: string): string {
   return typeof value === 'string' ? value : otherwise;
-}
-
-export function parseJson(bytes: Buffer, what: string): unknown {
-  try {
-    return JSON.parse(bytes.toString('utf8'));
-  } catch (error) {
-    throw new EnxameError('invalid-argument', `${what} is not JSON`, { cause: error });
-  }
 }
 
 /**
@@ -121,14 +110,8 @@ export function parseManifest(bytes: Buffer, servedAs?: string): Manifest | Inde
     throw invalid(`mediaType ${JSON.stringify(said)} does not match the manifest's content`);
   }
   const served = servedAs?.split(';')[0]?.trim();
-  const mediaType =
-    typeof said === 'string'
-      ? said
-      : served !== undefined && known.includes(served)
-        ? served
-        : isIndex
-          ? mediaTypes.ociIndex
-          : mediaTypes.ociManifest;
+  const otherwise = isIndex ? mediaTypes.ociIndex : mediaTypes.ociManifest;
+  const mediaType = stringOr(said, known.find((type) => type === served) ?? otherwise);
   return isIndex ? readIndex(document, mediaType) : readManifest(document, mediaType);
 }
 

@@ -4,9 +4,10 @@
  * Until it is synced to disk, it holds a mark with the boot ID. A layer marked by an earlier boot is discarded, and
  * unpacked again from its blob.
  */
+import { readIfPresent } from '#libs/files';
 import { EnxameError, undivided, type Digest, type FaultDomains } from '#libs/model';
 import { createReadStream, mkdirSync, renameSync } from 'node:fs';
-import { mkdir, open, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hexOf } from '../content/digest.js';
 import { diskError, errnoOf, temporaryName } from '../content/disk.js';
@@ -70,8 +71,8 @@ export class LayerStore {
     for (const name of await readdir(this.#layerDir)) {
       const diffId = `sha256:${name}`;
       if (!isDigest(diffId)) continue;
-      const size = await readText(join(this.#layerDir, name, sizeFile));
-      const writtenIn = await readText(join(this.#layerDir, name, unsyncedFile));
+      const size = readIfPresent(join(this.#layerDir, name, sizeFile));
+      const writtenIn = readIfPresent(join(this.#layerDir, name, unsyncedFile));
       const isWhole =
         /^\d+$/.test(size ?? '') && (writtenIn === undefined || backgroundSync.isOfThisBoot(writtenIn));
       if (!isWhole) {
@@ -257,14 +258,5 @@ export class LayerStore {
     const rubbish = join(this.#options.temporaryDir, temporaryName());
     renameSync(folder, rubbish);
     await removeTree(this.#options.program, rubbish);
-  }
-}
-
-async function readText(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return undefined;
-    throw error;
   }
 }

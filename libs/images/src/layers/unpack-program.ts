@@ -1,11 +1,12 @@
 /** Runs the C program that unpacks layers, because Node lacks mknod, extended attributes and openat2. */
 import { EnxameError, type Digest } from '#libs/model';
-import { spawn, type StdioOptions } from 'node:child_process';
+import { spawn, type ChildProcess, type StdioOptions } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setImmediate as othersHaveTheirTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { errnoOf } from '../content/disk.js';
+import type { CopyTarget } from '../build/copy.js';
 
 const exitBadArchive = 1;
 const exitNoSpace = 3;
@@ -22,7 +23,6 @@ export function defaultUnpackProgram(): string {
 interface Run {
   exitCode: number | null;
   signal: NodeJS.Signals | null;
-  output: string;
   message: string;
 }
 
@@ -41,30 +41,37 @@ function wiringOf(given: ProgramInput | undefined): { stdio: StdioOptions; input
   return { stdio: ['pipe', 'pipe', 'pipe', descriptor], input: growth };
 }
 
-async function run(program: string, argv: string[], given: ProgramInput | undefined): Promise<Run> {
-  const { stdio, input } = wiringOf(given);
-  const child = spawn(program, argv, { stdio, env: {} });
-  let output = '';
+/** Resolves when the program has exited, with the start of its error output. */
+function endOf(child: ChildProcess): Promise<Run> {
   let message = '';
-  child.stdout?.setEncoding('utf8').on('data', (text: string) => (output += text));
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
     if (message.length < messageBytesMax) message += text;
   });
-  const ended = new Promise<Run>((fulfil, reject) => {
-    child.once('error', (error) =>
-      reject(new EnxameError('internal', `cannot run ${program}`, { cause: error })),
+  return new Promise((fulfil, reject) => {
+    child.once('error', (cause) =>
+      reject(new EnxameError('internal', `cannot run ${child.spawnfile}`, { cause })),
     );
-    child.once('close', (exitCode, signal) => fulfil({ exitCode, signal, output, message: message.trim() }));
+    child.once('close', (exitCode, signal) => fulfil({ exitCode, signal, message: message.trim() }));
   });
-  if (input === undefined || child.stdin === null) return ended;
+}
+
+/** Returns the program's output. If it fails, throws its message after `what`. */
+async function run(program: string, argv: string[], what: string, given?: ProgramInput): Promise<string> {
+  const { stdio, input } = wiringOf(given);
+  const child = spawn(program, argv, { stdio, env: {} });
+  let output = '';
+  child.stdout?.setEncoding('utf8').on('data', (text: string) => (output += text));
+  const ended = endOf(child);
   try {
-    await feed(child.stdin, input, ended);
+    if (input !== undefined && child.stdin !== null) await feed(child.stdin, input, ended);
   } catch (error) {
     child.kill('SIGKILL');
     await ended.catch(() => undefined);
     throw error;
   }
-  return ended;
+  const result = await ended;
+  if (result.exitCode !== 0) throw failure(what, result);
+  return output;
 }
 
 /** Writes all of `input`, but stops if the program exits, in which case its error message explains why. */
@@ -124,9 +131,8 @@ export async function writeLayer(
 ): Promise<{ sizeBytes: number; diffId: Digest }> {
   const isGrowing = 'descriptor' in input && input.growth !== undefined;
   const argv = [isGrowing ? 'growing' : 'layer', folder, String(options.bytesMax)];
-  const result = await run(program, argv, input);
-  if (result.exitCode !== 0) throw failure(`cannot unpack ${options.what}`, result);
-  const [, sizeBytes, hex] = result.output.trim().split(' ');
+  const output = await run(program, argv, `cannot unpack ${options.what}`, input);
+  const [, sizeBytes, hex] = output.trim().split(' ');
   return { sizeBytes: Number(sizeBytes), diffId: `sha256:${hex}` as Digest };
 }
 
@@ -136,44 +142,34 @@ export async function writeVolume(
   input: AsyncIterable<Buffer>,
   bytesMax: number,
 ): Promise<boolean> {
-  const result = await run(defaultUnpackProgram(), ['volume', folder, String(bytesMax)], input);
-  if (result.exitCode !== 0) throw failure('cannot unpack the archive', result);
-  return result.output !== '';
+  const output = await run(
+    defaultUnpackProgram(),
+    ['volume', folder, String(bytesMax)],
+    'cannot unpack the archive',
+    input,
+  );
+  return output !== '';
 }
 
 /** Flushes the directory's whole file system to disk. */
 export async function syncFileSystem(program: string, folder: string): Promise<void> {
-  const result = await run(program, ['sync', folder], undefined);
-  if (result.exitCode !== 0) throw failure(`cannot write ${folder} to the disk`, result);
+  await run(program, ['sync', folder], `cannot write ${folder} to the disk`);
 }
 
 /** Removes a directory recursively. Does nothing if it is missing. */
 export async function removeTree(program: string, folder: string): Promise<void> {
-  const result = await run(program, ['remove', folder], undefined);
-  if (result.exitCode !== 0) throw failure(`cannot remove ${folder}`, result);
+  await run(program, ['remove', folder], `cannot remove ${folder}`);
 }
 
 /** Removes what a killed view has left mounted at `folder`, if anything. */
 export async function unmountView(folder: string): Promise<void> {
-  const result = await run(defaultUnpackProgram(), ['unmount', folder], undefined);
-  if (result.exitCode !== 0) throw failure(`cannot unmount ${folder}`, result);
+  await run(defaultUnpackProgram(), ['unmount', folder], `cannot unmount ${folder}`);
 }
 
 /** Streams the program's stdout. If the program fails, throws its message at the end. */
 async function* outputOf(program: string, argv: readonly string[], what: string): AsyncGenerator<Buffer> {
   const child = spawn(program, argv, { stdio: ['ignore', 'pipe', 'pipe'], env: {} });
-  let message = '';
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    if (message.length < messageBytesMax) message += text;
-  });
-  const ended = new Promise<Run>((fulfil, reject) => {
-    child.once('error', (error) =>
-      reject(new EnxameError('internal', `cannot run ${program}`, { cause: error })),
-    );
-    child.once('close', (exitCode, signal) =>
-      fulfil({ exitCode, signal, output: '', message: message.trim() }),
-    );
-  });
+  const ended = endOf(child);
   // Prevents an unhandled rejection if the caller stops reading before `ended` is awaited below.
   ended.catch(() => undefined);
   try {
@@ -199,26 +195,17 @@ export function readTree(program: string, layers: readonly string[], path: strin
   return outputOf(program, ['tree', ...layers, '--', path], `cannot read ${path} of the image`);
 }
 
-export interface FoundName {
-  path: string;
-  type: 'folder' | 'file' | 'other';
-  mode: number;
-  uid: number;
-  gid: number;
-  mtimeSeconds: number;
-}
-
 /** Resolves each path in an image, and returns the metadata of those of its components that exist. */
 export async function lookUp(
   program: string,
   layers: readonly string[],
   paths: readonly string[],
-): Promise<{ path: string; existing: FoundName[] }[]> {
+): Promise<CopyTarget[]> {
   const chunks: Buffer[] = [];
   const argv = ['lookup', ...layers, '--', ...paths];
   for await (const chunk of outputOf(program, argv, "cannot read the image's files")) chunks.push(chunk);
-  const found: { path: string; existing: FoundName[] }[] = [];
-  let existing: FoundName[] = [];
+  const found: CopyTarget[] = [];
+  let existing: CopyTarget['existing'] = [];
   for (const record of Buffer.concat(chunks).toString('utf8').split('\0').slice(0, -1)) {
     if (record.startsWith('> ')) {
       found.push({ path: record.slice(2), existing });

@@ -135,3 +135,13 @@ export function withDefaultTag(reference: Reference): Reference {
   if (reference.tag !== undefined || reference.digest !== undefined) return reference;
   return { ...reference, tag: 'latest' };
 }
+
+/** Like `parseReference`, but returns undefined for an invalid one. */
+export function tryReference(text: string): Reference | undefined {
+  try {
+    return parseReference(text);
+  } catch (error) {
+    if (error instanceof EnxameError) return undefined;
+    throw error;
+  }
+}

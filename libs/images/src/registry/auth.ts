@@ -5,6 +5,7 @@ import type { RegistryAuth } from '../contract.js';
 import type { Challenge } from './challenge.js';
 import type { Endpoint } from './endpoint.js';
 import { answerError } from './errors.js';
+import { fieldsIn } from '../content/json.js';
 
 /** Tokens from cloud providers list the user's permissions, and so can be large. */
 const tokenBytesMax = 1024 * 1024;
@@ -64,7 +65,7 @@ function realmOf({ challenge, endpoint }: AuthorizeOptions): URL {
     );
   }
   const url = keptSecure(new URL(realm, endpoint.baseUrl), new URL(endpoint.baseUrl));
-  // An HTTPS registry must not be able to make us send a password in the clear.
+  // Require HTTPS if the registry uses it, so that it cannot make us send a password in the clear.
   const allowed = endpoint.baseUrl.startsWith('https:') ? ['https:'] : ['https:', 'http:'];
   if (!allowed.includes(url.protocol)) {
     throw new EnxameError(
@@ -126,10 +127,7 @@ function tokenOf(body: string, from: string): { token: string; identityToken?: s
       cause: error,
     });
   }
-  const fields = (typeof document === 'object' && document !== null ? document : {}) as Record<
-    string,
-    unknown
-  >;
+  const fields = fieldsIn(document);
   const token = fields['token'] || fields['access_token'];
   if (typeof token !== 'string' || !/^[\x21-\x7e]+$/.test(token)) {
     throw new EnxameError('unavailable', 'authorization server did not include a token in the response');

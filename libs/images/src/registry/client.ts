@@ -125,7 +125,11 @@ export class RegistryClient {
       const url = this.#url('manifests', reference);
       const answer = await this.send('GET', url, { accept: manifestAccept });
       await this.expect(answer, [200], reference);
-      const bytes = await this.#body('GET', url, answer, manifestBytesMax, 'the image manifest');
+      const bytes = await readBounded(
+        this.#wrapped(url, answer.body),
+        manifestBytesMax,
+        'the image manifest',
+      );
       const digest = digestOf(bytes);
       const said = isDigest(reference) ? reference : headerOf(answer, 'docker-content-digest');
       if (said !== undefined && isDigest(said) && said !== digest) {
@@ -161,7 +165,7 @@ export class RegistryClient {
       const url = this.#url('blobs', digest);
       const answer = await this.send('GET', url, {});
       await this.expect(answer, [200]);
-      const bytes = await this.#body('GET', url, answer, bytesMax, `the blob ${digest}`);
+      const bytes = await readBounded(this.#wrapped(url, answer.body), bytesMax, `the blob ${digest}`);
       if (digestOf(bytes) !== digest) {
         throw new EnxameError('data-damaged', `image verification failed for digest ${digest}`);
       }
@@ -174,15 +178,11 @@ export class RegistryClient {
    * Makes only one attempt, because only the reader knows where to resume.
    */
   openBlob(digest: Digest, from: number): Promise<OpenedBlob> {
-    return this.#open(this.blobUrl(digest), from);
+    return this.openUrl(this.blobUrl(digest), from);
   }
 
   /** Like `openBlob`, for a URL from a manifest. Credentials are sent only to the registry's own host. */
-  openUrl(url: string, from: number): Promise<OpenedBlob> {
-    return this.#open(url, from);
-  }
-
-  async #open(url: string, from: number): Promise<OpenedBlob> {
+  async openUrl(url: string, from: number): Promise<OpenedBlob> {
     const answer = await this.send('GET', url, from > 0 ? { range: `bytes=${from}-` } : {});
     await this.expect(answer, [200, 206]);
     const range = /^bytes (\d+)-/.exec(headerOf(answer, 'content-range') ?? '');
@@ -203,15 +203,6 @@ export class RegistryClient {
     } catch (error) {
       if (this.#options.signal?.aborted === true || error instanceof EnxameError) throw error;
       throw transportError('GET', url, error);
-    }
-  }
-
-  async #body(method: string, url: string, answer: Answer, bytesMax: number, what: string): Promise<Buffer> {
-    try {
-      return await readBounded(answer.body, bytesMax, what);
-    } catch (error) {
-      if (this.#options.signal?.aborted === true || error instanceof EnxameError) throw error;
-      throw transportError(method, url, error);
     }
   }
 

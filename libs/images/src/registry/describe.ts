@@ -7,8 +7,8 @@ import { familiarString, type Reference } from '../reference/reference.js';
 import { peerEndpoint } from './endpoint.js';
 import { fromMirrorsFirst } from './mirrors.js';
 import type { FetchedManifest, RegistryClient } from './client.js';
-import type { RegistryContext } from './context.js';
-import { clientFor, referenceSuffix } from './pull.js';
+import { clientFor, type RegistryContext } from './context.js';
+import { referenceSuffix } from './pull.js';
 
 export interface RemoteDescription {
   mediaType: string;
@@ -23,7 +23,7 @@ export async function describeRemote(
   { reference, auth }: { reference: Reference; auth?: RegistryAuth | undefined },
 ): Promise<RemoteDescription> {
   return fromMirrorsFirst(context, reference, async (endpoint) => {
-    const client = clientFor(context, endpoint, { reference, auth, peers: [], progress: () => undefined });
+    const client = clientFor(context, endpoint, { reference, auth });
     return describe(client, await client.manifest(referenceSuffix(reference)));
   });
 }
@@ -50,7 +50,7 @@ export async function describeAtPeers(
   for (const peer of peers) {
     const endpoint = peerEndpoint(peer, reference, context);
     try {
-      const client = clientFor(context, endpoint, { reference, peers: [], progress: () => undefined });
+      const client = clientFor(context, endpoint, { reference });
       const manifest = await client.manifest(referenceSuffix(reference));
       if (manifest.origin === 'local') return await describe(client, manifest);
     } catch (error) {

@@ -7,7 +7,7 @@ import { exchange } from '../outbound/exchange.js';
 import { headerBytesMax, type Outbound, type Route } from '../outbound/outbound.js';
 import { isSilence } from '../outbound/transport-error.js';
 import type { PeerSource } from '../contract.js';
-import { defaultDomain, repositoryOf, type Reference } from '../reference/reference.js';
+import { defaultDomain, type Reference } from '../reference/reference.js';
 
 export interface RegistryOptions {
   /**
@@ -52,7 +52,7 @@ export interface EndpointDependencies {
 }
 
 const dockerHubHost = 'registry-1.docker.io';
-/** Docker has no such timeout. The kernel detects a dead server, and this timeout detects one that hangs. */
+/** Long, because Docker has no such timeout. It only detects a server that hangs; the kernel detects a dead one. */
 const defaultHeadersTimeoutMs = 30 * 60_000;
 const defaultIdleTimeoutMs = 60_000;
 const greetingTimeoutMs = 10_000;
@@ -111,7 +111,7 @@ async function accessTo(
 ): Promise<Access> {
   let found: LookupAddress[] = [];
   const insecure = await isInsecureHost(host, options.insecureHosts ?? [], async (name) => {
-    // A proxy resolves the name itself, so this node's answer says nothing about the server.
+    // Skip the lookup behind a proxy, which resolves the name itself and may get other addresses.
     if (outbound.proxyFor(new URL(`https://${host}`)) === undefined) found = await outbound.addressesOf(name);
     return found.map(({ address }) => address);
   });
@@ -207,7 +207,7 @@ export function peerEndpoint(
   return {
     kind: 'peer',
     baseUrl: peer.baseUrl.replace(/\/+$/, ''),
-    path: repositoryOf(reference).slice(reference.domain.length + 1),
+    path: reference.path,
     query: `?ns=${encodeURIComponent(reference.domain)}`,
     // Nodes reach each other directly, whatever proxy there is.
     route: { userAgent: outbound.userAgent, to: () => ({ dispatcher }) },

@@ -1,6 +1,7 @@
 /** Registry and network errors, worded as Docker words them. */
 import { EnxameError } from '#libs/model';
 import { isLasting, verbOf } from '../outbound/transport-error.js';
+import { fieldsIn } from '../content/json.js';
 
 const wordsLengthMax = 500;
 
@@ -13,10 +14,7 @@ export function registryErrorOf(body: string): { code: string; words: string } |
     // Not every proxy in front of a registry speaks JSON; the status is then all there is.
     return undefined;
   }
-  const fields = (typeof document === 'object' && document !== null ? document : {}) as Record<
-    string,
-    unknown
-  >;
+  const fields = fieldsIn(document);
   const first: unknown = Array.isArray(fields['errors']) ? fields['errors'][0] : undefined;
   if (typeof first !== 'object' || first === null) {
     const details = fields['details'];

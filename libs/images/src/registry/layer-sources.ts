@@ -5,36 +5,17 @@ import type { Progress } from '../contract.js';
 import type { RegistryClient } from './client.js';
 import { downloadBlob, type DownloadOptions } from './download.js';
 import { retriesOf, type RegistryContext } from './context.js';
+import { isFullDisk } from './mirrors.js';
 
 const progressPeriodMs = 100;
 /** An interrupted download from a peer is resumed once. After that, the next peer or the registry is tried. */
 const peerAttemptsMax = 2;
 
-/**
- * The peers to ask for individual layers. A peer that fails for any reason other than a missing layer is not asked
- * again.
- */
-export class SharingPeers {
-  readonly #failed = new Set<RegistryClient>();
-  readonly #clients: readonly RegistryClient[];
-
-  constructor(clients: readonly RegistryClient[]) {
-    this.#clients = clients;
-  }
-
-  *willing(): Generator<RegistryClient> {
-    for (const client of this.#clients) if (!this.#failed.has(client)) yield client;
-  }
-
-  leaveOut(client: RegistryClient): void {
-    this.#failed.add(client);
-  }
-}
-
 /** Clients to ask. */
 export interface LayerSources {
   client: RegistryClient;
-  sharing: SharingPeers;
+  /** The peers to ask first. One that fails for any reason other than a missing layer is removed. */
+  sharing: Set<RegistryClient>;
 }
 
 export type FetchUse = Required<Pick<DownloadOptions, 'signal' | 'readAlong'>> & {
@@ -48,11 +29,11 @@ export async function fetchBlob(
   layer: Descriptor,
   use: FetchUse,
 ): Promise<void> {
-  for (const peer of sharing.willing()) {
+  for (const peer of sharing) {
     const failure = await attempt(fromClient(context, peer, layer, use), use);
     if (failure === undefined) return;
     if (failure instanceof EnxameError && failure.code === 'not-found') continue;
-    sharing.leaveOut(peer);
+    sharing.delete(peer);
     context.log(`cannot fetch layer ${layer.digest} from ${peer.endpoint.baseUrl}`, failure);
   }
   for (const url of isForeign(layer) ? webUrls(layer) : []) {
@@ -75,7 +56,7 @@ async function attempt(options: DownloadOptions, { signal }: FetchUse): Promise<
     await downloadBlob(options);
     return undefined;
   } catch (error) {
-    if (signal.aborted || (error instanceof EnxameError && error.code === 'resource-exhausted')) throw error;
+    if (signal.aborted || isFullDisk(error)) throw error;
     return error;
   }
 }

@@ -3,9 +3,9 @@ import { EnxameError, isEnxameError } from '#libs/model';
 import { STATUS_CODES } from 'node:http';
 import type { RegistryAuth } from '../contract.js';
 import { defaultDomain } from '../reference/reference.js';
-import { RegistryClient } from './client.js';
+import type { RegistryClient } from './client.js';
 import { registryEndpoint } from './endpoint.js';
-import { retriesOf, type RegistryContext } from './context.js';
+import { clientFor, type RegistryContext } from './context.js';
 
 /** No retries, because a user is waiting. */
 const attemptsMax = 1;
@@ -25,17 +25,10 @@ export async function checkLogin(context: RegistryContext, request: LoginRequest
   const host = hostOf(request.server);
   const reference = { domain: host, path: 'login' };
   const endpoint = await registryEndpoint(context, reference, request.signal);
-  const client = new RegistryClient({
-    endpoint,
-    reference,
-    auth: request.auth,
-    ...retriesOf(context),
-    attemptsMax,
-    // No scopes: the token service only has to know the user.
-    scopes: [],
-    offline: true,
-    ...(request.signal === undefined ? {} : { signal: request.signal }),
-  });
+  const { auth, signal } = request;
+  // Ask for no scopes, because the token service only has to know the user.
+  const asked = { reference, auth, signal, attemptsMax, scopes: [], offline: true };
+  const client = clientFor(context, endpoint, asked);
   const url = `${endpoint.baseUrl}/v2/`;
   const answer = await ask(client, url);
   await answer.body.dump();

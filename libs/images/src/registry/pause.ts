@@ -1,5 +1,6 @@
 /** Waiting between attempts. */
 import { backoffMs, withJitter } from '#libs/model';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const delayFactorMax = 16;
 
@@ -13,16 +14,5 @@ export function retryPauseMs(attempt: number, firstMs: number, fraction: number 
 
 /** Waits; rejects at once with the signal's reason when it aborts. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  signal?.throwIfAborted();
-  await new Promise<void>((fulfil, reject) => {
-    const onAbort = (): void => {
-      clearTimeout(timer);
-      reject(signal?.reason);
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', onAbort);
-      fulfil();
-    }, ms);
-    signal?.addEventListener('abort', onAbort, { once: true });
-  });
+  await sleep(ms, undefined, { signal }).catch(() => signal?.throwIfAborted());
 }

@@ -1,6 +1,5 @@
 /** Fetches one image, from other nodes or from its registry. */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
-import { digestOf } from '../content/digest.js';
 import type { ImageConfig } from '../content/image-config.js';
 import type { Lease } from '../content/leases.js';
 import type { ArrivingLayer } from '../layers/layer-store.js';
@@ -16,15 +15,14 @@ import type { PeerSource, Progress, RegistryAuth, TagClaim } from '../contract.j
 import { canonicalString, familiarString, type Reference } from '../reference/reference.js';
 import type { Origin } from '../store/image-records.js';
 import { checkParts, publish, type ImageParts } from '../store/finish-image.js';
-import { RegistryClient } from './client.js';
+import type { RegistryClient } from './client.js';
 import { peerEndpoint, type Endpoint } from './endpoint.js';
-import { retriesOf, type RegistryContext } from './context.js';
-import { fetchBlob, SharingPeers, type FetchUse } from './layer-sources.js';
+import { clientFor, type RegistryContext } from './context.js';
+import { fetchBlob, type FetchUse } from './layer-sources.js';
 import { fromMirrorsFirst, isFullDisk } from './mirrors.js';
+import { allOrAbort } from './shared-work.js';
 
 const indexDepthMax = 4;
-/** A peer that fails is not asked again: the next one or the registry is. */
-const peerAttemptsMax = 1;
 /** In a large cluster, at most this many peers are asked for a layer before the registry. */
 const sharingPeersMax = 8;
 
@@ -52,21 +50,6 @@ export function referenceSuffix({ tag, digest }: Reference): string {
   return digest ?? tag ?? 'latest';
 }
 
-export function clientFor(
-  context: RegistryContext,
-  endpoint: Endpoint,
-  request: PullRequest,
-): RegistryClient {
-  return new RegistryClient({
-    endpoint,
-    reference: request.reference,
-    auth: request.auth,
-    ...retriesOf(context),
-    ...(endpoint.kind === 'peer' ? { attemptsMax: peerAttemptsMax } : {}),
-    signal: request.signal,
-  });
-}
-
 /**
  * Pulls the whole image from a peer only if its digest is known, because a peer cannot forge that. Otherwise the
  * manifest comes from a mirror or the registry, and each layer from any peer that has it, even as part of another
@@ -81,12 +64,12 @@ export async function pullImage(
   const endpoints = peers.map((peer) => peerEndpoint(peer, reference, context));
   try {
     const clients = endpoints.map((endpoint) => clientFor(context, endpoint, request));
-    // Peers only have images of their own platform.
+    // Skip peers if a platform is requested, because they only have images of their own.
     const asksPeers =
       copy !== undefined || (reference.digest !== undefined && request.platform === undefined);
     for (const client of asksPeers ? clients : []) {
       try {
-        return await new Pull(context, request, client, new SharingPeers([]), lease).run();
+        return await new Pull(context, request, client, new Set(), lease).run();
       } catch (error) {
         if (signal?.aborted === true || isFullDisk(error)) throw error;
         if (error instanceof EnxameError && error.code === 'not-found') continue;
@@ -99,7 +82,7 @@ export async function pullImage(
         `cannot fetch ${familiarString(reference)} (${request.digest}): the nodes that had the image are unreachable or have removed it`,
       );
     }
-    const sharing = new SharingPeers(clients.slice(0, sharingPeersMax));
+    const sharing = new Set(clients.slice(0, sharingPeersMax));
     const pull = (endpoint: Endpoint): Promise<ImageId> =>
       new Pull(context, request, clientFor(context, endpoint, request), sharing, lease).run();
     return await fromMirrorsFirst(context, reference, pull, signal);
@@ -128,7 +111,7 @@ class Pull {
     context: RegistryContext,
     request: PullRequest,
     readonly client: RegistryClient,
-    readonly sharing: SharingPeers,
+    readonly sharing: Set<RegistryClient>,
     lease: Lease,
   ) {
     this.#context = context;
@@ -230,29 +213,15 @@ class Pull {
       );
     }
     const bytes = await this.client.smallBlob(digest, configBytesMax);
-    this.#lease.hold(digestOf(bytes));
-    await content.put(bytes);
+    await content.keep(bytes, this.#lease);
     return bytes;
   }
 
   /** Fetches all layers concurrently, up to the download limit. The first failure aborts the others. */
   async #fetchLayers(layers: readonly Descriptor[], config: ImageConfig): Promise<void> {
-    const abort = new AbortController();
-    const signals =
-      this.#request.signal === undefined ? [abort.signal] : [abort.signal, this.#request.signal];
-    const signal = AbortSignal.any(signals);
-    const work = layers.map(async (layer, i) => {
-      try {
-        await this.#fetchLayer(layer, config.diffIds[i] ?? layer.digest, signal);
-      } catch (error) {
-        // Abort the other layers with this error, so that the first error is the one that is reported.
-        abort.abort(error);
-        throw error;
-      }
-    });
-    // Wait for all downloads: none may write to the disk after the pull has returned.
-    await Promise.allSettled(work);
-    signal.throwIfAborted();
+    await allOrAbort(layers, this.#request.signal, (layer, i, signal) =>
+      this.#fetchLayer(layer, config.diffIds[i] ?? layer.digest, signal),
+    );
   }
 
   /** Concurrent pulls that need the same layer share one download, and all report its progress. */

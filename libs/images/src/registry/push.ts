@@ -1,18 +1,19 @@
 /** `docker push`: layers first, each only when the registry lacks it, then the config, then the manifest. */
 import { EnxameError, type Digest, type ImageId } from '#libs/model';
 import { gzipped, packedLayer } from '../content/compression.js';
-import { digestOf } from '../content/digest.js';
 import type { Lease } from '../content/leases.js';
 import type { Limiter } from '#libs/concurrency';
 import { composeManifest, isForeign, manifestBytesMax, mediaTypes } from '../content/manifest.js';
 import type { IndexedBlob, Progress, RegistryAuth } from '../contract.js';
 import { familiarName, familiarString, repositoryOf, type Reference } from '../reference/reference.js';
 import type { IndexRecord, ManifestRecord } from '../store/image-records.js';
-import { RegistryClient } from './client.js';
+import type { RegistryClient } from './client.js';
 import { registryEndpoint, type Endpoint } from './endpoint.js';
-import { retriesOf, type RegistryContext } from './context.js';
+import { clientFor, type RegistryContext } from './context.js';
 import { mountsMax } from './repository.js';
 import { uploadBlob } from './upload.js';
+import { manifestFor } from '../archive/save.js';
+import { allOrAbort } from './shared-work.js';
 
 const progressPeriodMs = 100;
 
@@ -47,35 +48,23 @@ export async function pushImage(
   }
   const config = record.id as string as Digest;
   const diffIds = catalog.diffIdsOf(record.id) ?? [];
-  const stored =
-    record.manifests.find(({ digest }) => digest === named.name.digest) ??
-    record.manifests.find(({ indexes }) => indexes.some(({ digest }) => digest === named.name.digest)) ??
-    record.manifests[0];
-  if (stored === undefined) throw new Error(`internal error: image ${record.id} has no manifest`);
+  const stored = manifestFor(record, named.name.digest);
   for (const diffId of diffIds) progress({ status: 'Preparing', progressDetail: {}, id: shortId(diffId) });
   // A locally built index is pushed unchanged, with everything that it refers to.
   const index = catalog.ownIndexOf({ imageId: record.id, digest: named.name.digest });
   const manifest = index === undefined ? await packed(context, stored, config, lease) : stored;
   const endpoint = await registryEndpoint(context, reference, request.signal);
   const client = new Push(context, request, endpoint);
-  const abort = new AbortController();
-  const signal = AbortSignal.any([abort.signal, ...(request.signal ? [request.signal] : [])]);
-  const work = manifest.layers.map(async (layer, i) => {
+  const { signal = new AbortController().signal } = request;
+  await allOrAbort(manifest.layers, signal, async (layer, i, layerSignal) => {
     const id = shortId(diffIds[i] ?? layer.digest);
     // A non-distributable layer without URLs is pushed all the same: nobody could get the image otherwise.
     if (isForeign(layer) && layer.urls !== undefined) {
       progress({ status: 'Skipped foreign layer', progressDetail: {}, id });
       return;
     }
-    try {
-      await client.blob(layer, id, signal);
-    } catch (error) {
-      abort.abort(error);
-      throw error;
-    }
+    await client.blob(layer, id, layerSignal);
   });
-  await Promise.allSettled(work);
-  signal.throwIfAborted();
   await client.blob({ digest: config, size: content.sizeOf(config) ?? 0 }, undefined, signal);
   const top = index ?? manifest;
   if (index !== undefined) await client.below(index, manifest, lease, signal);
@@ -111,8 +100,7 @@ async function packed(
   const layers: ManifestRecord['layers'] = [];
   for (const layer of stored.layers) layers.push(await packedLayer({ content, lease }, layer, gzipped));
   const bytes = composeManifest({ digest: config, size: content.sizeOf(config) ?? 0 }, layers);
-  lease.hold(digestOf(bytes));
-  const digest = await content.put(bytes);
+  const digest = await content.keep(bytes, lease);
   return { digest, mediaType: mediaTypes.ociManifest, layers, indexes: [] };
 }
 
@@ -137,14 +125,7 @@ class Push {
 
     const { reference, auth, signal } = request;
     const scopes = [`repository:${reference.path}:pull,push`];
-    this.#client = new RegistryClient({
-      endpoint,
-      reference,
-      auth,
-      ...retriesOf(context),
-      signal,
-      scopes,
-    });
+    this.#client = clientFor(context, endpoint, { reference, auth, signal, scopes });
   }
 
   async blob({ digest, size }: PushedBlob, id: string | undefined, signal: AbortSignal): Promise<void> {

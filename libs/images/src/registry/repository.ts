@@ -1,12 +1,10 @@
 /** A registry's repository as a store for content other than this node's images, such as build caches and indexes. */
-import type { Digest } from '#libs/model';
 import { Readable } from 'node:stream';
 import { digestOf } from '../content/digest.js';
-import type { ContentDescriptor, ContentSource, ContentTarget } from '../content/external-content.js';
+import type { ContentSource, ContentTarget } from '../content/external-content.js';
 import type { RegistryAuth } from '../contract.js';
 import type { Reference } from '../reference/reference.js';
-import { RegistryClient } from './client.js';
-import { retriesOf, type RegistryContext } from './context.js';
+import { clientFor, type RegistryContext } from './context.js';
 import { registryEndpoint, type Endpoint } from './endpoint.js';
 import { fromMirrorsFirst } from './mirrors.js';
 import { uploadBlob } from './upload.js';
@@ -45,55 +43,26 @@ function repositoryAt(
   context: RegistryContext,
   endpoint: Endpoint,
   { reference, auth, signal, writes = false, isPlugin = false }: RepositoryRequest,
-): Repository {
+): ContentSource & ContentTarget {
   const scopes =
     writes || isPlugin
       ? [`repository${isPlugin ? '(plugin)' : ''}:${reference.path}:${writes ? 'pull,push' : 'pull'}`]
       : undefined;
-  const client = new RegistryClient({
-    endpoint,
-    reference,
-    auth,
-    ...retriesOf(context),
-    signal,
-    scopes,
-  });
-  return new Repository(context, reference, client);
-}
-
-class Repository implements ContentSource, ContentTarget {
-  readonly #context: RegistryContext;
-  readonly #reference: Reference;
-  readonly #client: RegistryClient;
-
-  constructor(context: RegistryContext, reference: Reference, client: RegistryClient) {
-    this.#context = context;
-    this.#reference = reference;
-    this.#client = client;
-  }
-
-  async document(reference: string): Promise<Buffer> {
-    return (await this.#client.manifest(reference)).bytes;
-  }
-
-  async *blob(digest: Digest): AsyncGenerator<Buffer> {
-    yield* (await this.#client.openBlob(digest, 0)).body;
-  }
-
-  async putBlob(
-    { digest }: Pick<ContentDescriptor, 'digest'>,
-    read: () => AsyncIterable<Buffer>,
-  ): Promise<void> {
-    await uploadBlob({
-      client: this.#client,
-      digest,
-      mountFrom: this.#context.storage.catalog.repositoriesWith(digest, this.#reference).slice(0, mountsMax),
-      read: () => Readable.from(read(), { objectMode: false }),
-      onProgress: () => undefined,
-    });
-  }
-
-  async putDocument(bytes: Buffer, mediaType: string, tag?: string): Promise<void> {
-    await this.#client.putManifest(tag ?? digestOf(bytes), bytes, mediaType);
-  }
+  const client = clientFor(context, endpoint, { reference, auth, signal, scopes });
+  return {
+    document: async (name) => (await client.manifest(name)).bytes,
+    async *blob(digest) {
+      yield* (await client.openBlob(digest, 0)).body;
+    },
+    async putBlob({ digest }, read) {
+      await uploadBlob({
+        client,
+        digest,
+        mountFrom: context.storage.catalog.repositoriesWith(digest, reference).slice(0, mountsMax),
+        read: () => Readable.from(read(), { objectMode: false }),
+        onProgress: () => undefined,
+      });
+    },
+    putDocument: (bytes, mediaType, tag) => client.putManifest(tag ?? digestOf(bytes), bytes, mediaType),
+  };
 }

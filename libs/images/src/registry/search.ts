@@ -5,10 +5,11 @@ import { transportError } from '../outbound/transport-error.js';
 import type { RegistryAuth, SearchResult } from '../contract.js';
 import { defaultDomain, familiarName, splitDomain, type Reference } from '../reference/reference.js';
 import { keptSecure, readBounded } from './auth.js';
-import { RegistryClient } from './client.js';
+import type { RegistryClient } from './client.js';
 import { registryEndpoint, type Endpoint } from './endpoint.js';
 import { fromMirrorsFirst } from './mirrors.js';
-import { retriesOf, type RegistryContext } from './context.js';
+import { clientFor, type RegistryContext } from './context.js';
+import { fieldsIn } from '../content/json.js';
 
 const answerBytesMax = 4 * 1024 * 1024;
 /** The page limit is high, because some registries return only 50 names per page. */
@@ -37,14 +38,7 @@ export async function searchRegistry(
   const reference = { domain, path: words };
   const endpoint = await registryEndpoint(context, reference, signal);
   const baseUrl = isHub ? 'https://index.docker.io' : endpoint.baseUrl;
-  const client = new RegistryClient({
-    endpoint: { ...endpoint, baseUrl },
-    reference,
-    auth,
-    ...retriesOf(context),
-    attemptsMax,
-    signal,
-  });
+  const client = clientFor(context, { ...endpoint, baseUrl }, { reference, auth, attemptsMax, signal });
   const found = await readJson(client, `${baseUrl}/v1/search?q=${encodeURIComponent(words)}&n=${limit}`);
   if (found !== undefined) return resultsOf(found.document).slice(0, limit);
   const names: string[] = [];
@@ -71,7 +65,7 @@ export async function tagsOfRepository(
   { reference, auth, signal }: { reference: Reference; auth?: RegistryAuth; signal?: AbortSignal },
 ): Promise<string[]> {
   const ask = async (endpoint: Endpoint): Promise<string[]> => {
-    const client = new RegistryClient({ endpoint, reference, auth, ...retriesOf(context), signal });
+    const client = clientFor(context, endpoint, { reference, auth, signal });
     const tags: string[] = [];
     const url = `${endpoint.baseUrl}/v2/${endpoint.path}/tags/list`;
     for await (const page of pagesOf(client, url, 'tags')) {
@@ -151,8 +145,7 @@ async function readJson(client: RegistryClient, url: string): Promise<Page | und
 function resultsOf(document: Record<string, unknown>): SearchResult[] {
   const results: unknown[] = Array.isArray(document['results']) ? document['results'] : [];
   return results.flatMap((item) => {
-    if (typeof item !== 'object' || item === null) return [];
-    const { name, description, star_count: stars, is_official: official } = item as Record<string, unknown>;
+    const { name, description, star_count: stars, is_official: official } = fieldsIn(item);
     if (typeof name !== 'string') return [];
     return {
       name,

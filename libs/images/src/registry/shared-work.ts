@@ -85,3 +85,20 @@ export class SharedWork<Result, Line extends { id?: string; status?: string }> {
     for (const shared of this.#running.values()) shared.abort.abort(reason);
   }
 }
+
+/**
+ * Runs `work` for all items at once. The first failure aborts the others, and is thrown once they have all ended, so that
+ * none of them still writes afterwards.
+ */
+export async function allOrAbort<Item>(
+  items: readonly Item[],
+  given: AbortSignal | undefined,
+  work: (item: Item, index: number, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const abort = new AbortController();
+  const signal = AbortSignal.any(given === undefined ? [abort.signal] : [abort.signal, given]);
+  await Promise.all(
+    items.map((item, i) => work(item, i, signal).catch((error: unknown) => abort.abort(error))),
+  );
+  signal.throwIfAborted();
+}

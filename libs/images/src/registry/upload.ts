@@ -47,7 +47,7 @@ async function isThere(client: RegistryClient, digest: Digest): Promise<boolean>
     return answer.statusCode === 200;
   } catch (error) {
     client.throwIfAborted();
-    // A failing registry is reported by the upload.
+    // If the registry is failing, the upload that follows reports that.
     if (error instanceof EnxameError) return false;
     throw error;
   }

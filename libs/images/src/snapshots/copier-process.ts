@@ -18,7 +18,7 @@ export class CopierProcess {
     const child = spawn(defaultUnpackProgram(), argv, { env: {} });
     this.#child = child;
     let [output, errors] = ['', ''];
-    // If the program exits early, its own message says why.
+    // Ignore a broken pipe. If the program exits early, its own message says why.
     child.stdin.on('error', () => undefined);
     child.stderr.setEncoding('utf8').on('data', (text: string) => (errors += text));
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -33,7 +33,7 @@ export class CopierProcess {
         resolve(
           exitCode === exitNoView
             ? new ViewUnavailable('failed-precondition', message)
-            : failure(what, { exitCode, signal, output, message }),
+            : failure(what, { exitCode, signal, message }),
         );
       });
     });

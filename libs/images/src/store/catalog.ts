@@ -14,6 +14,7 @@ import {
   isDigest,
   parseReference,
   repositoryOf,
+  tryReference,
   withDefaultTag,
   type Reference,
 } from '../reference/reference.js';
@@ -206,13 +207,9 @@ export class Catalog {
 
   /** Record of a name; undefined for ids and invalid references. */
   nameOf(text: string): NameRecord | undefined {
-    let reference: Reference;
-    try {
-      reference = withDefaultTag(parseReference(text));
-    } catch (error) {
-      if (error instanceof EnxameError) return undefined;
-      throw error;
-    }
+    const parsed = tryReference(text);
+    if (parsed === undefined) return undefined;
+    const reference = withDefaultTag(parsed);
     if (reference.digest === undefined) return own(this.#names.tags, canonicalString(reference));
     // Docker ignores the tag if there is also a digest.
     return own(this.#names.digests, `${repositoryOf(reference)}@${reference.digest}`);
@@ -257,14 +254,12 @@ export class Catalog {
   }
 
   /**
-   * Whether the image is private. Old records do not say whether it was pulled with credentials, so assume that it was
+   * Whether the image is private. If its record does not say, assume that it was pulled with credentials
    * if all its names came from a registry.
    */
   #isPrivate({ id, isPrivate }: ImageRecord): boolean {
     if (isPrivate !== undefined) return isPrivate;
-    const names = [...Object.values(this.#names.tags), ...Object.values(this.#names.digests)].filter(
-      ({ imageId }) => imageId === id,
-    );
+    const names = this.#namesOf(id);
     return names.length > 0 && names.every(({ origin }) => origin === 'registry');
   }
 
@@ -279,14 +274,8 @@ export class Catalog {
 
   /** Returns the tag that `text` names, or all tags of the repository if it names none. */
   tagsOf(text: string): { imageId: ImageId; name: { reference: Reference; digest: Digest } }[] {
-    let wanted: Reference;
-    try {
-      wanted = parseReference(text);
-    } catch (error) {
-      if (error instanceof EnxameError) return [];
-      throw error;
-    }
-    if (wanted.digest !== undefined) return [];
+    const wanted = tryReference(text);
+    if (wanted === undefined || wanted.digest !== undefined) return [];
     const repository = repositoryOf(wanted);
     return Object.entries(this.#names.tags)
       .map(([canonical, name]) => ({ reference: parseReference(canonical), name }))
@@ -389,8 +378,12 @@ export class Catalog {
   }
 
   hasName(id: ImageId): boolean {
+    return this.#namesOf(id).length > 0;
+  }
+
+  #namesOf(id: ImageId): NameRecord[] {
     const names = [...Object.values(this.#names.tags), ...Object.values(this.#names.digests)];
-    return names.some(({ imageId }) => imageId === id);
+    return names.filter(({ imageId }) => imageId === id);
   }
 
   /** Makes an image visible under its names, atomically for readers; its blobs and layers are stored already. */
@@ -456,8 +449,7 @@ export class Catalog {
   async drop(id: ImageId): Promise<string[] | undefined> {
     return this.#changes.run(async () => {
       const entry = this.#entries.get(id);
-      const names = [...Object.values(this.#names.tags), ...Object.values(this.#names.digests)];
-      if (entry === undefined || names.some(({ imageId }) => imageId === id)) return undefined;
+      if (entry === undefined || this.hasName(id)) return undefined;
       await this.#records.removeImage(id);
       this.#entries.delete(id);
       this.#needed = undefined;
@@ -466,7 +458,7 @@ export class Catalog {
   }
 }
 
-/** Names are user input, so `constructor` must not find an inherited property. */
+/** Ignores inherited properties, because names are user input, such as `constructor`. */
 function own(names: Record<string, NameRecord>, key: string): NameRecord | undefined {
   return Object.hasOwn(names, key) ? names[key] : undefined;
 }

@@ -16,7 +16,7 @@ export function namesOf(id: ImageId, names: Record<string, NameRecord>): NameEnt
 export function isDeployBuild(record: ImageRecord, digests: NameEntry[], tags: NameEntry[]): boolean {
   if (record.buildKey === undefined && record.fetchedForTask !== true) return false;
   if (digests.length === 0 || digests.some(([, { source }]) => source !== 'deploy')) return false;
-  // In formats 1 to 7, a user's new tag does not change the digest's source.
+  // Also look for a later tag by a user, because in formats 1 to 7 that does not change the digest's source.
   const lastMs = Math.max(...digests.map(([, { namedAtMs = 0 }]) => namedAtMs));
   return tags.every(([, { source, namedAtMs = 0 }]) => source !== 'user' || namedAtMs <= lastMs);
 }

@@ -14,7 +14,6 @@ import {
   type PackableLayer,
 } from '../content/compression.js';
 import type { ContentDescriptor } from '../content/external-content.js';
-import { digestOf } from '../content/digest.js';
 import { decompress } from '../content/decompress.js';
 import { temporaryName } from '../content/disk.js';
 import { parseImageConfig, type ImageConfig } from '../content/image-config.js';
@@ -165,23 +164,21 @@ export class DiskImageWork implements ImageWork {
   ): Promise<ImageId> {
     const { storage, lease } = this.#dependencies;
     const { catalog, content } = storage;
-    lease.hold(digestOf(bytes));
-    const digest = await content.put(bytes);
+    const digest = await content.keep(bytes, lease);
     const base = parent === undefined ? undefined : catalog.recordOf(parent)?.manifests[0];
     const layers: ManifestRecord['layers'] = [...(base?.layers ?? [])];
     if (layer !== undefined)
       layers.push({ digest: layer.digest, size: layer.sizeBytes, mediaType: layer.mediaType });
     const manifest = composeManifest({ digest, size: bytes.length }, layers);
-    lease.hold(digestOf(manifest));
-    const manifestDigest = await content.put(manifest);
+    const manifestDigest = await content.keep(manifest, lease);
     const id = digest as string as ImageId;
     await catalog.add(
       {
         id,
         config: parseImageConfig(bytes),
         manifest: { digest: manifestDigest, mediaType: mediaTypes.ociManifest, layers, indexes: [] },
-        ...(parent === undefined ? {} : { parent }),
-        ...(buildKey === undefined ? {} : { buildKey }),
+        parent,
+        buildKey,
       },
       storage.nowMs(),
     );
@@ -228,16 +225,7 @@ export class DiskImageWork implements ImageWork {
 
   async addCompressed(tar: AsyncIterable<Buffer>): Promise<{ digest: Digest; size: number }> {
     const { storage, lease } = this.#dependencies;
-    const writer = await storage.content.writer();
-    try {
-      for await (const chunk of compressed(tar, gzipped)) await writer.write(chunk);
-    } catch (error) {
-      await writer.abort();
-      throw error;
-    }
-    const size = writer.sizeBytes;
-    lease.hold(writer.digest);
-    return { digest: await writer.commit(), size };
+    return storage.content.write(compressed(tar, gzipped), lease);
   }
 
   unpackRoot(folder: string, layers: readonly Digest[]): Promise<void> {
@@ -250,8 +238,7 @@ export class DiskImageWork implements ImageWork {
 
   async putBlob(bytes: Buffer): Promise<Digest> {
     const { storage, lease } = this.#dependencies;
-    lease.hold(digestOf(bytes));
-    return storage.content.put(bytes);
+    return storage.content.keep(bytes, lease);
   }
 
   sizeOf(digest: Digest): number {

@@ -7,6 +7,7 @@ import {
   familiarString,
   parseReference,
   repositoryOf,
+  tryReference,
   withDefaultTag,
 } from '../reference/reference.js';
 
@@ -90,15 +91,10 @@ export function planRemoval(
 }
 
 function nameAmong(text: string, names: readonly string[]): string | undefined {
-  try {
-    const reference = withDefaultTag(parseReference(text));
-    const familiar =
-      reference.digest === undefined
-        ? familiarString(reference)
-        : `${familiarName(reference)}@${reference.digest}`;
-    return names.find((name) => name === familiar);
-  } catch (error) {
-    if (error instanceof EnxameError) return undefined;
-    throw error;
-  }
+  const reference = tryReference(text);
+  if (reference === undefined) return undefined;
+  const { digest } = reference;
+  const familiar =
+    digest === undefined ? familiarString(withDefaultTag(reference)) : `${familiarName(reference)}@${digest}`;
+  return names.find((name) => name === familiar);
 }

@@ -3,7 +3,7 @@
  * rule names.
  */
 import { EnxameError, suggestion } from '#libs/model';
-import { parseReference } from '../../reference/reference.js';
+import { tryReference } from '../../reference/reference.js';
 import { variablesOf } from '../run-config.js';
 import { checkDirectiveIn, readCheckOptions } from './check-options.js';
 import type { CheckRule } from './check-rules.js';
@@ -222,7 +222,7 @@ class Checker {
             'UndefinedArgInFrom',
             `FROM argument '${missing}' is not declared${suggestion(missing, [...this.#globalNames])}`,
           );
-    if (!isReference(this.#expanded(image, this.#defaults)))
+    if (!tryReference(this.#expanded(image, this.#defaults)))
       this.#warn(
         line,
         'InvalidDefaultArgInFrom',
@@ -347,16 +347,6 @@ class Checker {
           `EXPOSE instruction should not define an IP address or host-port mapping, found '${word}'`,
         );
     }
-  }
-}
-
-function isReference(name: string): boolean {
-  try {
-    parseReference(name);
-    return true;
-  } catch (error) {
-    if (error instanceof EnxameError) return false;
-    throw error;
   }
 }
 

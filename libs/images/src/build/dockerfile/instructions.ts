@@ -163,8 +163,7 @@ function needWords(line: LogicalLine, words: string[]): string[] {
 function commandOf(line: LogicalLine): CommandForm {
   const words = jsonWords(line);
   if (words !== undefined) return { kind: 'exec', words };
-  if (line.rest.trim() !== '') return { kind: 'shell', line: line.rest };
-  return { kind: 'shell', line: '' };
+  return { kind: 'shell', line: line.rest.trim() === '' ? '' : line.rest };
 }
 
 function readFrom(line: LogicalLine): InstructionBody {

@@ -82,7 +82,7 @@ export function outlineOf(
 }
 
 function addMount(outline: BuildOutline, text: string, line: number): void {
-  // Variables have their values only when the step runs.
+  // Skip mounts with variables, whose values are known only when the step runs.
   if (text.includes('$')) return;
   const mount = readRunMount(text);
   const location = placeOf(line);

@@ -15,24 +15,17 @@ const linksMax = 40;
 /** An incoming file, from an archive or from a client that sends its directory. */
 export type SourceMember = Omit<ArchiveMember, 'sizeBytes'>;
 
-export interface SourceEntry {
+export interface SourceEntry extends Omit<ArchiveMember, 'name' | 'type' | 'content'> {
   /** `src/main.c`; empty for the root. */
   path: string;
-  type: 'file' | 'folder' | 'symlink' | 'character' | 'block' | 'fifo';
-  mode: number;
-  uid: number;
-  gid: number;
-  mtimeSeconds: number;
-  link: string;
-  device: { major: number; minor: number };
-  xattrs: ReadonlyMap<string, Buffer>;
-  sizeBytes: number;
+  type: Exclude<ArchiveMember['type'], 'link' | 'other'>;
   offset: number;
   /** SHA-256 of a file's content. */
   contentHash: string;
 }
 
-const rootEntry: SourceEntry = {
+/** Also provides the defaults for entries that do not come from an archive. */
+export const rootEntry: SourceEntry = {
   path: '',
   type: 'folder',
   mode: 0o755,
