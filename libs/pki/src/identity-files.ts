@@ -87,17 +87,18 @@ export function openIdentity(
   return undefined;
 }
 
+function invalidIdentity(where: string, cause: unknown): EnxameError {
+  const message = `${where}: invalid node identity: a certificate or the private key is not valid`;
+  return new EnxameError('data-damaged', message, { cause });
+}
+
 function factsOf(pems: Omit<Pems, 'keyPem'>, where: string): CertificateFacts {
   try {
     // Verify as of the certificate's start time, because an expired certificate still identifies the node.
     const nowMs = Date.parse(new X509Certificate(pems.certificatePem).validFrom);
     return verifyNodeCertificate({ ...pems, nowMs });
   } catch (error) {
-    throw new EnxameError(
-      'data-damaged',
-      `${where}: invalid node identity: a certificate or the private key is not valid`,
-      { cause: error },
-    );
+    throw invalidIdentity(where, error);
   }
 }
 
@@ -109,11 +110,7 @@ function identityFrom(pems: Pems, where: string): NodeIdentity {
     const fits = certificate.checkPrivateKey(createPrivateKey(keyPem));
     if (fits) return { keyPem, certificatePem, rootCertificatePem, ...facts };
   } catch (error) {
-    throw new EnxameError(
-      'data-damaged',
-      `${where}: invalid node identity: a certificate or the private key is not valid`,
-      { cause: error },
-    );
+    throw invalidIdentity(where, error);
   }
   throw new EnxameError(
     'data-damaged',

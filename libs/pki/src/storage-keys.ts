@@ -105,17 +105,13 @@ function seal(value: unknown, unlockKey: string): Sealed {
     cipher.final(),
     cipher.getAuthTag(),
   ]);
-  const [saltText, nonceText, keysText] = [salt, nonce, sealed].map((bytes) => bytes.toString('base64'));
-  return { salt: saltText ?? '', nonce: nonceText ?? '', keys: keysText ?? '' };
+  return { salt: salt.toString('base64'), nonce: nonce.toString('base64'), keys: sealed.toString('base64') };
 }
 
 function unseal<Value>(sealed: Sealed, unlockKey: string): Value {
-  const [salt, nonce, bytes] = [sealed.salt, sealed.nonce, sealed.keys].map((text) =>
-    Buffer.from(text, 'base64'),
-  );
-  if (salt === undefined || nonce === undefined || bytes === undefined)
-    throw new Error('internal error: the salt, nonce or keys were not decoded');
-  const key = wrappingKey(unlockKey, salt);
+  const nonce = Buffer.from(sealed.nonce, 'base64');
+  const bytes = Buffer.from(sealed.keys, 'base64');
+  const key = wrappingKey(unlockKey, Buffer.from(sealed.salt, 'base64'));
   try {
     const decipher = createDecipheriv(algorithm, key, nonce, { authTagLength: tagBytes });
     decipher.setAuthTag(bytes.subarray(-tagBytes));

@@ -2,6 +2,7 @@
 import type * as X509 from '@peculiar/x509';
 import { webcrypto } from 'node:crypto';
 import { signingKeyOf } from './signing-key.js';
+import { pemOf } from './certificate-request.js';
 
 export type { X509 };
 
@@ -28,9 +29,7 @@ export function generateKeys(): Promise<CryptoKeyPair> {
 }
 
 export async function privateKeyToPem(key: CryptoKey): Promise<string> {
-  const der = Buffer.from(await webcrypto.subtle.exportKey('pkcs8', key));
-  const lines = der.toString('base64').match(/.{1,64}/g) ?? [];
-  return `-----BEGIN PRIVATE KEY-----\n${lines.join('\n')}\n-----END PRIVATE KEY-----\n`;
+  return pemOf('PRIVATE KEY', Buffer.from(await webcrypto.subtle.exportKey('pkcs8', key)));
 }
 
 /** Imports a CA's key in the form that the X.509 library needs. */
