@@ -1,7 +1,7 @@
 /** `npm run bench -- login`: what a visitor's login adds to the gateway's processor time for a request. */
 import { readFileSync } from 'node:fs';
 import { launchBrowser, newPage } from '../dashboard/browser.js';
-import { eventually, run, shell, TestCluster } from '../harness/cluster.js';
+import { run, shell, TestCluster } from '../harness/cluster.js';
 import { GatewayClient } from '../harness/gateway.js';
 import { dashboardHost, NodeProvider } from '../harness/openid-providers.js';
 import { machineLoad, spread, summarize } from './figures.js';
@@ -50,10 +50,7 @@ async function logIn(address: string): Promise<string> {
   );
   try {
     const page = await newPage(browser, { ignoreHTTPSErrors: true });
-    // Chromium drops its requests when a network device of the machine changes.
-    await eventually('the login', 30_000, async () =>
-      (await page.goto('https://private.example.test'))?.ok(),
-    );
+    await page.goto('https://private.example.test');
     return (await page.context().cookies(page.url())).map(({ name, value }) => `${name}=${value}`).join('; ');
   } finally {
     await browser.close();

@@ -1,6 +1,8 @@
 /** Debian's Chromium, logged in to a test cluster's dashboard. */
-import { accessSync, constants } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { accessSync, constants, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { chromium, type Browser, type BrowserContextOptions, type Page } from 'playwright-core';
 import { enxameMain, run, type TestCluster } from '../harness/cluster.js';
 
@@ -16,6 +18,15 @@ function findChromium(): string {
   throw new Error('chromium is not in PATH: run "apt install chromium"');
 }
 
+/** Compiles `steady_network.c`, and returns the library's path. */
+function steadyNetwork(): string {
+  const root = fileURLToPath(new URL('../../..', import.meta.url));
+  const library = join(root, 'build', `steady-network-${process.pid}.so`);
+  execFileSync('cc', ['-shared', '-fPIC', '-o', library, join(root, 'e2e/dashboard/steady_network.c')]);
+  process.once('exit', () => rmSync(library, { force: true }));
+  return library;
+}
+
 export function launchBrowser(...flags: string[]): Promise<Browser> {
   // Without these flags, Chromium keeps contacting Google's servers.
   const offline = [
@@ -26,6 +37,7 @@ export function launchBrowser(...flags: string[]): Promise<Browser> {
   ];
   return chromium.launch({
     executablePath: findChromium(),
+    env: { ...process.env, LD_PRELOAD: steadyNetwork() },
     args: [...offline, '--no-first-run', '--disable-gpu', '--no-proxy-server', ...flags],
   });
 }

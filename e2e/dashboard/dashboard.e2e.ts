@@ -48,15 +48,7 @@ describe('the dashboard', function () {
       (request) => request.url().startsWith(new URL(url).origin) || faults.push(request.url()),
     );
     opened.on('websocket', () => sockets++);
-    // Chromium cancels a request when another test's cluster changes the machine's addresses.
-    let isCut = false;
-    opened.on('requestfailed', (request) => (isCut ||= request.resourceType() === 'script'));
-    await eventually('the page', async () => {
-      const wasCut = isCut;
-      isCut = false;
-      await (wasCut ? opened.reload() : opened.goto(url));
-      return !isCut;
-    });
+    await opened.goto(url);
     return opened;
   }
 

@@ -34,8 +34,7 @@ describe('logins', function () {
 
   async function open(url: string): Promise<Page> {
     const page = await newPage(browser, { ignoreHTTPSErrors: true });
-    // Chromium drops its requests when a network device of the machine changes.
-    await eventually(url, 30_000, () => page.goto(url).then(() => true));
+    await page.goto(url);
     return page;
   }
 
