@@ -17,6 +17,7 @@ import { benchGatewayReleases } from './gateway/releases.js';
 import { benchGatewaySpeed } from './gateway/speed.js';
 import { benchIdleStandbys } from './idle-standbys.js';
 import { benchIdle } from './idle.js';
+import { benchInterfaces } from './interfaces/bench.js';
 import { benchLeaderFailover } from './leader-failover.js';
 import { benchLogs } from './logs.js';
 import { benchPlace } from './place.js';
@@ -38,6 +39,7 @@ const isQuick = process.argv.includes('--quick');
 const benches: Record<string, () => Promise<void>> = {
   start: benchStart,
   idle: () => benchIdle(isQuick),
+  interfaces: () => benchInterfaces(isQuick),
   autoscale: () => benchAutoscale(isQuick),
   ...backupBenches(isQuick),
   containers: benchContainers,
