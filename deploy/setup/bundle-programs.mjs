@@ -105,6 +105,23 @@ const loadedOnUse = (filter) => ({
 });
 
 /**
+ * Loads Node's built-in modules with `require`. An `import` reads every export, and so loads all that a module would
+ * load only on use, such as the streams and the file watchers of node:fs.
+ * @type {import('esbuild').Plugin}
+ */
+const requiredBuiltins = {
+  name: 'required-builtins',
+  setup(bundle) {
+    bundle.onResolve({ filter: /^node:/ }, ({ path, kind }) =>
+      kind === 'import-statement' ? { path, namespace: 'builtin' } : undefined,
+    );
+    bundle.onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
+      contents: `module.exports = require('${path}');`,
+    }));
+  },
+};
+
+/**
  * `keepNames` redefines the name of every function, and of a closure each time it is created, which costs time and memory. Only
  * constructors need their names. The new helper is padded to the length of esbuild's, so the source map stays valid.
  */
@@ -168,14 +185,15 @@ export async function bundlePrograms(root) {
   const command = await build({
     ...esm,
     entryPoints: { enxame: 'dist/apps/cli/src/main.js' },
-    plugins: [...esm.plugins, loadedOnUse(/^node:(crypto|https|tls|readline\/promises)$/)],
+    plugins: [...esm.plugins, loadedOnUse(/^node:(crypto|https|tls|readline\/promises)$/), requiredBuiltins],
+    keepNames: false,
     splitting: true,
     chunkNames: 'enxame-[hash]',
   });
   const inputs = [small, modules, command].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const packages = { all: packagesIn(small, modules, command), client: packagesIn(command) };
   writeFileSync(join(folder, 'packages.json'), JSON.stringify(packages));
-  const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^(empty|lazy):/.test(input));
+  const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^(empty|lazy|builtin):/.test(input));
   writeFileSync(
     inputsFile,
     JSON.stringify([...own, 'package-lock.json', 'deploy/setup/bundle-programs.mjs']),

@@ -24,7 +24,7 @@ services:
     restart: always
     command: [sh, -c, "echo data > /data/file; seq 100; exec sleep 99999"]
     volumes: [db:/data]
-    labels: {enxame.backup: daily}
+    labels: {enxame.backup: "@daily"}
     deploy: {${quickUpdates}}
   report:
     image: ${busyboxImage}
