@@ -7,7 +7,6 @@ import {
   type Change,
   compareTaskStates,
   type Config,
-  type CoreTableName,
   EnxameError,
   type ErrorCode,
   extended,
@@ -26,7 +25,7 @@ import {
 import { freezeDeep } from './freeze.js';
 import type { StateWriter, StoreState } from './state.js';
 
-export type Outcome = { ok: true } | { ok: false; code: ErrorCode; message: string };
+export type Outcome = { ok: true } | Refusal;
 
 export interface Applied {
   state: StoreState;
@@ -42,21 +41,9 @@ interface Refusal {
   message: string;
 }
 
-/** Nouns of the tables' objects, for error messages. */
-const tableNouns = {
-  clusters: 'cluster',
-  nodes: 'node',
-  services: 'service',
-  revisions: 'revision',
-  tasks: 'task',
-  networks: 'network',
-  secrets: 'secret',
-  configs: 'config',
-  attachments: 'attachment',
-} as const satisfies Record<CoreTableName, string>;
-
+/** The word for one of the table's objects in error messages, such as `service` or `token`. */
 function nounOf(table: TableName): string {
-  return isCoreTable(table) ? tableNouns[table] : table.slice(table.indexOf('/') + 1);
+  return isCoreTable(table) ? table.slice(0, -1) : table.slice(table.indexOf('/') + 1);
 }
 
 /**
@@ -225,31 +212,35 @@ function movesBack(task: Readonly<Task>, field: string, value: unknown): boolean
   return false;
 }
 
+const nameIndexOf = {
+  services: 'serviceNames',
+  networks: 'networkNames',
+  secrets: 'secretNames',
+  configs: 'configNames',
+} as const;
+
 /**
  * Returns a refusal if another object already has this object's name, node index or unique key, or if it would be a
  * second cluster.
  */
 function findClash(writer: StateWriter, table: TableName, object: AnyObject): Refusal | undefined {
   switch (table) {
-    case 'services': {
-      const { Name: name } = (object as Service).spec;
-      return taken(writer.serviceByName(name), object) ? nameTaken('service', name) : undefined;
-    }
-    case 'networks': {
-      const { Name: name } = (object as Network).spec;
-      return taken(writer.networkByName(name), object) ? nameTaken('network', name) : undefined;
-    }
-    case 'secrets': {
-      const { Name: name } = (object as Secret).spec;
-      return taken(writer.secretByName(name), object) ? payloadTaken('secret', name) : undefined;
-    }
+    case 'services':
+    case 'networks':
+    case 'secrets':
     case 'configs': {
-      const { Name: name } = (object as Config).spec;
-      return taken(writer.configByName(name), object) ? payloadTaken('config', name) : undefined;
+      const { Name: name } = (object as Service | Network | Secret | Config).spec;
+      if (!taken(writer.holderOf(nameIndexOf[table], name), object)) return undefined;
+      // Swarm's wording, which clients and scripts look for.
+      const prefix =
+        table === 'secrets' || table === 'configs'
+          ? 'rpc error: code = AlreadyExists desc ='
+          : 'name conflicts with an existing object:';
+      return refuse('conflict', `${prefix} ${nounOf(table)} ${name} already exists`);
     }
     case 'nodes': {
       const { index } = object as Node;
-      const other = writer.nodeByIndex(index);
+      const other = writer.holderOf('nodeIndexes', String(index));
       return taken(other, object)
         ? refuse('conflict', `node index ${index} is already assigned to node ${other?.id}`)
         : undefined;
@@ -279,15 +270,6 @@ function findRepeatedKey(writer: StateWriter, table: FeatureTableName, row: Feat
 
 function taken(holder: Readonly<AnyObject> | undefined, object: AnyObject): boolean {
   return holder !== undefined && holder.id !== object.id;
-}
-
-/** Uses Swarm's wording, which clients and scripts look for. */
-function nameTaken(noun: string, name: string): Refusal {
-  return refuse('conflict', `name conflicts with an existing object: ${noun} ${name} already exists`);
-}
-
-function payloadTaken(noun: string, name: string): Refusal {
-  return refuse('conflict', `rpc error: code = AlreadyExists desc = ${noun} ${name} already exists`);
 }
 
 function refuse(code: ErrorCode, message: string): Refusal {

@@ -102,13 +102,8 @@ describe('store: over a real log', () => {
   });
 
   it('refuses a transaction over the size limit before proposing it', async () => {
-    const small = createClusterStore({
-      raft: node,
-      machine,
-      clock: { nowMs: () => 1 },
-      limits: { transactionBytesMax: 100 },
-    });
-    expect(await codeOf(small.propose([service('a', 'x'.repeat(100))]))).to.equal('invalid-argument');
+    const large = service('a', 'x'.repeat(24 * 1024 * 1024));
+    expect(await codeOf(store.propose([large]))).to.equal('invalid-argument');
     expect(store.view().services.size).to.equal(0);
   });
 });

@@ -20,29 +20,19 @@ export interface ReplicatedLog {
   readIndex(): Promise<number>;
 }
 
-export interface ClusterStoreOptions {
+interface ClusterStoreOptions {
   raft: ReplicatedLog;
   /** The state machine that `raft` feeds. */
   machine: StoreMachine;
   clock: { nowMs(): number };
-  limits?: Partial<ClusterStoreLimits>;
 }
 
-export interface ClusterStoreLimits {
-  transactionBytesMax: number;
-  /** No further transaction is added to an entry once it exceeds this size. */
-  entryBytesMax: number;
-  /** While this many entries are in flight, new transactions wait and are batched. */
-  entriesInFlightMax: number;
-  waitingMax: number;
-}
-
-const defaultLimits: ClusterStoreLimits = {
-  transactionBytesMax: 24 * 1024 * 1024,
-  entryBytesMax: 1024 * 1024,
-  entriesInFlightMax: 2,
-  waitingMax: 8192,
-};
+const transactionBytesMax = 24 * 1024 * 1024;
+/** No further transaction is added to an entry once it exceeds this size. */
+const entryBytesMax = 1024 * 1024;
+/** While this many entries are in flight, new transactions wait and are batched. */
+const entriesInFlightMax = 2;
+const waitingMax = 8192;
 
 export interface ReplicatedStore extends ClusterStore {
   view(): StoreState;
@@ -58,7 +48,7 @@ interface Waiting {
 }
 
 export function createClusterStore(options: ClusterStoreOptions): ReplicatedStore {
-  return new LogBackedStore(options, { ...defaultLimits, ...options.limits });
+  return new LogBackedStore(options);
 }
 
 class LogBackedStore implements ReplicatedStore {
@@ -66,11 +56,9 @@ class LogBackedStore implements ReplicatedStore {
   #inFlight = 0;
   #isFlushScheduled = false;
   readonly #options: ClusterStoreOptions;
-  readonly #limits: ClusterStoreLimits;
 
-  constructor(options: ClusterStoreOptions, limits: ClusterStoreLimits) {
+  constructor(options: ClusterStoreOptions) {
     this.#options = options;
-    this.#limits = limits;
   }
 
   view(): StoreState {
@@ -89,15 +77,15 @@ class LogBackedStore implements ReplicatedStore {
   propose(changes: Change[], options: ProposeOptions = {}): Promise<{ index: number }> {
     const encoded = encodeChanges(changes);
     const bytes = Buffer.byteLength(encoded, 'utf8');
-    if (bytes > this.#limits.transactionBytesMax) {
+    if (bytes > transactionBytesMax) {
       return Promise.reject(
         new EnxameError(
           'invalid-argument',
-          `the change to the cluster is too large: ${bytes} bytes (the limit is ${this.#limits.transactionBytesMax})`,
+          `the change to the cluster is too large: ${bytes} bytes (the limit is ${transactionBytesMax})`,
         ),
       );
     }
-    if (this.#waiting.length >= this.#limits.waitingMax) {
+    if (this.#waiting.length >= waitingMax) {
       return Promise.reject(
         new EnxameError(
           'resource-exhausted',
@@ -121,7 +109,7 @@ class LogBackedStore implements ReplicatedStore {
   }
 
   #flush(): void {
-    while (this.#waiting.length > 0 && this.#inFlight < this.#limits.entriesInFlightMax) {
+    while (this.#waiting.length > 0 && this.#inFlight < entriesInFlightMax) {
       const batch = this.#takeBatch();
       this.#inFlight++;
       void this.#commit(batch).finally(() => {
@@ -134,7 +122,7 @@ class LogBackedStore implements ReplicatedStore {
   #takeBatch(): Waiting[] {
     let bytes = 0;
     let count = 0;
-    while (count < this.#waiting.length && (count === 0 || bytes < this.#limits.entryBytesMax)) {
+    while (count < this.#waiting.length && (count === 0 || bytes < entryBytesMax)) {
       bytes += this.#waiting[count]?.encoded.length ?? 0;
       count++;
     }

@@ -1,7 +1,5 @@
 export { type Applied, applyTransaction, type Outcome } from './apply.js';
 export {
-  type ClusterStoreLimits,
-  type ClusterStoreOptions,
   createClusterStore,
   type ReplicatedLog,
   type ReplicatedStore,

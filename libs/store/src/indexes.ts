@@ -21,72 +21,52 @@ import { GroupedMap } from './grouped-map.js';
 import { OrderedMap } from './ordered-map.js';
 
 /** Indexes that map a name to an object. Those that select a subset of a table, such as `managers`, are keyed by id. */
-interface NameIndexes {
-  serviceNames: OrderedMap<Readonly<Service>>;
-  networkNames: OrderedMap<Readonly<Network>>;
-  secretNames: OrderedMap<Readonly<Secret>>;
-  configNames: OrderedMap<Readonly<Config>>;
-  waitingTasks: OrderedMap<Readonly<Task>>;
-  waitingAttachments: OrderedMap<Readonly<Attachment>>;
-  nodeIndexes: OrderedMap<Readonly<Node>>;
-  managers: OrderedMap<Readonly<Node>>;
-}
+const nameIndexes = () => ({
+  serviceNames: OrderedMap.empty<Readonly<Service>>(),
+  networkNames: OrderedMap.empty<Readonly<Network>>(),
+  secretNames: OrderedMap.empty<Readonly<Secret>>(),
+  configNames: OrderedMap.empty<Readonly<Config>>(),
+  waitingTasks: OrderedMap.empty<Readonly<Task>>(),
+  waitingAttachments: OrderedMap.empty<Readonly<Attachment>>(),
+  nodeIndexes: OrderedMap.empty<Readonly<Node>>(),
+  managers: OrderedMap.empty<Readonly<Node>>(),
+});
 
 /** Indexes that group objects by what they belong to. Within a group, the key is the object's id. */
-interface GroupIndexes {
-  tasksByService: GroupedMap<Readonly<Task>>;
-  attachmentsByNode: GroupedMap<Readonly<Attachment>>;
-  attachmentsByNetwork: GroupedMap<Readonly<Attachment>>;
-  networksByKind: GroupedMap<Readonly<Network>>;
-  revisionsByService: GroupedMap<Readonly<Revision>>;
-  servicesByNetwork: GroupedMap<Readonly<Service>>;
-  servicesByPort: GroupedMap<Readonly<Service>>;
+const groupIndexes = () => ({
+  tasksByService: GroupedMap.empty<Readonly<Task>>(),
+  attachmentsByNode: GroupedMap.empty<Readonly<Attachment>>(),
+  attachmentsByNetwork: GroupedMap.empty<Readonly<Attachment>>(),
+  networksByKind: GroupedMap.empty<Readonly<Network>>(),
+  revisionsByService: GroupedMap.empty<Readonly<Revision>>(),
+  servicesByNetwork: GroupedMap.empty<Readonly<Service>>(),
+  servicesByPort: GroupedMap.empty<Readonly<Service>>(),
   /** Rows of all features' tables, by `rowKeyGroup`. */
-  rowsByKey: GroupedMap<Readonly<FeatureRow>>;
-}
+  rowsByKey: GroupedMap.empty<Readonly<FeatureRow>>(),
+});
 
 /**
  * Group indexes that hold ids instead of objects. They are rarely read, and do not have to be updated when a task's
  * status changes.
  */
-interface IdIndexes {
-  tasksByNode: GroupedMap<string>;
+const idIndexes = () => ({
+  tasksByNode: GroupedMap.empty<string>(),
   /** Grouped by network, and keyed by `addressKey` followed by the holder's id. */
-  addressHolders: GroupedMap<string>;
-}
+  addressHolders: GroupedMap.empty<string>(),
+});
 
-export type Indexes = NameIndexes & GroupIndexes & IdIndexes;
+export const emptyIndexes = () => ({ ...nameIndexes(), ...groupIndexes(), ...idIndexes() });
 
-export function holdsIds(index: keyof Indexes): index is keyof IdIndexes {
+export type Indexes = ReturnType<typeof emptyIndexes>;
+export type NameIndexes = ReturnType<typeof nameIndexes>;
+
+export function holdsIds(index: keyof Indexes): boolean {
   return index === 'tasksByNode' || index === 'addressHolders';
-}
-
-export function emptyIndexes(): Indexes {
-  return {
-    serviceNames: OrderedMap.empty(),
-    networkNames: OrderedMap.empty(),
-    secretNames: OrderedMap.empty(),
-    configNames: OrderedMap.empty(),
-    waitingTasks: OrderedMap.empty(),
-    waitingAttachments: OrderedMap.empty(),
-    nodeIndexes: OrderedMap.empty(),
-    managers: OrderedMap.empty(),
-    tasksByService: GroupedMap.empty(),
-    tasksByNode: GroupedMap.empty(),
-    attachmentsByNode: GroupedMap.empty(),
-    attachmentsByNetwork: GroupedMap.empty(),
-    networksByKind: GroupedMap.empty(),
-    revisionsByService: GroupedMap.empty(),
-    servicesByNetwork: GroupedMap.empty(),
-    servicesByPort: GroupedMap.empty(),
-    rowsByKey: GroupedMap.empty(),
-    addressHolders: GroupedMap.empty(),
-  };
 }
 
 export type IndexEntry =
   | { index: keyof NameIndexes; group?: undefined; key: string }
-  | { index: keyof GroupIndexes | keyof IdIndexes; group: string; key: string };
+  | { index: Exclude<keyof Indexes, keyof NameIndexes>; group: string; key: string };
 
 export function isSameEntry(one: IndexEntry, other: IndexEntry | undefined): boolean {
   return one.index === other?.index && one.key === other.key && one.group === other.group;

@@ -38,6 +38,7 @@ import {
   rowKeyGroup,
   type IndexEntry,
   type Indexes,
+  type NameIndexes,
 } from './indexes.js';
 import { afterEveryKey, OrderedMap } from './ordered-map.js';
 import type { Owner } from './page.js';
@@ -66,17 +67,7 @@ const noRows = OrderedMap.empty<never>();
 export type Maps = TableMaps & Indexes;
 
 export function emptyTables(): CoreMaps {
-  return {
-    clusters: OrderedMap.empty(),
-    nodes: OrderedMap.empty(),
-    services: OrderedMap.empty(),
-    revisions: OrderedMap.empty(),
-    tasks: OrderedMap.empty(),
-    networks: OrderedMap.empty(),
-    secrets: OrderedMap.empty(),
-    configs: OrderedMap.empty(),
-    attachments: OrderedMap.empty(),
-  };
+  return Object.fromEntries(coreTableNames.map((name) => [name, OrderedMap.empty()])) as CoreMaps;
 }
 
 type TaskCounts = Record<TaskState, number>;
@@ -256,24 +247,9 @@ export class StateWriter {
     return tableOf(this.#maps, table).all();
   }
 
-  serviceByName(name: string): Readonly<Service> | undefined {
-    return this.#maps.serviceNames.get(name);
-  }
-
-  networkByName(name: string): Readonly<Network> | undefined {
-    return this.#maps.networkNames.get(name);
-  }
-
-  secretByName(name: string): Readonly<Secret> | undefined {
-    return this.#maps.secretNames.get(name);
-  }
-
-  nodeByIndex(index: number): Readonly<Node> | undefined {
-    return this.#maps.nodeIndexes.get(String(index));
-  }
-
-  configByName(name: string): Readonly<Config> | undefined {
-    return this.#maps.configNames.get(name);
+  /** The object that has this name or node index. */
+  holderOf(index: keyof NameIndexes, key: string): Readonly<Tables[TableName]> | undefined {
+    return this.#maps[index].get(key);
   }
 
   rowsByKey(table: FeatureTableName, key: string, value: string): readonly Readonly<FeatureRow>[] {
