@@ -3,8 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
-import { waitForLock, type Repository } from './repository.js';
-import { ResticError, wrongContents } from './restic-error.js';
+import { summaryIn, waitForLock, type Repository } from './repository.js';
+import { ResticError, resticFailureOf, wrongContents } from './restic-error.js';
 import type { ResticOptions } from './run-restic.js';
 import { incompleteTag } from './volume-snapshots.js';
 
@@ -22,7 +22,6 @@ export interface Damage {
 const uncached = { cacheDirectory: undefined };
 
 interface CheckSummary {
-  message_type?: string;
   num_errors?: number;
   broken_packs?: string[] | null;
 }
@@ -56,10 +55,7 @@ async function check(
   options: ResticOptions = {},
 ): Promise<Damage | undefined> {
   let summary: CheckSummary = {};
-  const onLine = (line: string): void => {
-    const message = line.startsWith('{') && line.endsWith('}') ? (JSON.parse(line) as CheckSummary) : {};
-    if (message.message_type === 'summary') summary = message;
-  };
+  const onLine = (line: string): void => void (summary = summaryIn<CheckSummary>(line) ?? summary);
   let [tail, hasMissingPacks] = ['', false];
   let corrupt: string | undefined;
   const onStderr = (chunk: string): void => {
@@ -80,7 +76,7 @@ async function check(
   } catch (error) {
     const { num_errors: errors = 0, broken_packs: broken } = summary;
     // restic's error count includes downloads that failed because the target went away, which are not damage.
-    if (errors === 0 || !(error instanceof ResticError && error.kind === 'failed')) throw error;
+    if (errors === 0 || resticFailureOf(error) !== 'failed') throw error;
     const brokenPacks = broken ?? [];
     if (corrupt !== undefined) {
       const description = `the file of backup ${corrupt} in ${repository.location}/snapshots is corrupt. Put a good copy back, or delete it there`;
@@ -101,10 +97,9 @@ export async function prepareReupload(repository: Repository, damage: Damage): P
     await repair(repository, damage);
     return damage.hasCorruptSnapshot && damage.description;
   } catch (error) {
+    const kind = resticFailureOf(error);
     const isRefused =
-      error instanceof ResticError &&
-      (error.kind === 'denied' ||
-        (error.kind === 'failed' && /Remove\(|failed to remove/.test(error.message)));
+      kind === 'denied' || (kind === 'failed' && /Remove\(|failed to remove/.test((error as Error).message));
     if (!isRefused) throw error;
     return `${damage.description}, and the target refused the repair. Allow deleting in the directories named "index", which hold no data, or set a new, empty target`;
   }
@@ -119,7 +114,7 @@ export async function requireWhole(
   unrepaired: string,
 ): Promise<void> {
   await readAll(repository, snapshot).catch((error: unknown) => {
-    if (!(error instanceof ResticError && error.kind === 'damaged')) throw error;
+    if (resticFailureOf(error) !== 'damaged') throw error;
     throw new ResticError(
       'damaged',
       repository.location,

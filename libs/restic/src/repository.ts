@@ -1,7 +1,7 @@
 /** The operations on one restic repository. Failures are `ResticError`s. */
 import type { Readable, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { ResticError, wrongContents } from './restic-error.js';
+import { ResticError, resticFailureOf, wrongContents } from './restic-error.js';
 import { runRestic, type RepositoryAccess, type ResticOptions, type RunOptions } from './run-restic.js';
 import { abandonedIn } from './volume-snapshots.js';
 import { mkdir } from 'node:fs/promises';
@@ -22,7 +22,6 @@ export type BackupSource = ({ directory: string } | { stdin: Readable; filename:
   atMs?: number;
   /** Reads every file, even if an earlier snapshot seems to have it. */
   force?: boolean;
-  onProgress?(bytes: number): void;
   /** Keeps the snapshot of a backup that failed to read some files, so that the next attempt need not read the others again. */
   keepsPartial?: boolean;
 };
@@ -33,7 +32,7 @@ interface Summary {
   data_added_packed?: number;
 }
 
-type BackupMessage = Summary & { message_type?: string; snapshot_id?: string; bytes_done?: number };
+type BackupMessage = Summary & { snapshot_id?: string };
 
 /**
  * Waits for a lock that another cluster may hold. The wait must be shorter than the silence limit that kills restic.
@@ -65,13 +64,9 @@ export class Repository {
 
   /** A directory's contents become the root of the snapshot. */
   async backup(source: BackupSource): Promise<Omit<Snapshot, 'atMs' | 'tags'>> {
-    const { tags = [], atMs, onProgress } = source;
+    const { tags = [], atMs } = source;
     let summary: BackupMessage = {};
-    const onLine = (line: string): void => {
-      const message = line.startsWith('{') && line.endsWith('}') ? (JSON.parse(line) as BackupMessage) : {};
-      if (message.message_type === 'summary') summary = message;
-      else if (message.bytes_done !== undefined) onProgress?.(message.bytes_done);
-    };
+    const onLine = (line: string): void => void (summary = summaryIn<BackupMessage>(line) ?? summary);
     const time =
       atMs === undefined ? [] : ['--time', new Date(atMs).toISOString().slice(0, 19).replace('T', ' ')];
     const args = [
@@ -131,7 +126,7 @@ export class Repository {
     const args = ['restore', '--no-lock', '--quiet', '--verify', '--sparse', '--target', directory, snapshot];
     await mkdir(directory, { recursive: true, mode: 0o700 });
     await this.run(args, { onStderr, restoresInto: directory }).catch((error: unknown) => {
-      const isUnexplained = error instanceof ResticError && error.kind === 'failed';
+      const isUnexplained = resticFailureOf(error) === 'failed';
       throw isUnexplained && symptom ? new ResticError('failed', this.location, symptom) : error;
     });
   }
@@ -199,7 +194,7 @@ export class Repository {
       const isExclusive = await this.run(['cat', 'lock', '--no-lock', id]).then(
         (text) => (JSON.parse(text) as { exclusive: boolean }).exclusive,
         async (error: unknown) => {
-          if (!(error instanceof ResticError && error.kind === 'failed')) throw error;
+          if (resticFailureOf(error) !== 'failed') throw error;
           // The lock could not be read. restic renews a lock by replacing its file, so one that is no longer listed may still
           // be held, and counts as exclusive. One that is still listed is only a corrupt file.
           return !(await list()).includes(id);
@@ -220,10 +215,16 @@ export class Repository {
     try {
       return await this.run([...args, '--no-lock']);
     } catch (error) {
-      if (error instanceof ResticError && error.kind === 'no-repository') return undefined;
+      if (resticFailureOf(error) === 'no-repository') return undefined;
       throw error;
     }
   }
+}
+
+/** Returns the summary that ends restic's JSON output, or undefined for any other line. */
+export function summaryIn<T>(line: string): T | undefined {
+  const message = line.startsWith('{') && line.endsWith('}') ? JSON.parse(line) : {};
+  return message.message_type === 'summary' ? message : undefined;
 }
 
 const tagged = (tags: readonly string[]): string[] => (tags.length === 0 ? [] : [`--tag=${tags.join(',')}`]);

@@ -30,6 +30,9 @@ export class ResticError extends EnxameError {
   }
 }
 
+export const resticFailureOf = (error: unknown): ResticFailure | undefined =>
+  error instanceof ResticError ? error.kind : undefined;
+
 /** From "Exit codes" in restic's manual. Code 1 stands for everything else. */
 const exitCodes: Readonly<Record<number, ResticFailure>> = {
   3: 'incomplete',

@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { finished, pipeline } from 'node:stream/promises';
-import { failureOf, ResticError } from './restic-error.js';
+import { failureOf, ResticError, resticFailureOf } from './restic-error.js';
 import { watchSilence } from './silence.js';
 import { logIn, sharedConnectionTo, withSshOptions } from './ssh.js';
 import { variablesOf, type Target } from './target.js';
@@ -92,7 +92,7 @@ export async function runRestic(
   } catch (error) {
     options.stdin?.destroy();
     // Log in with ssh to get its error message, because restic often exits before it has passed that message on.
-    if (target.ssh !== undefined && error instanceof ResticError && error.kind === 'failed')
+    if (target.ssh !== undefined && resticFailureOf(error) === 'failed')
       await logIn(target, await sharedConnectionTo(target));
     throw error;
   }

@@ -2,13 +2,10 @@
 import { EnxameError } from '#libs/model';
 import { Readable } from 'node:stream';
 import type { Repository } from './repository.js';
-import { ResticError } from './restic-error.js';
+import { resticFailureOf } from './restic-error.js';
 import type { TargetAccess } from './tables.js';
 
 const probeTag = 'probe';
-
-const kindOf = (error: unknown): string | undefined =>
-  error instanceof ResticError ? error.kind : undefined;
 
 /** Undefined if another operation has locked the repository. Throws if the key is wrong, or if backups could not work. */
 export async function probeAccess(repository: Repository): Promise<TargetAccess | undefined> {
@@ -19,8 +16,8 @@ export async function probeAccess(repository: Repository): Promise<TargetAccess 
     // This command writes a lock and deletes it.
     await repository.run(['cat', 'config'], { onWarnings: (text) => (warnings = text) });
   } catch (error) {
-    if (kindOf(error) === 'locked') return undefined;
-    if (kindOf(error) !== 'denied') throw error;
+    if (resticFailureOf(error) === 'locked') return undefined;
+    if (resticFailureOf(error) !== 'denied') throw error;
     if (!/Remove\(/.test((error as Error).message)) return 'read-only';
     warnings = 'error while unlocking';
   }
@@ -37,8 +34,11 @@ export async function probeAccess(repository: Repository): Promise<TargetAccess 
     await repository.forget(probes);
     return 'full';
   } catch (error) {
-    if (kindOf(error) === 'locked') return undefined;
-    if (kindOf(error) === 'not-removed' || (kindOf(error) === 'denied' && probes.length > 0))
+    if (resticFailureOf(error) === 'locked') return undefined;
+    if (
+      resticFailureOf(error) === 'not-removed' ||
+      (resticFailureOf(error) === 'denied' && probes.length > 0)
+    )
       return 'append-only';
     throw error;
   }
