@@ -20,18 +20,12 @@ export function parseBackup(bytes: Buffer, from: string): BackupContent {
       `unsupported backup format ${head.enxameBackup}; restore it with the version of Enxame that wrote it`,
     );
   const lastLine = bytes.lastIndexOf(10, bytes.length - 2) + 1;
-  const sum = endOf(bytes.subarray(lastLine).toString('utf8'));
+  const sum = (parsed(bytes.subarray(lastLine).toString('utf8')) as { sha256?: unknown } | undefined)?.sha256;
   if (sum === undefined) throw refuse('the backup is truncated');
   if (createHash('sha256').update(bytes.subarray(0, lastLine)).digest('hex') !== sum) {
     throw refuse('the backup is damaged: it does not match its checksum');
   }
   return { head: head as BackupHead, state: bytes.subarray(headEnd, lastLine) };
-}
-
-/** The checksum in a backup's last line; undefined when the backup was cut off. */
-function endOf(line: string): string | undefined {
-  const end = parsed(line);
-  return typeof end === 'object' && end !== null && 'sha256' in end ? String(end.sha256) : undefined;
 }
 
 function parsed(line: string): unknown {

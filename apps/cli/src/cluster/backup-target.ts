@@ -46,12 +46,8 @@ export async function setTarget(
     credentials: readSecretFile(credentials),
     recoveryKey: readSecretFile(keyFile),
   };
-  const { address, hostKey, recoveryKey, access, formerKeys } = await apiClient(undefined, testWaitMs).call(
-    'setBackupTarget',
-    {
-      body,
-    },
-  );
+  const api = apiClient(undefined, testWaitMs);
+  const { address, hostKey, recoveryKey, access, formerKeys } = await api.call('setBackupTarget', { body });
   if (quiet) return console.log(recoveryKey);
   console.log(access === 'read-only' ? `Attached to ${address}.` : `Backups now go to ${address}.`);
   if (access !== undefined && access !== 'full') console.log(accessNotes[access]);

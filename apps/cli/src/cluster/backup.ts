@@ -21,12 +21,7 @@ export async function backup({ to, output, ...options }: BackupOptions): Promise
   if (output === undefined && process.stdout.isTTY) {
     throw new UserError('cannot write a backup to a terminal: use --to DESTINATION, --output FILE or > FILE');
   }
-  await writeBackup(options.managerSocket ?? defaultManagerSocket(), output);
-}
-
-/** Writes a backup to a file or to standard output. */
-async function writeBackup(managerSocket: string | undefined, output: string | undefined): Promise<void> {
-  const bytes = await fetchBackup(managerSocket);
+  const bytes = await fetchBackup(options.managerSocket ?? defaultManagerSocket());
   if (output === undefined) {
     await new Promise<void>((resolve, reject) => {
       process.stdout.write(bytes, (error) => (error ? reject(cannotWrite(error)) : resolve()));

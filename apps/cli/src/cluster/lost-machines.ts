@@ -2,7 +2,6 @@
 import {
   isJob,
   isTerminal,
-  isWanted,
   satisfiesConstraints,
   withWarning,
   type Change,
@@ -16,6 +15,7 @@ import {
   completeStandbysOf,
   fixedVolumesOf,
   hostPaths,
+  isLive,
   isLostVolume,
   leases,
   locationsOfVolume,
@@ -120,8 +120,6 @@ function howToPlace({ spec }: Readonly<Service>, node: Readonly<Node>): string {
   const volumes = [...fixedVolumesOf(spec.TaskTemplate).keys()].join(' ');
   return `Add such a node${volumes && ` and run "enxame volume move ${volumes} --to NODE"`}, or run it on this machine: ${commands.join(' && ')}`;
 }
-
-const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);
 
 /**
  * Deletes unfinished tasks, and all tasks of each slot that was running, so that the slot starts over whatever its

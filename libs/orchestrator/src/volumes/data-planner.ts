@@ -31,6 +31,7 @@ import {
   homeOf,
   hostPaths,
   isNode,
+  isNodeGone,
   isSameNode,
   referenceTo,
   resolveNode,
@@ -274,7 +275,7 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
   const { hostname } = tie.node;
   const other = ties.find(({ node }) => !isSameNode(view, node, tie.node));
   if (other !== undefined) {
-    const stranded = [other, tie].find(({ node }) => isGone(view, node));
+    const stranded = [other, tie].find(({ node }) => isNodeGone(view, node));
     return {
       nodeIds: [],
       waitsFor: `${tie.kind} ${tie.name} is on ${hostname}, but ${other.kind} ${other.name} is on ${other.node.hostname}`,
@@ -294,7 +295,7 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
   return {
     nodeIds: home === undefined ? [] : [home.id],
     waitsFor: `waiting for ${hostname}, which has ${tie.kind} ${tie.name}`,
-    wayOut: isGone(view, tie.node)
+    wayOut: isNodeGone(view, tie.node)
       ? howToDoWithoutNode(view, tie)
       : home?.status.stopping !== undefined
         ? howToAwaitShutdown(view, tie)
@@ -309,9 +310,6 @@ function howToAwaitShutdown(view: ClusterView, { name }: Tie): string {
     ? 'Wait for its standby to take over: enxame volume ls'
     : `Wait until the node is back${hasStandbyOrLease(view, name) ? ', or see whether its standby takes over: enxame volume ls' : ''}`;
 }
-
-const isGone = (view: ClusterView, node: NodeReference): boolean =>
-  (resolveNode(view, node)?.status.state ?? 'down') === 'down';
 
 function howToDoWithoutNode(view: ClusterView, { kind, name }: Pick<Tie, 'kind' | 'name'>): string {
   if (kind === 'host path')
@@ -369,7 +367,7 @@ function waitForFormerHome(view: ClusterView, volumes: readonly TaskVolume[]): D
     const holder = view.nodes.get(lease.holderId)?.description.hostname ?? 'a removed node';
     const wait = { nodeIds: [], waitsFor: `${holder} may still be writing to volume ${key.volume}` };
     const witness = standbys.rows(view).get(lease.standbyId)?.node;
-    if (witness === undefined || !isGone(view, witness))
+    if (witness === undefined || !isNodeGone(view, witness))
       return {
         ...wait,
         wayOut: 'The task starts when that node has stopped, or its lease has ended',
@@ -395,7 +393,7 @@ function waitForOtherVolumes(view: ClusterView, volumes: readonly TaskVolume[]):
     return {
       nodeIds: [],
       waitsFor: `volume ${move.id} is on ${move.to.hostname}, but volume ${left} is still on ${move.from.hostname}`,
-      wayOut: isGone(view, move.from)
+      wayOut: isNodeGone(view, move.from)
         ? howToDoWithoutNode(view, { kind: 'volume', name: left })
         : `Move volume ${left} too: enxame volume move ${left} --to ${move.to.hostname}`,
     };

@@ -20,6 +20,7 @@ import { hasPinLabel, keepsEarlierPins, replicasMaxOf } from './pins.js';
 import {
   hostPaths,
   isNode,
+  presentReference,
   referenceTo,
   resolveNode,
   volumeHomes,
@@ -80,7 +81,9 @@ export function hostPathClaimsOf(
       ...chosen.filter((row) => row.id.startsWith(prefix)),
       ...stored.filter((row) => counts(view, row)),
     ];
-    const own = rows.find((row) => row.id === id && !excludesByName(constraints, resolved(view, row.node)));
+    const own = rows.find(
+      (row) => row.id === id && !excludesByName(constraints, presentReference(view, row.node)),
+    );
     const moved =
       own === undefined && rows.some((row) => row.id === id) ? movedNodeOf(view, task) : undefined;
     return {
@@ -90,11 +93,6 @@ export function hostPathClaimsOf(
       isOwn: (own ?? moved) !== undefined,
     };
   });
-}
-
-function resolved(view: ClusterView, reference: NodeReference): NodeReference {
-  const node = resolveNode(view, reference);
-  return node === undefined ? reference : referenceTo(node);
 }
 
 function counts(view: ClusterView, { firstTask, node }: Readonly<HostPath>): boolean {

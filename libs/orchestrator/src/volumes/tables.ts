@@ -1,12 +1,13 @@
 /** The tables for local volumes: which node has each volume's data, and the moves between nodes. */
 import {
   FeatureTable,
-  type ServiceId,
-  type TaskId,
+  memoized,
   type ClusterView,
   type Node,
   type NodeId,
   type ObjectMeta,
+  type ServiceId,
+  type TaskId,
 } from '#libs/model';
 
 /**
@@ -154,19 +155,25 @@ export function referenceTo({ id, description }: Readonly<Node>): NodeReference 
 }
 
 /** Keyed by the nodes table, which stays the same object until a node changes. */
-const nodesByHostname = new WeakMap<object, Map<string, Readonly<Node>>>();
+const nodesByHostname = memoized(
+  (nodes: ClusterView['nodes']) =>
+    new Map(Array.from(nodes.all(), (each) => [each.description.hostname, each])),
+);
 
 /** Undefined if the machine is no longer in the cluster. */
 export function resolveNode(view: ClusterView, { id, hostname }: NodeReference): Readonly<Node> | undefined {
-  const node = view.nodes.get(id);
-  if (node !== undefined) return node;
-  let byHostname = nodesByHostname.get(view.nodes);
-  if (byHostname === undefined) {
-    byHostname = new Map(Array.from(view.nodes.all(), (each) => [each.description.hostname, each]));
-    nodesByHostname.set(view.nodes, byHostname);
-  }
-  return byHostname.get(hostname);
+  return view.nodes.get(id) ?? nodesByHostname(view.nodes).get(hostname);
 }
+
+/** Gives the reference the ID and hostname that its machine has now, if that is still in the cluster. */
+export function presentReference(view: ClusterView, reference: NodeReference): NodeReference {
+  const node = resolveNode(view, reference);
+  return node === undefined ? reference : referenceTo(node);
+}
+
+/** True if the machine is down or has left the cluster. */
+export const isNodeGone = (view: ClusterView, node: NodeReference): boolean =>
+  (resolveNode(view, node)?.status.state ?? 'down') === 'down';
 
 export function isNode(
   view: ClusterView,

@@ -12,9 +12,10 @@ import { isCopyDamaged } from './standby-faults.js';
 import { completeStandbysOf, promotions, recordedLossOf } from './standbys.js';
 import {
   homeOf,
+  isNodeGone,
   isSameNode,
   locationsOfVolume,
-  referenceTo,
+  presentReference,
   resolveNode,
   volumeMoves,
   type NodeReference,
@@ -74,7 +75,7 @@ export function volumeDataOf(
     name,
     node,
     role,
-    isReachable: (resolveNode(view, node)?.status.state ?? 'down') !== 'down',
+    isReachable: !isNodeGone(view, node),
   });
   const standIns = others(locationsOfVolume(view, volume).flatMap(({ standIn }) => standIn ?? []));
   const move = volumeMoves.rows(view).get(volume);
@@ -89,13 +90,13 @@ export function volumeDataOf(
       !isCopyDamaged(row) &&
       !current.some((home) => isSameNode(view, home, row.node)),
   );
-  const standby = standbys.find(({ node }) => copy('current', node).isReachable);
+  const standby = standbys.find(({ node }) => !isNodeGone(view, node));
   const warning = standby && replacementWarning(view, standby.copy);
   const promotion = standby && promotions.rows(view).get(standby.id);
   const commandFor = (chosen: KnownBackup): string => {
     // While there is doubt, the command names the backup, because newer backups may be made before the user runs it.
     const namesBackup = chosen === doubt?.good;
-    const isStranded = current.length === 1 && !copy('current', current[0]!).isReachable;
+    const isStranded = current.length === 1 && isNodeGone(view, current[0]!);
     return isStranded && !namesBackup && chosen.kind === 'files'
       ? `enxame volume restore ${strandedWith(view, volume, current[0]!).join(' ')}`
       : restoreCommand(volume, chosen, namesBackup);
@@ -103,7 +104,7 @@ export function volumeDataOf(
   return {
     ...(standby && {
       standby: {
-        node: distinctNodes(view, [standby.node])[0]!,
+        node: presentReference(view, standby.node),
         atMs: standby.copy.atMs,
         ...(standby.copy.stampedAtMs && { stampedAtMs: standby.copy.stampedAtMs }),
         command: `enxame volume promote ${volume}`,
@@ -155,10 +156,7 @@ function strandedWith(view: ClusterView, volume: string, node: NodeReference): s
         ? []
         : fixedVolumesOf(spec.TaskTemplate).keys()) {
         const record = backupRecords.rows(view).get(other);
-        const isThere =
-          dataNodesOf(view, other)
-            .map(({ id }) => id)
-            .join() === node.id;
+        const isThere = isOnlyOn(view, other, node);
         if (isThere && latestOf(record)?.kind === 'files' && lossOf(record) === undefined) volumes.add(other);
       }
   return [...volumes].sort();
@@ -185,7 +183,7 @@ export function isStandbyLastCopy(view: ClusterView, volume: string): boolean {
   return (
     hasLostOriginal(view, volume) ||
     isLostVolume(view, volume) ||
-    dataNodesOf(view, volume).every((node) => (resolveNode(view, node)?.status.state ?? 'down') === 'down')
+    dataNodesOf(view, volume).every((node) => isNodeGone(view, node))
   );
 }
 
@@ -226,10 +224,13 @@ export function dataNodesOf(view: ClusterView, volume: string): NodeReference[] 
   );
 }
 
+/** True if this node has the volume's data, and no other does. */
+export function isOnlyOn(view: ClusterView, volume: string, { id }: NodeReference): boolean {
+  const [first, other] = dataNodesOf(view, volume);
+  return first?.id === id && other === undefined;
+}
+
 export function distinctNodes(view: ClusterView, references: readonly NodeReference[]): NodeReference[] {
-  const resolved = references.map((reference) => {
-    const node = resolveNode(view, reference);
-    return node === undefined ? reference : referenceTo(node);
-  });
+  const resolved = references.map((reference) => presentReference(view, reference));
   return [...new Map(resolved.map((node) => [node.id, node])).values()];
 }

@@ -4,7 +4,7 @@ import { HealthModule } from '../../problems/health/health.module.js';
 import { ProblemWatch } from '../../problems/health/problem-watch.js';
 import { VolumesModule } from '../volumes/volumes.module.js';
 import { BackupController } from './backup.controller.js';
-import { DailyBackupLoop } from './daily-backup-loop.js';
+import { DailyBackupLoop } from './daily-backup.js';
 import { RepositoriesController } from './repositories.controller.js';
 import { RepositoryCheckLoop } from './repository-checks.js';
 import { repositoryFindings } from './repository-records.js';

@@ -8,38 +8,51 @@ import { execFile } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Clock } from '../../timing/clock.js';
-
-export interface DailyBackupOptions {
-  store: Pick<ClusterStore, 'view' | 'propose'>;
-  config: Pick<NodeConfig, 'managerSocket'>;
-  clock: Clock;
-  log: Log;
-  /** Makes one backup, and rejects if that fails. By default, runs `enxame backup`. */
-  make?(plan: BackupPlan): Promise<unknown>;
-}
+import { Inject, Injectable } from '@nestjs/common';
+import { clockToken, configToken, logToken, storeToken } from '../../api/edge/providers.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
 
 export const dayMs = 24 * 3_600_000;
 const againMs = 3_600_000;
 const makeWaitMsMax = 3_600_000;
 const errorCharactersMax = 500;
 
-export class DailyBackup {
-  readonly #options: DailyBackupOptions;
+@Injectable()
+export class DailyBackupLoop extends LeaderLoop {
+  #isFirstRun = true;
   #triedAtMs = 0;
 
-  constructor(options: DailyBackupOptions) {
-    this.#options = options;
+  constructor(
+    @Inject(storeToken) private readonly store: ClusterStore,
+    @Inject(configToken) private readonly config: NodeConfig,
+    @Inject(clockToken) private readonly clock: Clock,
+    @Inject(logToken) private readonly log: Log,
+  ) {
+    super({
+      store,
+      clock,
+      log,
+      name: 'daily backup',
+      failure: 'cannot make the daily backup',
+      everyMs: 60_000,
+      mayOutlastTerm: true,
+    });
   }
 
-  async look(): Promise<void> {
-    const { store, clock, log } = this.#options;
+  protected async run(): Promise<void> {
+    const { store, clock, log } = this;
+    // Skip the first run, because a backup calls this manager's API, which may not be listening yet.
+    if (this.#isFirstRun) {
+      this.#isFirstRun = false;
+      return;
+    }
     const plan = store.view().cluster?.backup;
     const nowMs = clock.nowMs();
     if (plan === undefined || !plan.daily || nowMs - (plan.lastAtMs ?? 0) < dayMs) return;
     if (nowMs - this.#triedAtMs < againMs) return;
     this.#triedAtMs = nowMs;
     try {
-      await (this.#options.make ?? ((wanted) => this.#make(wanted)))(plan);
+      await this.make(plan);
       log('info', 'daily backup completed', { to: plan.to });
     } catch (error) {
       const reason = wordsOf(error).slice(0, errorCharactersMax);
@@ -48,24 +61,15 @@ export class DailyBackup {
     }
   }
 
-  #make({ to, keep }: BackupPlan): Promise<unknown> {
+  protected make({ to, keep }: BackupPlan): Promise<unknown> {
     const program = join(dirname(process.argv[1] ?? ''), 'enxame.js');
-    const { managerSocket } = this.#options.config;
-    const command = [
-      'backup',
-      '--to',
-      to,
-      '--keep',
-      String(keep),
-      '--daily',
-      '--manager-socket',
-      managerSocket,
-    ];
+    const plan = ['--to', to, '--keep', String(keep), '--daily'];
+    const command = ['backup', ...plan, '--manager-socket', this.config.managerSocket];
     return promisify(execFile)(process.execPath, [program, ...command], { timeout: makeWaitMsMax });
   }
 }
 
-export async function keepPlan(store: DailyBackupOptions['store'], backup: BackupPlan): Promise<void> {
+export async function keepPlan(store: ClusterStore, backup: BackupPlan): Promise<void> {
   const { cluster } = store.view();
   if (cluster === undefined)
     throw new EnxameError('unavailable', 'this manager has not loaded the cluster state yet');

@@ -1,7 +1,7 @@
 /** Checks each repository at the target once a day, within a budget of downloads. A check only reads: the next backup repairs. */
 import type { Log } from '#libs/log';
 import { describeError, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
-import { servicesMounting } from '#libs/orchestrator';
+import { backupRecords, servicesMounting } from '#libs/orchestrator';
 import {
   backupsIn,
   clusterRepository,
@@ -21,7 +21,7 @@ import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { noticeVanished } from '../volume-backups/target-survey.js';
-import { activeOperationsOn, backupRecords, recordOf } from '../volume-backups/tables.js';
+import { activeOperationsOn, recordOf } from '../volume-backups/tables.js';
 import { dayMs } from './daily-backup.js';
 import { repositoryNameOf, repositoryRecordOf, updateRepository } from './repository-records.js';
 import { repositoryAccess } from './target-table.js';

@@ -9,6 +9,7 @@ import {
   type NodeConfig,
 } from '#libs/model';
 import {
+  backupTargets,
   clusterRepository,
   clusterSnapshotsOf,
   damagedSnapshots,
@@ -40,7 +41,7 @@ import { backUpImages } from './image-backup.js';
 import { changeRepository, repairedFields, repositoryRecordOf } from './repository-records.js';
 import { StateCapture } from './state-file.js';
 import { dueAtMs, fingerprintOf, mayChangeFingerprint } from './state-schedule.js';
-import { backupTargets, repositoryAccess, targetOf } from './target-table.js';
+import { repositoryAccess, targetOf } from './target-table.js';
 
 type Outcome = Pick<StateBackup, 'last' | 'failure' | 'prunedAtMs' | 'access'> & {
   lostBackups?: string[];

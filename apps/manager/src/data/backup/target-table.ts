@@ -11,8 +11,6 @@ import {
   whyReadOnly,
 } from '#libs/restic';
 
-export { backupTargets, targetId };
-
 export function targetOf(view: ClusterView): Readonly<StoredTarget> | undefined {
   return backupTargets.rows(view).get(targetId);
 }

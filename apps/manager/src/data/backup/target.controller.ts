@@ -1,6 +1,7 @@
 import { EnxameError, writerOf, type ClusterStore, type ClusterView } from '#libs/model';
 import { lostVolumes } from '#libs/orchestrator';
 import {
+  backupTargets,
   clusterRepository,
   hostKeyFingerprint,
   parseRecoveryKey,
@@ -12,6 +13,7 @@ import {
   sharingConnections,
   stateBackupOf,
   stateBackups,
+  targetId,
   whyReadOnly,
   withHostKey,
   type StateBackup,
@@ -23,7 +25,7 @@ import { clockToken, randomToken, storeToken, type RandomBytes } from '../../api
 import { Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import { chooseKey } from './target-keys.js';
-import { backupTargets, requireTarget, requireWritable, targetId, targetOf } from './target-table.js';
+import { requireTarget, requireWritable, targetOf } from './target-table.js';
 import {
   BackupTargetStatusDto,
   NewBackupTargetDto,
@@ -70,7 +72,8 @@ export class TargetController {
     const before = targetOf(this.store.view());
     const { recoveryKey, formerKeys } = chooseKey(before, parsed.address, givenKey, this.randomBytes);
     const target = await withHostKey(parsed);
-    const repository = repositoryAt(target, recoveryKey);
+    const password = passwordOf(recoveryKey, clusterRepository);
+    const repository = new Repository({ target, name: clusterRepository, password });
     const granted = await sharingConnections(async () => {
       // A cluster from `enxame restore --rehearse` must not write to the target, not even a lock.
       if (this.store.view().cluster?.rehearsal)
@@ -164,14 +167,6 @@ export class TargetController {
 function requireState(view: ClusterView): Readonly<StateBackup> {
   requireTarget(view);
   return stateBackupOf(view)!;
-}
-
-function repositoryAt(target: Target, recoveryKey: string): Repository {
-  return new Repository({
-    target,
-    name: clusterRepository,
-    password: passwordOf(recoveryKey, clusterRepository),
-  });
 }
 
 async function createIfMissing(repository: Repository, { address }: Target): Promise<void> {

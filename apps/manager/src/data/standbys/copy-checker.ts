@@ -12,6 +12,7 @@ import {
 import type { Clock } from '../../timing/clock.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { isUp } from './volume-sources.js';
+import { standbySteps } from './standby-steps.js';
 
 interface Dependencies {
   store: Pick<ClusterStore, 'view' | 'propose'>;
@@ -51,17 +52,10 @@ export class CopyChecker {
     if (beganAtMs < (this.#due.get(row.id)?.atMs ?? -Infinity)) return;
     this.#due.set(row.id, due);
     const node = referenceTo(resolveNode(store.view(), row.node!)!);
-    const ask = <T>(step: string, body?: object): Promise<T | undefined> =>
-      nodes
-        .ask<T>({
-          node,
-          method: 'POST',
-          path: `/${row.id}/standby/${step}`,
-          body,
-          isRoutine: true,
-          signal: AbortSignal.timeout(answerMs),
-        })
-        .catch(() => undefined);
+    const ask = <T>(step: string, body?: object): Promise<T | undefined> => {
+      const steps = standbySteps(nodes, row.id, { isRoutine: true, signal: AbortSignal.timeout(answerMs) });
+      return steps<T>(node, step, body).catch(() => undefined);
+    };
     const isWhole = await ask<boolean | null>('whole');
     // A standby without room for the latest changes can usually still take over, but no round checks its node.
     const obstacle =

@@ -22,13 +22,15 @@ import {
   isNode,
   isSameNode,
   isScheduled,
+  labelledServices,
   promotions,
+  usersOf,
   type NodeReference,
   type Obstacle,
   type Promotion,
 } from '#libs/orchestrator';
 import { obstacleOn, sparingMainServices } from './start-obstacles.js';
-import { groupsIn, labelledServices, mainServicesOf, usersOf } from './volume-groups.js';
+import { groupsIn, mainServicesOf } from './volume-groups.js';
 import { overlap } from './volume-sets.js';
 
 const trialMs = 3_600_000;

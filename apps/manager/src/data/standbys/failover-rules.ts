@@ -16,6 +16,7 @@ import {
   isAbandoned,
   isCopyDamaged,
   isNode,
+  isNodeGone,
   isReplacedInPlace,
   leases,
   mainObstacleOf,
@@ -26,6 +27,7 @@ import {
   resolveNode,
   standbyFaultsOf,
   standbys,
+  usersOf,
   worstFaultOf,
   type Lease,
   type NodeReference,
@@ -37,7 +39,7 @@ import { planAbandoned } from './lease-endings.js';
 import { whyOneCannotRun } from './node-fit.js';
 import { fallbackOf } from './stalled-updates.js';
 import { diskProblems, isCutOff, takesTasks, whyCrowded } from './standby-nodes.js';
-import { forbidsFailover, groupsIn, mainServicesOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { forbidsFailover, groupsIn, mainServicesOf, type VolumeGroup } from './volume-groups.js';
 import { localVolumeNames, nodeIdsOf, overlap } from './volume-sets.js';
 import { isRebooting, isUp, sourceOf } from './volume-sources.js';
 
@@ -337,8 +339,7 @@ export function whyNotWithoutData(
 ): string | undefined {
   const { id, from, isDataMissing, diskFault } = promotion;
   if (!isDataMissing) return undefined;
-  if ((resolveNode(view, from)?.status.state ?? 'down') === 'down')
-    return `node ${from.hostname} is down now, and may still be writing`;
+  if (isNodeGone(view, from)) return `node ${from.hostname} is down now, and may still be writing`;
   if (diskFault === undefined) return undefined;
   const group = groupsIn(view).find((each) => overlap(each, promotion));
   if (group?.maxLossMs === undefined) return 'no service asks for an automatic failover';

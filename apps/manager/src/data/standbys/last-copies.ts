@@ -5,6 +5,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { findLoss } from './lost-originals.js';
 import { timeInName } from './promotion-commit.js';
 import { sourceOf } from './volume-sources.js';
+import { standbySteps } from './standby-steps.js';
 
 interface Access {
   nodes: Pick<NodeVolumes, 'ask' | 'facts'>;
@@ -36,7 +37,7 @@ async function keep(
   only?: string,
 ): Promise<void> {
   const body = { suffix: `-standby-${timeInName(copy!.atMs)}`, only };
-  await nodes.ask({ node: to, method: 'POST', path: `/${id}/standby/keep`, body, signal });
+  await standbySteps(nodes, id, { signal })(to, 'keep', body);
 }
 
 async function hasOriginals(

@@ -5,6 +5,7 @@ import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { confirmedLeaseOf } from './failover-rules.js';
 import type { Promoted } from './promotion-commit.js';
 import { takesTasks } from './standby-nodes.js';
+import { standbySteps } from './standby-steps.js';
 
 /** The tasks are stopped meanwhile. */
 const waitMs = 2_000;
@@ -35,14 +36,8 @@ export async function sendNextLease(
     return undefined;
   // The leader would release any other volume before the handover is stored.
   if (!volumes.every((name) => arriving.includes(name))) return undefined;
-  const isHeld = await nodes
-    .ask({
-      node: to,
-      method: 'POST',
-      path: `/${nextStandbyId}/standby/adopt-lease`,
-      body: { id, volumes, witness: { nodeId: from.id, ...nodes.addressOf(from) } },
-      signal: AbortSignal.timeout(waitMs),
-    })
-    .catch(() => false);
+  const ask = standbySteps(nodes, nextStandbyId, { signal: AbortSignal.timeout(waitMs) });
+  const witness = { nodeId: from.id, ...nodes.addressOf(from) };
+  const isHeld = await ask(to, 'adopt-lease', { id, volumes, witness }).catch(() => false);
   return isHeld === true ? { id, volumes, startIndex } : undefined;
 }

@@ -25,6 +25,7 @@ import {
   resolveNode,
   standbyFaultsOf,
   standbyOwners,
+  usersOf,
   volumeDataOf,
   type NodeReference,
   type Promotion,
@@ -39,7 +40,7 @@ import { fallbackOf } from './stalled-updates.js';
 import { takesTasks, whyUnsuitable } from './standby-nodes.js';
 import { strandedOutcome } from './stranded-standbys.js';
 import { uncopiedDataOf } from './uncopied-data.js';
-import { groupsIn, isFinished, mainServicesOf, usersOf, type VolumeGroup } from './volume-groups.js';
+import { groupsIn, isFinished, mainServicesOf, type VolumeGroup } from './volume-groups.js';
 import { overlap } from './volume-sets.js';
 import { isRebooting, isUp, sourceOf, type Source } from './volume-sources.js';
 

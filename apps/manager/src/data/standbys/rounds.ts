@@ -9,13 +9,7 @@ import {
   type RoundOffer,
   type RoundResult,
 } from '#libs/model';
-import {
-  standbys,
-  worstFaultOf,
-  type NodeReference,
-  type Standby,
-  type StandbyCopy,
-} from '#libs/orchestrator';
+import { standbys, worstFaultOf, type Standby, type StandbyCopy } from '#libs/orchestrator';
 import { latestBackupAtMs } from './copy-ages.js';
 import type { JobDependencies } from './job-dependencies.js';
 import { keepDropped } from './last-copies.js';
@@ -23,6 +17,7 @@ import { findLoss, lossError, originalsOf } from './lost-originals.js';
 import { stretchedIntervalMs, type Job } from './plan-standbys.js';
 import type { VolumeGroup } from './volume-groups.js';
 import { sourceOf } from './volume-sources.js';
+import { standbySteps } from './standby-steps.js';
 
 export type Round = Extract<Job, { group: unknown; to: unknown }>;
 
@@ -59,15 +54,9 @@ export async function sendRound(
     const loss = await findLoss(nodes, from, originals, signal);
     if (loss !== undefined) throw lossError(loss);
   };
-  const ask = <T>(node: NodeReference, step: string, body: object): Promise<T> =>
-    nodes.ask({
-      node,
-      method: 'POST',
-      path: `/${standbyId}/standby/${step}`,
-      body: { roundId, ...body },
-      signal,
-    });
+  const ask = standbySteps(nodes, standbyId, { signal });
   const offer = await ask<RoundOffer>(from, 'offer', {
+    roundId,
     targetId: to.id,
     volumes: group.volumes,
     copiedVolumes: originals,
@@ -82,7 +71,7 @@ export async function sendRound(
     await refuseLoss();
   await keepDropped({ nodes, to, signal }, row, { from, sent: group.volumes });
   const follows = kind === 'thorough' ? undefined : offer.follows;
-  const fetch = { ...offer, follows, sourceId: from.id, ...nodes.addressOf(from) };
+  const fetch = { roundId, ...offer, follows, sourceId: from.id, ...nodes.addressOf(from) };
   const { takenAfterMs, pauseMs, sentBytes } = await ask<RoundResult>(to, 'fetch', fetch).catch(
     (error: unknown) => {
       // The standby's node passes on the home's errors, such as a full disk.
@@ -104,7 +93,7 @@ export async function sendRound(
   const source = sourceOf(store.view(), group.volumes);
   if (source.state !== 'usable' || source.home.id !== from.id)
     throw new EnxameError('conflict', 'reason' in source ? source.reason : 'the volumes have moved');
-  await ask(to, 'commit', {});
+  await ask(to, 'commit', { roundId });
   const durationMs = steadyClock.nowMs() - beganAtMs;
   return {
     atMs: Math.floor(clock.nowMs() - durationMs + takenAfterMs),
@@ -135,18 +124,15 @@ export async function confirmUnchanged(
   if (!isPlain || sentBytes > idleBytesMax || Object.keys(volumes).sort().join() !== group.volumes.join())
     return undefined;
   const signal = AbortSignal.any([cancelled, AbortSignal.timeout(lookMsMax)]);
-  const ask = <T>(node: NodeReference, step: string, body: object): Promise<T | null> =>
-    nodes
-      .ask<T>({ node, method: 'POST', path: `/${standbyId}/standby/${step}`, body, signal, isRoutine: true })
-      .catch(() => null);
+  const ask = standbySteps(nodes, standbyId, { signal, isRoutine: true });
   const roundId = await ask<string | null>(from, 'unchanged', {
     copiedVolumes: volumes,
     keepMs: keepMsOf(row, group),
-  });
+  }).catch(() => null);
   const source = sourceOf(store.view(), group.volumes);
   if (roundId === null || source.state !== 'usable' || source.home.id !== from.id) return undefined;
   const ageMs = Math.ceil(steadyClock.nowMs() - beganAtMs);
-  if (!(await ask<boolean>(to, 'confirm', { roundId, ageMs }))) return undefined;
+  if (!(await ask<boolean>(to, 'confirm', { roundId, ageMs }).catch(() => false))) return undefined;
   return {
     atMs,
     index: view.index,

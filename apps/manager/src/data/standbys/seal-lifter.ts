@@ -7,6 +7,7 @@ import { promotions, type Promotion } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { overlap } from './volume-sets.js';
 import { isUp, sourceOf } from './volume-sources.js';
+import { standbySteps } from './standby-steps.js';
 
 const answerMs = 5_000;
 
@@ -35,13 +36,7 @@ export class SealLifter {
         const signal = AbortSignal.timeout(answerMs);
         this.#asked.add(row);
         try {
-          await this.#nodes.ask({
-            node,
-            method: 'POST',
-            path: `/${id}/standby/unseal`,
-            body: { volumes },
-            signal,
-          });
+          await standbySteps(this.#nodes, id, { signal })(node, 'unseal', { volumes });
         } catch (error) {
           if (signal.aborted || errorCodeOf(error) === 'unavailable') this.#asked.delete(row);
         }

@@ -30,6 +30,7 @@ import { confirmUnchanged, rowOf, sendRound, type Round } from './rounds.js';
 import { findObstacle } from './start-obstacles.js';
 import { groupsIn, planRegrouped } from './volume-groups.js';
 import { sourceOf } from './volume-sources.js';
+import { standbySteps } from './standby-steps.js';
 
 type JobOf<Kind> = Extract<Job, { kind: Kind }>;
 type NodeJob = Extract<Job, { from?: undefined; to: unknown }>;
@@ -158,8 +159,8 @@ export class StandbyJobs {
 
   async #checkAge({ standbyId, to }: Pick<NodeJob, 'standbyId' | 'to'>, signal: AbortSignal): Promise<void> {
     const { nodes, ages, steadyClock } = this.#deps;
-    const [path, askedAtMs] = [`/${standbyId}/standby/age`, steadyClock.nowMs()];
-    const age = await nodes.ask<CopyAge>({ node: to, method: 'POST', path, signal });
+    const askedAtMs = steadyClock.nowMs();
+    const age = await standbySteps(nodes, standbyId, { signal })<CopyAge>(to, 'age');
     ages.measured(standbyId, { ...age, ageMs: age.ageMs + steadyClock.nowMs() - askedAtMs });
   }
 
@@ -191,8 +192,7 @@ export class StandbyJobs {
   async #takeOver(job: NodeJob, signal: AbortSignal): Promise<void> {
     const copy = this.#rowOf(job).handedOver!;
     const volumes = Object.entries(copy.volumes).map(([name, createdAtMs]) => ({ name, createdAtMs }));
-    const path = `/${job.standbyId}/standby/take-over`;
-    await this.#deps.nodes.ask({ node: job.to, method: 'POST', path, body: { volumes }, signal });
+    await standbySteps(this.#deps.nodes, job.standbyId, { signal })(job.to, 'take-over', { volumes });
     const obstacle = this.#noted(
       earlierRefusal(this.#deps.store.view(), Object.keys(copy.volumes), job.to, { isTested: false }),
     );

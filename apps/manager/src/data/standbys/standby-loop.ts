@@ -3,7 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Inject, Injectable } from '@nestjs/common';
 import type { Log } from '#libs/log';
 import type { ClusterStore, IdSource } from '#libs/model';
-import { leases, lostVolumes, promotions, standbys, volumeHomes, volumeLocks } from '#libs/orchestrator';
+import {
+  labelledServices,
+  leases,
+  lostVolumes,
+  promotions,
+  standbys,
+  volumeHomes,
+  volumeLocks,
+} from '#libs/orchestrator';
 import {
   clockToken,
   idSourceToken,
@@ -25,7 +33,6 @@ import { StandbyImages } from './image-pulls.js';
 import { mayGoOn, planStandbys, type Job } from './plan-standbys.js';
 import { SealLifter } from './seal-lifter.js';
 import { StandbyJobs } from './standby-jobs.js';
-import { labelledServices } from './volume-groups.js';
 
 const tables: readonly string[] = [
   'nodes',

@@ -14,13 +14,14 @@ import {
   hasTemplatedMounts,
   homeOf,
   isPerNode,
+  labelledServices,
   needsSeveralNodes,
   resolveNode,
+  usersOf,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { failoverMs, managersMin, slowFailoverMs } from './failover-rules.js';
 import { graceMsOf, hasWritableMount } from './stop-order.js';
-import { labelledServices, usersOf } from './volume-groups.js';
 import { localVolumeNames } from './volume-sets.js';
 
 const label = serviceLabels.standby.intervalMs;

@@ -17,6 +17,7 @@ import {
   resolveNode,
   standbys,
   updateRules,
+  usersOf,
   type NodeReference,
 } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
@@ -45,7 +46,6 @@ import {
   StandbyListDto,
   type StandbyDto,
 } from './standbys.dto.js';
-import { usersOf } from './volume-groups.js';
 import { overlap } from './volume-sets.js';
 import { isUp, sourceOf } from './volume-sources.js';
 

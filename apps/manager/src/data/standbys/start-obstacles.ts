@@ -3,6 +3,7 @@ import { hostConfigLabel, type ClusterView, type ServiceSpec } from '#libs/model
 import { fixedVolumesOf, isPerNode, type NodeReference, type Obstacle } from '#libs/orchestrator';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { mainServicesOf, type VolumeGroup } from './volume-groups.js';
+import { standbySteps } from './standby-steps.js';
 
 type Question = Parameters<typeof firstObstacle>[1];
 
@@ -84,18 +85,11 @@ export async function firstObstacle(
     .flatMap(({ PublishMode, PublishedPort: port, Protocol: protocol = 'tcp' }) =>
       PublishMode === 'host' && port ? { port, protocol } : [],
     );
-  const ask = <T>(node: NodeReference, step: string): Promise<T> =>
-    nodes.ask<T>({
-      node,
-      method: 'POST',
-      path: `/${standbyId}/standby/${step}`,
-      body: { ports, paths, volumes },
-      signal,
-    });
-  const obstacle = await ask<string | null>(to, `obstacle${kind === 'handover' ? '?start=1' : ''}`);
+  const [ask, needs] = [standbySteps(nodes, standbyId, { signal }), { ports, paths, volumes }];
+  const obstacle = await ask<string | null>(to, `obstacle${kind === 'handover' ? '?start=1' : ''}`, needs);
   if (!obstacle && paths.length > 0) {
     // `docker run -v` leaves a directory where a file was missing.
-    const kindsOn = (node: NodeReference) => ask<(boolean | null)[]>(node, 'directories');
+    const kindsOn = (node: NodeReference) => ask<(boolean | null)[]>(node, 'directories', needs);
     const [here, there] = await Promise.all([kindsOn(from), kindsOn(to)]);
     const odd = paths.find((_path, at) => typeof here[at] === 'boolean' && there[at] === !here[at]);
     if (odd !== undefined)

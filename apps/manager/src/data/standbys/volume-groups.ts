@@ -29,8 +29,6 @@ import {
 import { protectedVersionOf } from './stalled-updates.js';
 import { localVolumeNames, nodeIdsOf, overlap, storedSetsIn } from './volume-sets.js';
 
-export { labelledServices, usersOf };
-
 /** Volumes that must be on one node, because services mount them together. */
 export interface VolumeGroup {
   /** Sorted. Only those that have held data. */

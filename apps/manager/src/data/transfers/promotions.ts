@@ -22,6 +22,7 @@ import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import type { HeldLock } from '../volumes/volume-locks.js';
 import type { Part } from './commit.js';
 import { transfer, type Transfer } from './transfer.js';
+import { standbySteps } from '../standbys/standby-steps.js';
 
 type Failover = Extract<Job, { kind: 'failover' }>;
 
@@ -188,12 +189,9 @@ async function outlast(
   signal: AbortSignal,
 ): Promise<void> {
   const query = promotions.rows(store.view()).get(standbyId)?.isAutomatic ? '?automatic=1' : '';
+  const ask = standbySteps(nodes, standbyId, { signal });
   for (;;) {
-    const path = `/${standbyId}/standby/revoke${query}`;
-    const waitMs = Math.max(
-      await nodes.ask<number>({ node: to, method: 'POST', path, signal }),
-      remainingMs(lease),
-    );
+    const waitMs = Math.max(await ask<number>(to, `revoke${query}`), remainingMs(lease));
     if (waitMs <= 0) return;
     const forecast = planForecast(store.view(), lease.id, { nowMs: clock.nowMs(), waitMs });
     if (forecast.length > 0) await store.propose(forecast).catch(() => undefined);
@@ -208,8 +206,7 @@ async function killUsers(
   cancelled: AbortSignal,
 ): Promise<void> {
   const signal = AbortSignal.any([cancelled, AbortSignal.timeout(answerMs)]);
-  const call = { node: from, method: 'POST', path: `/${standbyId}/standby/kill`, signal };
-  await nodes.ask({ ...call, body: { volumes } }).catch(() => undefined);
+  await standbySteps(nodes, standbyId, { signal })(from, 'kill', { volumes }).catch(() => undefined);
 }
 
 /** Why the old home no longer writes. */
@@ -237,7 +234,7 @@ function promoting(
           `the state of the volumes on ${from.hostname} has changed. Try again`,
         );
       const body = { volumes, afterLease: evidence.endedLeaseId !== undefined };
-      await nodes.ask({ node: to, method: 'POST', path: `/${standbyId}/standby/promote`, body, signal });
+      await standbySteps(nodes, standbyId, { signal })(to, 'promote', body);
       nextLease = await sendNextLease(nodes, store.view(), { ...ids, ...evidence }, newId());
     },
     record: (view) =>

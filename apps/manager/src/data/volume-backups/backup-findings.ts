@@ -20,6 +20,7 @@ import {
   servicesMounting,
   usesAnonymousVolumes,
   volumeDataOf,
+  type BackupRecord,
   type Doubt,
 } from '#libs/orchestrator';
 import { whyReadOnly } from '#libs/restic';
@@ -30,7 +31,7 @@ import { backupStates, protectionOf, type BackupState } from './backup-states.js
 import { otherBackersOf } from './connected-volumes.js';
 import { firstUsedAtMs, hasOtherKind } from './first-backup.js';
 import type { Fault } from './protection.js';
-import { backupSchedules, type BackupRecord } from './tables.js';
+import { backupSchedules } from './tables.js';
 import { owns, previews } from '../../releases/previews/preview-tables.js';
 
 type Check = [check: string, Found];

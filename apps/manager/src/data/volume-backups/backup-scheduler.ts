@@ -1,15 +1,14 @@
 /** Requests the backups and drills that are due. `OperationRunner` executes them. */
 import type { Log } from '#libs/log';
 import { serviceLabels, type AppliedChange, type ClusterStore, type IdSource } from '#libs/model';
-import { lostVolumes, volumeLocations } from '#libs/orchestrator';
-import { stateBackups } from '#libs/restic';
+import { backupRecords, lostVolumes, volumeLocations } from '#libs/orchestrator';
+import { backupTargets, stateBackups } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
-import { backupTargets } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { planSchedule } from './schedule.js';
-import { backupRecords, backupSchedules } from './tables.js';
+import { backupSchedules } from './tables.js';
 
 /** Wake at least this often, to notice a clock change. */
 const sleepMsMax = 60_000;

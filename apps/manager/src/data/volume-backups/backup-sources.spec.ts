@@ -1,8 +1,8 @@
+import { backupRecords } from '#libs/orchestrator';
 import type { Mount, ServiceId } from '#libs/model';
 import { expect } from 'chai';
 import { World } from '../../cluster/leader/testing/world.js';
 import { volumeSetsOf } from './backup-sources.js';
-import { backupRecords } from './tables.js';
 
 describe("the volume for a service's dumps", () => {
   it('is the one that has the earlier dumps, although the mounts have another order', () => {

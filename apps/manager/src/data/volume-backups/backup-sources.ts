@@ -30,8 +30,6 @@ import {
   type NodeReference,
 } from '#libs/orchestrator';
 
-export { dataNodesOf };
-
 export const refusal = (message: string): EnxameError => new EnxameError('conflict', message);
 
 /** The named local volumes of each replica, writable ones first. Replicas with the same volumes share a set. */

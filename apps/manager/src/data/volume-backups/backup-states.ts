@@ -1,21 +1,22 @@
 /** How well each volume is protected, for the API, the findings and the metrics. Pure. */
 import { serviceLabels, settingsOf, type ClusterView, type Service } from '#libs/model';
-import { areFailedDrillsOff, nextTime, servicesMounting, volumeHomes } from '#libs/orchestrator';
+import {
+  areFailedDrillsOff,
+  backupRecords,
+  dataNodesOf,
+  nextTime,
+  servicesMounting,
+  volumeHomes,
+  type BackupRecord,
+} from '#libs/orchestrator';
 import { whyReadOnly } from '#libs/restic';
 import { repositoryNameOf, repositoryRecordOf } from '../backup/repository-records.js';
 import { targetOf } from '../backup/target-table.js';
-import { dataNodesOf, volumeSetsOf } from './backup-sources.js';
+import { volumeSetsOf } from './backup-sources.js';
 import { firstBackupAtMs, unprotectedSinceMs } from './first-backup.js';
 import { faults, faultsOf, type Evidence, type Fault, type Protection } from './protection.js';
 import { nextBackupAtMs, schedulesOf } from './schedule.js';
-import {
-  activeOperationsOn,
-  backupRecords,
-  backupSchedules,
-  recordOf,
-  type BackupRecord,
-  type BackupSchedule,
-} from './tables.js';
+import { activeOperationsOn, backupSchedules, recordOf, type BackupSchedule } from './tables.js';
 
 /**
  * A backup is late once it is overdue by one interval (clamped to these limits) plus twice the duration of the last

@@ -1,5 +1,6 @@
 import type { Mount, NodeId, ServiceId, ServiceSpec, VolumeBackup } from '#libs/model';
 import {
+  backupRecords,
   dataPlacementOf,
   describeBackup,
   homeOf,
@@ -22,7 +23,7 @@ import { planEnd } from './operation-rules.js';
 import { checkRestore } from './restore-rules.js';
 import { retentionOf } from './retention-rule.js';
 import { planSchedule } from './schedule.js';
-import { activeOperations, backupOperations, backupRecords, changeRecord } from './tables.js';
+import { activeOperations, backupOperations, changeRecord } from './tables.js';
 import { backupWorld } from './testing/backup-world.js';
 
 const hourMs = 3_600_000;

@@ -3,7 +3,7 @@
  * backup of a shared volume would match the other volumes of only one of its services. Pure.
  */
 import { serviceLabels, settingsOf, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
-import { dataNodesOf, isLostVolume, servicesMounting } from '#libs/orchestrator';
+import { dataNodesOf, isLostVolume, isOnlyOn, servicesMounting } from '#libs/orchestrator';
 import { volumeSetsOf, type setWith } from './backup-sources.js';
 
 export type BackupSet = ReturnType<typeof setWith>;
@@ -25,11 +25,7 @@ function copiersOf(view: ClusterView, volume: string): Readonly<Service>[] {
 export function withConnected(view: ClusterView, own: BackupSet): BackupSet {
   const [node] = dataNodesOf(view, own.volumes[0]!);
   if (node === undefined || makesDumps(view.serviceByName(own.service ?? '')?.spec)) return own;
-  const isHere = (volume: string): boolean =>
-    !isLostVolume(view, volume) &&
-    dataNodesOf(view, volume)
-      .map(({ id }) => id)
-      .join() === node.id;
+  const isHere = (volume: string): boolean => !isLostVolume(view, volume) && isOnlyOn(view, volume, node);
   const volumes = new Set(own.volumes);
   const setsOf = new Map<Readonly<Service>, string[][]>();
   // The loop also visits the volumes that it adds.

@@ -1,9 +1,10 @@
+import { backupTargets } from '#libs/restic';
 import type { Mount } from '#libs/model';
 import { drillOfBackup, failedDrillOf } from '#libs/orchestrator';
 import { expect } from 'chai';
 import type { World } from '../../cluster/leader/testing/world.js';
 import { fingerprintOf } from '../backup/state-schedule.js';
-import { backupTargets, targetOf } from '../backup/target-table.js';
+import { targetOf } from '../backup/target-table.js';
 import { failingServicesOf, planDrillResult } from './drill-results.js';
 import { planForgottenRecords } from './forgotten-records.js';
 import type { Outcome } from './operation-rules.js';

@@ -1,9 +1,9 @@
 /** Decides which records about backups the cluster no longer needs. The backups themselves stay on the target. Pure. */
 import type { Change, ClusterView, ObjectMeta } from '#libs/model';
-import { dataNodesOf, isLostVolume, servicesMounting } from '#libs/orchestrator';
+import { backupRecords, dataNodesOf, isLostVolume, servicesMounting } from '#libs/orchestrator';
 import { clusterRepository, repositoryRecords } from '#libs/restic';
 import { repositoryRecordOf } from '../backup/repository-records.js';
-import { activeOperationsOn, backupRecords, changeRecord, recordOf } from './tables.js';
+import { activeOperationsOn, changeRecord, recordOf } from './tables.js';
 
 /** For this long, `enxame volume backups` still lists a volume that has been removed. */
 const unusedRecordLifeMs = 90 * 86_400_000;

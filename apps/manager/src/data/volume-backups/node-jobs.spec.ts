@@ -1,9 +1,10 @@
+import { backupTargets, targetId } from '#libs/restic';
 import type { BackupJob } from '#libs/model';
 import { expect } from 'chai';
 import type { SelfNode } from '../../api/edge/self-node.js';
 import { MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
 import { repositoryRecordOf, updateRepository } from '../backup/repository-records.js';
-import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
+import { targetOf } from '../backup/target-table.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { Listed } from './doubts.js';
 import { NodeJobs } from './node-jobs.js';

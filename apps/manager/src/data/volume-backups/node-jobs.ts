@@ -20,7 +20,7 @@ import {
   type BackupOwner,
 } from '#libs/model';
 import { forEachLimited } from '#libs/concurrency';
-import { isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
+import { dataNodesOf, isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
 import { stateBackupOf, type RepositoryAccess } from '#libs/restic';
 import { Inject, Injectable } from '@nestjs/common';
 import { SelfNode } from '../../api/edge/self-node.js';
@@ -28,15 +28,16 @@ import { storeToken } from '../../api/edge/providers.js';
 import {
   noteFailedRead,
   repairedFields,
-  stagedFields,
+  repositoryNameOf,
   repositoryRecordOf,
+  stagedFields,
   updateRepository,
 } from '../backup/repository-records.js';
 import { repositoryAccess, requireWritable, targetOf } from '../backup/target-table.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { payloadsOf } from '../../cluster/sessions/assignment-items.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
-import { dataNodesOf, runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
+import { runningTasksWith, sourceNodeOf, whyUnusable } from './backup-sources.js';
 import { maxPauseMsOf, ownerOf } from './connected-volumes.js';
 import type { Listed } from './doubts.js';
 import { exclusionsOf } from './exclusions.js';
@@ -54,7 +55,14 @@ const nodesAtOnce = 32;
 export type Copy = TransferFacts['volume'];
 
 const repositoryOf = (view: ClusterView, volume: string): RepositoryAccess =>
-  repositoryAccess(view, `volumes/${volume}`);
+  repositoryAccess(view, repositoryNameOf(volume));
+
+/** The node that this manager runs on. */
+export function ownNode(view: ClusterView, self: SelfNode): NodeReference {
+  const node = view.nodes.get(self.idIn(view) ?? '');
+  if (node === undefined) throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
+  return referenceTo(node);
+}
 
 @Injectable()
 export class NodeJobs {
@@ -71,12 +79,10 @@ export class NodeJobs {
    */
   async list(view: ClusterView, volume: string, worker?: Pick<NodeReference, 'id'>): Promise<VolumeBackup[]> {
     const other = targetOf(view)?.ssh && view.nodes.get(worker?.id ?? '');
-    const node = other?.status.state === 'ready' ? other : view.nodes.get(this.self.idIn(view) ?? '');
-    if (node === undefined)
-      throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
+    const node = other?.status.state === 'ready' ? referenceTo(other) : ownNode(view, this.self);
     const signal = AbortSignal.timeout(answerWaitMs);
     try {
-      return await this.#post(referenceTo(node), `/${volume}/backups`, repositoryOf(view, volume), signal);
+      return await this.#post(node, `/${volume}/backups`, repositoryOf(view, volume), signal);
     } catch (error) {
       throw signal.aborted
         ? new EnxameError('unavailable', `the backup target did not answer within ${answerWaitMs / 1_000} s`)
@@ -133,11 +139,11 @@ export class NodeJobs {
       const isReplaced =
         recordOf(this.store.view(), volume)?.replacedAtMs !== recordOf(view, volume)?.replacedAtMs;
       const fields = {
-        ...repairedFields(view, `volumes/${volume}`, unrepaired),
+        ...repairedFields(view, repositoryNameOf(volume), unrepaired),
         lostBackups,
         ...(!isReplaced && { restoredFrom: undefined }),
       };
-      await updateRepository(this.store, view, `volumes/${volume}`, fields);
+      await updateRepository(this.store, view, repositoryNameOf(volume), fields);
     }
     return results;
   }
@@ -200,15 +206,12 @@ export class NodeJobs {
         throw error;
       },
     );
+    const name = repositoryNameOf(volume);
     // Recording the restore now is safe. If the swap fails, the node ignores the record at its next backup, because the
     // volume is still the copy that it last backed up.
+
     if (into === volume)
-      await updateRepository(
-        this.store,
-        view,
-        `volumes/${volume}`,
-        stagedFields(this.store.view(), `volumes/${volume}`, backupId),
-      );
+      await updateRepository(this.store, view, name, stagedFields(this.store.view(), name, backupId));
     return staged;
   }
 
@@ -242,7 +245,7 @@ function historyOf(
   listed: Listed | undefined,
 ): Pick<BackupJob<unknown>['volumes'][number], 'sequence' | 'hasBackups' | 'restoredFrom' | 'isSuspect'> {
   const { lastBackup, lastDrill, doubt } = recordOf(view, volume) ?? {};
-  const { damage, restoredFrom } = repositoryRecordOf(view, `volumes/${volume}`) ?? {};
+  const { damage, restoredFrom } = repositoryRecordOf(view, repositoryNameOf(volume)) ?? {};
   const hasFailedDrill = lastDrill?.result === 'failed' && lastDrill.atMs > (lastBackup?.atMs ?? 0);
   // After the data was replaced, leave one number out. A cut-off node may still be storing the former data under it.
   const skipped = restoredFrom === undefined ? 0 : 1;

@@ -1,6 +1,7 @@
 /** Which operations may start, and what is stored when one starts and ends. Pure. */
 import { isTerminal, type Change, type ClusterView } from '#libs/model';
 import {
+  dataNodesOf,
   isLostVolume,
   latestOf,
   lostVolumes,
@@ -8,7 +9,6 @@ import {
   type Doubt,
   type Knowledge,
 } from '#libs/orchestrator';
-import { dataNodesOf } from './backup-sources.js';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import { operationAhead } from '../volumes/volume-queue.js';

@@ -1,12 +1,11 @@
 import { eventually } from '#libs/concurrency/testing';
 import { EnxameError, type VolumeUser } from '#libs/model';
 import { lostVolumes, volumeLocks } from '#libs/orchestrator';
-import { ResticError } from '#libs/restic';
+import { backupTargets, ResticError, targetId } from '#libs/restic';
 import { expect } from 'chai';
 import type { SelfNode } from '../../api/edge/self-node.js';
 import { countingIds, MemoryStore, smallCluster, workerId } from '../../api/testing/test-api.js';
 import { changeRepository, repositoryRecordOf } from '../backup/repository-records.js';
-import { backupTargets, targetId } from '../backup/target-table.js';
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { NodeJobs } from './node-jobs.js';

@@ -82,11 +82,7 @@ export class OperationRunner extends LeaderLoop {
     this.#formerHolders = [...volumeLocks.rows(this.store.view()).all()].flatMap(({ operation, holderId }) =>
       operation === 'backup' ? holderId : [],
     );
-    return [
-      () => {
-        for (const controller of this.#running.values()) controller.abort();
-      },
-    ];
+    return [() => this.#running.forEach((controller) => controller.abort())];
   }
 
   protected async run(): Promise<void> {

@@ -3,7 +3,7 @@
  * a stack's undo, a failover or `enxame volume use`. Pure.
  */
 import type { Change, ClusterView } from '#libs/model';
-import { dataNodesOf, isLostVolume, type NodeReference } from '#libs/orchestrator';
+import { isLostVolume, isOnlyOn, type NodeReference } from '#libs/orchestrator';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { afterInspection } from './doubts.js';
 import { activeOperationsOn, backupOperations, changeRecord, recordOf } from './tables.js';
@@ -36,12 +36,7 @@ export function planChosen(
   id: string,
   { node, copy, nowMs }: { node: NodeReference; copy: Source; nowMs: number },
 ): Change[] {
-  const isInUse =
-    !isLostVolume(view, id) &&
-    dataNodesOf(view, id)
-      .map((each) => each.id)
-      .join() === node.id;
-  if (isInUse) return planInspected(view, id, copy);
+  if (!isLostVolume(view, id) && isOnlyOn(view, id, node)) return planInspected(view, id, copy);
   return [...planReplaced(view, id, nowMs, copy), ...planAbandonedBackups(view, id, nowMs)];
 }
 

@@ -1,11 +1,11 @@
 import { writerOf, type VolumeBackup } from '#libs/model';
-import { referenceTo, restoreWarnings } from '#libs/orchestrator';
+import { referenceTo, restoreWarnings, type BackupRecord } from '#libs/orchestrator';
 import { expect } from 'chai';
 import type { World } from '../../cluster/leader/testing/world.js';
 import { sourceNodeOf } from './backup-sources.js';
 import { chooseNode, lateBackupWarnings, restorePlanAtStart } from './restore-rules.js';
 import { roomAdvice } from './room-advice.js';
-import { changeRecord, type BackupRecord } from './tables.js';
+import { changeRecord } from './tables.js';
 import { backupWorld, hourly, pinned, specOf } from './testing/backup-world.js';
 
 describe('the plan of a restore', () => {

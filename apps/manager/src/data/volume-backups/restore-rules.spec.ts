@@ -1,6 +1,7 @@
+import { parseLimitMs } from '#libs/orchestrator';
 import type { VolumeBackup } from '#libs/model';
 import { expect } from 'chai';
-import { instantWarnings, parseLimitMs, withIds } from './restore-rules.js';
+import { instantWarnings, withIds } from './restore-rules.js';
 
 describe('choosing the backup to restore', () => {
   it('finds a backup by the start of its ID', () => {

@@ -13,25 +13,24 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
-  fixedVolumesOf,
+  dataNodesOf,
   describeBackup,
+  fixedVolumesOf,
   isLostVolume,
   isStandbyLastCopy,
-  lostVolumes,
   isWrittenAfter,
+  lossIn,
+  lostVolumes,
   referenceTo,
   resolveNode,
-  servicesMounting,
   restoreCommand,
-  lossIn,
+  servicesMounting,
+  volumeDataOf,
   type Listing,
   type NodeReference,
-  volumeDataOf,
 } from '#libs/orchestrator';
-import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
+import { refusal, whyUnusable } from './backup-sources.js';
 import { recordOf, type RestorePlan } from './tables.js';
-
-export { parseLimitMs } from '#libs/orchestrator';
 
 /** Leaves out the jobs of `enxame run`: they are bound to the data's old node, and end with the restore. */
 function servicesOf(view: ClusterView, volumes: readonly string[]): Readonly<Service>[] {

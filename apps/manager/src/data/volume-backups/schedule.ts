@@ -12,10 +12,17 @@ import {
   type Service,
   type ServiceSpec,
 } from '#libs/model';
-import { isLostVolume, nextTime, parseSchedule, resolveNode, type CronSchedule } from '#libs/orchestrator';
+import {
+  dataNodesOf,
+  isLostVolume,
+  nextTime,
+  parseSchedule,
+  resolveNode,
+  type CronSchedule,
+} from '#libs/orchestrator';
 import { whyReadOnly } from '#libs/restic';
 import { targetOf } from '../backup/target-table.js';
-import { dataNodesOf, volumeSetsOf, whyUnusable } from './backup-sources.js';
+import { volumeSetsOf, whyUnusable } from './backup-sources.js';
 import { servicesOf, withConnected } from './connected-volumes.js';
 import { firstBackupAtMs } from './first-backup.js';
 import {

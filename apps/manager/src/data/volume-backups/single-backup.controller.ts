@@ -18,8 +18,8 @@ import {
   type KeepJob,
   type VolumeBackup,
 } from '#libs/model';
-import { referenceTo, type NodeReference } from '#libs/orchestrator';
-import { whyReadOnly, type RepositoryAccess } from '#libs/restic';
+import { parseLimitMs } from '#libs/orchestrator';
+import { type RepositoryAccess } from '#libs/restic';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { SelfNode } from '../../api/edge/self-node.js';
 import {
@@ -33,20 +33,17 @@ import {
 } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
 import { noteFailedRead } from '../backup/repository-records.js';
-import { repositoryAccess } from '../backup/target-table.js';
+import { repositoryAccess, requireWritable } from '../backup/target-table.js';
 import { NodeVolumes, refusalOf } from '../volumes/node-volumes.js';
 import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { VolumeLocks } from '../volumes/volume-locks.js';
 import { refusal, setWith } from './backup-sources.js';
-import { NodeJobs } from './node-jobs.js';
-import { parseLimitMs, withIds } from './restore-rules.js';
+import { answerWaitMs, NodeJobs, ownNode } from './node-jobs.js';
+import { withIds } from './restore-rules.js';
 import { activeOperationsOn, recordOf } from './tables.js';
 import { readTarget, storeListing } from './target-survey.js';
 import { VolumeBackupDto } from './volume-backups.dto.js';
 import { presentBackup } from './volume-backups.presenter.js';
-
-/** Shorter than the CLI's response timeout. */
-const answerWaitMs = 45_000;
 
 export class BackupFileQueryDto {
   @Field('string', { description: 'From the top of the volume' }) path!: string;
@@ -115,7 +112,13 @@ export class SingleBackupController {
       backupId: backup.id,
       path: posix.resolve('/', path),
     };
-    const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/backup-file`, body, signal };
+    const call = {
+      node: ownNode(view, this.self),
+      method: 'POST',
+      path: `/${name}/backup-file`,
+      body,
+      signal,
+    };
     const note = (error: unknown): Promise<void> =>
       noteFailedRead(this.store, view, { volume: name, backupId: backup.id }, error);
     const content = await this.nodes.open({ ...call, startsSilently: true }).catch(async (error: unknown) => {
@@ -151,8 +154,7 @@ export class SingleBackupController {
   ): Promise<VolumeBackupDto> {
     const view = this.store.view();
     requireVolumeAccess(view, access, name);
-    const readOnly = whyReadOnly(view);
-    if (readOnly !== undefined) throw new EnxameError('failed-precondition', readOnly);
+    requireWritable(view);
     const timeout = AbortSignal.timeout(answerWaitMs);
     const backup = withIds(name, await this.jobs.list(view, name), [id])[0]!;
     // Format 5 has no sets, but the backups of one set have the same time.
@@ -187,19 +189,12 @@ export class SingleBackupController {
       backup,
       isKept,
     };
-    const call = { node: this.#ownNode(view), method: 'POST', path: `/${name}/keep`, body, signal };
+    const call = { node: ownNode(view, this.self), method: 'POST', path: `/${name}/keep`, body, signal };
     const changed = await this.nodes.ask<VolumeBackup>(call);
     // The status may suggest a restore by the backup's old ID.
     const now = this.store.view();
     if (recordOf(now, name)?.doubt !== undefined)
       await storeListing(this.store, now, name, await readTarget(this.jobs, now, name), this.clock.nowMs());
     return changed;
-  }
-
-  #ownNode(view: ClusterView): NodeReference {
-    const node = view.nodes.get(this.self.idIn(view) ?? '');
-    if (node === undefined)
-      throw new EnxameError('unavailable', 'this manager has not joined the cluster yet');
-    return referenceTo(node);
   }
 }

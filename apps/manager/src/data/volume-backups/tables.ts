@@ -37,8 +37,6 @@ export const backupSchedules = new FeatureTable<BackupSchedule>({
   isStatus: true,
 });
 
-export { backupRecords, type BackupRecord };
-
 /**
  * Backups on an earlier target do not count, because the cluster can no longer restore them. What they showed about the
  * volume's data still does. The record's `target` is empty while the cluster has none.

@@ -2,13 +2,14 @@
  * Periodically lists each scheduled volume's backups at the target, so that lost backups are noticed before they are
  * needed.
  */
+import { backupTargets } from '#libs/restic';
 import type { Log } from '#libs/log';
 import { describeError, writerOf, type ClusterStore, type ClusterView, type VolumeBackup } from '#libs/model';
 import { hasVanished, latestOf, type Listing, type NodeReference } from '#libs/orchestrator';
 import { Inject, Injectable } from '@nestjs/common';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
-import { backupTargets, targetOf } from '../backup/target-table.js';
+import { targetOf } from '../backup/target-table.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
@@ -111,8 +112,11 @@ export class TargetSurvey extends LeaderLoop {
     if (Math.abs(this.clock.nowMs() - this.#startedAtMs) < passMs / 2) return;
     if (targetOf(view) === undefined) return;
     for (const { volume, schedule, record } of backupStates(view, this.clock.nowMs()))
-      if ((schedule ?? record?.doubt) !== undefined && this.reconciler.isOn && this.#isDue(volume))
-        await this.#survey(volume);
+      if ((schedule ?? record?.doubt) !== undefined && this.reconciler.isOn && this.#isDue(volume)) {
+        const before = this.store.view();
+        const listed = await readTarget(this.jobs, before, volume);
+        await storeListing(this.store, before, volume, listed, this.clock.nowMs());
+      }
   }
 
   #isDue(volume: string): boolean {
@@ -124,10 +128,5 @@ export class TargetSurvey extends LeaderLoop {
       listing.error !== undefined ||
       Math.abs(this.clock.nowMs() - listing.atMs) >= listEveryMs
     );
-  }
-
-  async #survey(id: string): Promise<void> {
-    const before = this.store.view();
-    await storeListing(this.store, before, id, await readTarget(this.jobs, before, id), this.clock.nowMs());
   }
 }

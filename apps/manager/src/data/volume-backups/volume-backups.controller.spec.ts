@@ -1,9 +1,8 @@
+import { backupTargets, targetId } from '#libs/restic';
 import type { NodeId } from '#libs/model';
-import { volumeHomes } from '#libs/orchestrator';
+import { backupRecords, volumeHomes } from '#libs/orchestrator';
 import { expect } from 'chai';
-import { backupTargets, targetId } from '../backup/target-table.js';
 import { TokenApi } from '../../access/tokens/testing/token-api.js';
-import { backupRecords } from './tables.js';
 
 describe('volume backups with API tokens', () => {
   let api: TokenApi;

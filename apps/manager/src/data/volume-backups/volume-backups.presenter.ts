@@ -11,6 +11,7 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
+  dataNodesOf,
   homeOf,
   isLostVolume,
   isScheduled,
@@ -23,7 +24,6 @@ import {
 } from '#libs/orchestrator';
 import { inScope, seesOutput, type Access } from '../../api/routing/index.js';
 import { obstacleOf, presentRestorable } from '../volumes/volumes.presenter.js';
-import { dataNodesOf } from './backup-sources.js';
 import { describeDoubt } from './backup-findings.js';
 import { protectionOf, type BackupState } from './backup-states.js';
 import { drillServicesOf } from './drill-results.js';

@@ -14,12 +14,14 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
+  dataNodesOf,
   distinctNodes,
   failedDrillOf,
   knownBackup,
   laterDumperOf,
   olderFilesWarning,
   operationOn,
+  parseLimitMs,
   referenceTo,
   restoreWarnings,
   type NodeReference,
@@ -37,7 +39,7 @@ import { requireVolumeAccess } from '../volumes/volume-access.js';
 import { waitingMoveOf } from '../volumes/volume-queue.js';
 import { findNode } from '../volumes/volumes.service.js';
 import { describeBackup } from './backup-plan.js';
-import { dataNodesOf, refusal, setWith } from './backup-sources.js';
+import { refusal, setWith } from './backup-sources.js';
 import { withConnected } from './connected-volumes.js';
 import { failingServicesOf } from './drill-results.js';
 import { answerWaitMs, NodeJobs } from './node-jobs.js';
@@ -47,7 +49,6 @@ import {
   instantWarnings,
   lateBackupWarnings,
   lossWarnings,
-  parseLimitMs,
   requireUsable,
   withIds,
 } from './restore-rules.js';

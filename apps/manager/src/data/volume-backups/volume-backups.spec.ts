@@ -15,9 +15,9 @@ import {
   volumeHomes,
   type NodeReference,
 } from '#libs/orchestrator';
-import { stateBackups } from '#libs/restic';
+import { backupTargets, stateBackups, targetId } from '#libs/restic';
 import { expect } from 'chai';
-import { backupTargets, targetId, targetOf } from '../backup/target-table.js';
+import { targetOf } from '../backup/target-table.js';
 import type { World } from '../../cluster/leader/testing/world.js';
 import { planForgetting, planNewHome } from '../volumes/home-changes.js';
 import { backupFindings, backupGauges } from './backup-findings.js';

@@ -18,7 +18,14 @@ import {
 import { Inject, Injectable } from '@nestjs/common';
 import { storeToken } from '../../api/edge/providers.js';
 import type { ImportQueryDto } from './archives.dto.js';
-import { checkOnlyTasksUse, checkTarget, recordedNodesOf, whyUnreachable } from './move-rules.js';
+import {
+  ambiguous,
+  checkOnlyTasksUse,
+  checkTarget,
+  recordedNodesOf,
+  refuse,
+  whyUnreachable,
+} from './move-rules.js';
 import { NodeVolumes } from './node-volumes.js';
 import { presentLocation } from './volumes.presenter.js';
 import { findNode } from './volumes.service.js';
@@ -27,8 +34,6 @@ type Place = TransferFacts & { node: NodeReference };
 
 const nodesAtOnce = 32;
 const answerWaitMs = 45_000;
-
-const refuse = (message: string): EnxameError => new EnxameError('conflict', message);
 
 @Injectable()
 export class ArchiveNodes {
@@ -187,9 +192,4 @@ function usable(name: string, place: Place): Place {
       `volume ${name} on node ${hostname} uses a volume driver or the "device" option, so its files are not on the node`,
     );
   return place;
-}
-
-function ambiguous(name: string, nodes: NodeReference[]): EnxameError {
-  const names = nodes.map(({ hostname }) => hostname).sort();
-  return refuse(`several nodes (${names.join(', ')}) have a volume named ${name}. Choose one with --node`);
 }

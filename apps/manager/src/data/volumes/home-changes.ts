@@ -19,12 +19,12 @@ import {
   volumeHomes,
   volumeLocations,
   volumeMoves,
-  volumeOperations,
   type NodeReference,
 } from '#libs/orchestrator';
 import { leaseToOutlast } from '../standbys/failover-rules.js';
 import { isCreatedAgain, originalsOf } from '../standbys/lost-originals.js';
 import { firstLocation, recordedNodesOf } from './move-rules.js';
+import { busy } from './volume-queue.js';
 
 /** Forgets which node has the volume. The volume stays pinned if a service mounts it. */
 export function planForgetting(view: ClusterView, volume: string): Change[] {
@@ -107,9 +107,6 @@ function forgetMove(view: ClusterView, volume: string): Change[] {
   // A backup or an export does not block this: it only reads, and may be waiting for the node that the user is giving
   // up.
   if (operation === 'restore' || operation === 'import' || operation === 'undo' || operation === 'promotion')
-    throw new EnxameError(
-      'conflict',
-      `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,
-    );
+    throw busy({ volume, operation });
   return move === undefined ? [] : [volumeMoves.delete(volume, move.version)];
 }

@@ -1,6 +1,6 @@
 /** The leader's side of a copy from node to node. The agent's `live-move-routes.ts` describes the steps. */
+import { jsonLines } from '#libs/api-client';
 import type { FetchLine } from '#libs/model';
-import type { IncomingMessage } from 'node:http';
 import type { MoveRequest } from './move-rules.js';
 import { failure, refusalOf, type NodeVolumes } from './node-volumes.js';
 
@@ -62,7 +62,7 @@ export class LiveCopy {
       body: { targetId: to.id },
     });
     const body = { ticket: this.#ticket, sourceId: from.id, ...this.#nodes.addressOf(from) };
-    this.#lines = linesOf(await this.#nodes.open({ ...call, node: to, path: `/${id}/fetch`, body }));
+    this.#lines = jsonLines(await this.#nodes.open({ ...call, node: to, path: `/${id}/fetch`, body }));
   }
 
   #request(isLast: boolean): Promise<null> {
@@ -81,14 +81,5 @@ export class LiveCopy {
     if ('unreachable' in line) throw new NoDirectWay(line.unreachable);
     if ('bytes' in line) this.#progress(line.bytes);
     return line;
-  }
-}
-
-async function* linesOf(response: IncomingMessage): AsyncGenerator<FetchLine, void> {
-  let rest = '';
-  for await (const text of response.setEncoding('utf8') as AsyncIterable<string>) {
-    const lines = (rest + text).split('\n');
-    rest = lines.pop() ?? '';
-    for (const line of lines) yield JSON.parse(line) as FetchLine;
   }
 }

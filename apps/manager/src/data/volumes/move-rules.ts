@@ -15,6 +15,7 @@ import {
   type VolumeUser,
 } from '#libs/model';
 import {
+  distinctNodes,
   fixedVolumesOf,
   homeOf,
   hostPathClaimsOf,
@@ -24,8 +25,6 @@ import {
   isPerNode,
   locationId,
   locationsOfVolume,
-  referenceTo,
-  resolveNode,
   servicesMounting,
   urgentPromotionOf,
   volumeLocations,
@@ -37,7 +36,7 @@ import { jobsCutShortBy } from '../../releases/deployments/deployment-table.js';
 
 export type MoveRequest = Pick<VolumeMove, 'id' | 'moveId' | 'from' | 'to' | 'replace'>;
 
-const refuse = (message: string): EnxameError => new EnxameError('conflict', message);
+export const refuse = (message: string): EnxameError => new EnxameError('conflict', message);
 
 /** Why a node cannot list or copy volumes now; undefined if it can. */
 export function whyUnreachable(node: Readonly<Node> | undefined): string | undefined {
@@ -202,13 +201,17 @@ export function firstLocation(volume: string, node: NodeReference): Change {
 
 /** Returns the nodes on which the volume is recorded, its home first. */
 export function recordedNodesOf(view: ClusterView, volume: string): NodeReference[] {
-  const nodes = [homeOf(view, volume), ...locationsOfVolume(view, volume)]
-    .flatMap((row) => row?.node ?? [])
-    .map((node) => {
-      const known = resolveNode(view, node);
-      return known === undefined ? node : referenceTo(known);
-    });
-  return [...new Map(nodes.map((node) => [node.id, node])).values()];
+  const rows = [homeOf(view, volume), ...locationsOfVolume(view, volume)];
+  return distinctNodes(
+    view,
+    rows.flatMap((row) => row?.node ?? []),
+  );
+}
+
+/** `flag` is the option with which the user chooses a node. */
+export function ambiguous(volume: string, nodes: readonly NodeReference[], flag = '--node'): EnxameError {
+  const names = nodes.map(({ hostname }) => hostname).sort();
+  return refuse(`several nodes (${names.join(', ')}) have a volume named ${volume}. Choose one with ${flag}`);
 }
 
 /** Replaces the volume's last move. Fails if that move has changed since `view`. */

@@ -22,7 +22,6 @@ import {
   promotions,
   urgentPromotionOf,
   volumeLocks,
-  volumeOperations,
   volumeTurns,
   type NodeReference,
   type VolumeLock,
@@ -39,7 +38,7 @@ import {
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import type { Part } from '../transfers/commit.js';
-import { lastPlace, operationAhead } from './volume-queue.js';
+import { busy, lastPlace, operationAhead } from './volume-queue.js';
 
 const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
@@ -89,13 +88,6 @@ function nodesToStop(
 ): NodeId[] {
   const standIns = locationsOfVolume(view, volume).flatMap(({ standIn }) => standIn?.id ?? []);
   return [...new Set([from.id, to.id, ...standIns])];
-}
-
-function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
-  return new EnxameError(
-    'conflict',
-    `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,
-  );
 }
 
 /**

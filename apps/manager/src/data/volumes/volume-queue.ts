@@ -2,8 +2,14 @@
  * The order in which operations get the locks of their volumes. All volumes share one order, so operations on several
  * volumes cannot wait for each other in a circle. Pure.
  */
-import type { ClusterView } from '#libs/model';
-import { operationOn, volumeTurns, type VolumeOperation, type VolumeTurn } from '#libs/orchestrator';
+import { EnxameError, type ClusterView } from '#libs/model';
+import {
+  operationOn,
+  volumeOperations,
+  volumeTurns,
+  type VolumeOperation,
+  type VolumeTurn,
+} from '#libs/orchestrator';
 import { activeOperations, placeOf, touchedBy } from '../volume-backups/tables.js';
 
 type Entry = Pick<VolumeTurn, 'id' | 'volumes' | 'operation' | 'place'>;
@@ -48,4 +54,12 @@ export function operationAhead(
 /** The turn of a move that has not started. A volume has at most one. */
 export function waitingMoveOf(view: ClusterView, volume: string): Readonly<VolumeTurn> | undefined {
   return [...volumeTurns.rows(view).all()].find(({ move, volumes }) => move && volumes.includes(volume));
+}
+
+/** The error for a request that must wait for this operation. */
+export function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
+  return new EnxameError(
+    'conflict',
+    `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,
+  );
 }

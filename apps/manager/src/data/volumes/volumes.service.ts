@@ -26,6 +26,7 @@ import type { Clock } from '../../timing/clock.js';
 import { planAbandonedBackups, planChosen } from '../volume-backups/replaced-data.js';
 import { planForgetting, planNewHome } from './home-changes.js';
 import {
+  ambiguous,
   checkNodes,
   checkNoJobRuns,
   checkTarget,
@@ -279,14 +280,7 @@ export class VolumesService {
     if (first === undefined)
       throw new EnxameError('not-found', `no reachable node has a volume named ${volume}`);
     if (others.length === 0) return first;
-    const names = [first, ...others]
-      .map(({ hostname }) => hostname)
-      .sort()
-      .join(', ');
-    throw new EnxameError(
-      'conflict',
-      `several nodes (${names}) have a volume named ${volume}. Choose one with --from`,
-    );
+    throw ambiguous(volume, [first, ...others], '--from');
   }
 }
 

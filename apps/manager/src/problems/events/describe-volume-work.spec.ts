@@ -1,8 +1,8 @@
 import type { StoreEvent } from '#libs/model';
-import { volumeMoves } from '#libs/orchestrator';
+import { backupRecords, volumeMoves } from '#libs/orchestrator';
 import { viewOf } from '#libs/store';
 import { expect } from 'chai';
-import { backupOperations, backupRecords } from '../../data/volume-backups/tables.js';
+import { backupOperations } from '../../data/volume-backups/tables.js';
 import { describeChanges } from './describe-changes.js';
 
 /** The events of a row that goes through these states and is then deleted. */

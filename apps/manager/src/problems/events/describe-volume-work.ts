@@ -1,6 +1,7 @@
 /** Describes moves, promotions, backups, drills and restores of volumes for the event history. Pure. */
 import type { AppliedChange, ClusterView, RowChange } from '#libs/model';
 import {
+  backupRecords,
   isActiveMove,
   lostSecondsOf,
   promotions,
@@ -8,15 +9,14 @@ import {
   volumeMoves,
   volumeTurns,
   withDrillsOfDetail,
+  type BackupRecord,
   type Promotion,
   type VolumeMove,
 } from '#libs/orchestrator';
 import {
   backupOperations,
-  backupRecords,
   isActive,
   type BackupOperation,
-  type BackupRecord,
   type RestorePlan,
 } from '../../data/volume-backups/tables.js';
 import { uncopiedDataOf } from '../../data/standbys/uncopied-data.js';

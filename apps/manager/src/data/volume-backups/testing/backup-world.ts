@@ -1,7 +1,7 @@
 /** For tests: a simulated cluster of two nodes with a backup target, and the spec of a service with volumes. */
+import { backupTargets, targetId } from '#libs/restic';
 import type { Change, Mount, ServiceSpec } from '#libs/model';
 import { World } from '../../../cluster/leader/testing/world.js';
-import { backupTargets, targetId } from '../../backup/target-table.js';
 
 export const hourly = { 'enxame.backup': '@every 1h' };
 export const pinned = { 'enxame.volumes': 'pinned' };
