@@ -38,7 +38,7 @@ export class ServiceWatch {
   readonly #startMs: number;
   /** By task: when it was first and last seen running. */
   readonly #runs = new Map<string, { fromMs: number; toMs: number }>();
-  /** By task: its service. The task history is too short to count in. */
+  /** By failed task: its service. Failures are counted here, because the cluster prunes old tasks. */
   readonly #failures = new Map<string, string>();
   /** The tasks that had failed before this run of the command, perhaps for a reason that the user has removed. */
   #earlier: Set<string> | undefined;

@@ -185,7 +185,7 @@ export async function findVolumeBackup(
   if (chosen.backup.kind === 'files') chosen.warnings.push(...restoreWarnings(view, volume, chosen.backup));
   if ((record?.failure?.atMs ?? 0) > chosen.backup.atMs)
     chosen.warnings.push(`a later backup of ${volume} had failed: ${record!.failure!.error.split('\n')[0]}`);
-  // The backup of an earlier moment may have had its drill after that moment.
+  // With `--at`, also read the latest state, because the backup may have had its drill after that time.
   const lastState = wanted.limitMs === undefined ? undefined : await source.lastStateOf(wanted.writer.id);
   const later = lastState && recordIn(lastState, volume);
   const drilled = drillOfBackup(later, chosen.backup) ? later : record;

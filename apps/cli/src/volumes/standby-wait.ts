@@ -1,4 +1,4 @@
-/** After a volume's data was replaced or moved, its standby protects it only from the next round on. */
+/** Waits for the next round after a volume's data was replaced or moved, because only then does the standby protect it. */
 import type { ApiClient } from '#libs/api-client';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { printable } from '../output.js';

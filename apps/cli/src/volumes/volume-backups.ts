@@ -61,7 +61,7 @@ async function warnOfDoubts(client: ApiClient, names: readonly string[]): Promis
     );
 }
 
-/** A volume whose backups have vanished still has its data, which a restore would replace with older data. */
+/** Suggests no restore if only backups have vanished, because it would replace the volume's data with older data. */
 const cureOf = ({ restorable, protection }: BackupState): string =>
   restorable && protection !== 'vanished' ? ` To restore: ${restorable.command}.` : '';
 
@@ -105,7 +105,7 @@ export async function drillVolume(name: string): Promise<void> {
     return operation.service;
   };
   const first = await drill();
-  // One service may work on files that another one cannot use.
+  // Test the other services too, because one may start on files that another cannot use.
   const { volumes } = await retryDuringOutage(() => client.call('listVolumeBackupStates'));
   const { services = [], drillServices = [] } = volumes.find(({ volume }) => volume === name) ?? {};
   for (const service of first === undefined ? [] : services.filter((each) => each !== first))
@@ -113,7 +113,7 @@ export async function drillVolume(name: string): Promise<void> {
     else if (drillServices.includes(service)) await drill(service);
     else console.log(`Not tested: service ${service}, which has no scheduled drills of ${name}.`);
   if (failures.length > 0) throw new UserError([...new Set(failures)].join('\n'));
-  // The backup of an emptied volume restores well, and a database is healthy on it.
+  // A drill passes on an emptied volume too, so check for data loss.
   const [doubted] = await doubtedOf(client, [...tested]);
   if (doubted !== undefined)
     throw new UserError(`the drill does not show that the data is safe. ${doubted.doubt}${cureOf(doubted)}`);
@@ -215,7 +215,7 @@ export async function restoreVolumes(
     ? { volumes, undo, replacedVolumes, node: choices.node }
     : { volumes, as, node: choices.node, backupIds: backups.map((backup) => backup.id) };
   const started = await client.call('restoreVolumes', { body });
-  // The plan's warnings were about its node. A restore replaces nothing until it has fetched all files.
+  // Cancel if the node has changed, because the plan's warnings were about the other one. Nothing has been replaced yet.
   if (started.node !== undefined && started.node !== node && (await cancelOperations(volumes[0]!)))
     throw new UserError(
       `the restore would now run on ${started.node} instead of ${node}. Run the command again to see the new plan`,

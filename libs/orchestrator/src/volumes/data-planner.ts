@@ -304,7 +304,7 @@ function placementAt(view: ClusterView, task: Readonly<Task>, ties: readonly Tie
   };
 }
 
-/** A move would not end before the machine is off. */
+/** Suggests no move, because that would not end before the machine is off. */
 function howToAwaitShutdown(view: ClusterView, { name }: Tie): string {
   return (leaseOn(view, name) ?? urgentPromotionOf(view, [name]))
     ? 'Wait for its standby to take over: enxame volume ls'

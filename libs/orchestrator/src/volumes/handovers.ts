@@ -48,7 +48,7 @@ export const awaitsHandover = (view: ClusterView, task: Readonly<Task>): boolean
   view.nodes.get(task.nodeId ?? '')?.status.stopping === undefined &&
   volumesHandedOver(view, task, task.nodeId).length > 0;
 
-/** Not for a failover, whose old tasks may run on, and must be out of every node's reach first. */
+/** True if a handover stops the task. False in a failover, whose old tasks may run on until no node can reach them. */
 export function stopsForHandover(view: ClusterView, task: Readonly<Task>): boolean {
   const lock = lockHolding(view, task);
   return (
@@ -66,7 +66,7 @@ const isDrained = (view: ClusterView, nodeId: NodeId | undefined): boolean =>
 export const isHandingOver = (view: ClusterView, task: Readonly<Task>, homeId: NodeId | undefined): boolean =>
   isDrained(view, homeId) && volumesHandedOver(view, task, homeId).length > 0;
 
-/** The leader leaves a volume out of a standby if only a service that cannot start connects it. */
+/** True if a running promotion leaves this volume out, as it does when only a service that cannot start connects it. */
 const isCopiedWithout = (view: ClusterView, volumes: readonly string[], name: string): boolean =>
   [...promotions.rows(view).all()].some(
     (row) => row.state === 'running' && !row.volumes.includes(name) && volumes.includes(row.volumes[0]!),
@@ -91,7 +91,7 @@ export function handoverNoteOf(view: ClusterView, task: Readonly<Task>): string 
     const known = node && resolveNode(view, node);
     return !node || (known?.spec.Availability === 'active' && known.status.state !== 'down');
   });
-  // A second row replaces the first.
+  // Use the newest standby, which replaces the others.
   const [row] = usable.sort((a, b) => b.createdAtMs - a.createdAtMs);
   const [node, failure] = [row?.node, worstFaultOf(row)];
   const target = node ? `the standby on ${node.hostname}` : 'a standby on another node';

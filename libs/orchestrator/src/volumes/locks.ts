@@ -70,7 +70,7 @@ export const volumeTurns = new FeatureTable<VolumeTurn>({
   isStatus: true,
 });
 
-/** A move outlives the manager that started it, so its own row serves as its lock. */
+/** The operation that holds the volume. A move outlives the manager that started it, so its own row serves as its lock. */
 export function operationOn(view: ClusterView, volume: string): VolumeOperation | undefined {
   if (isActiveMove(volumeMoves.rows(view).get(volume))) return 'move';
   return volumeLocks.rows(view).get(volume)?.operation;

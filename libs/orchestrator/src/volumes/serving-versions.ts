@@ -18,7 +18,7 @@ import { dataMountsOf, fixedVolumesOf } from '../task-data.js';
 import { hasStandbyOrLease } from './standbys.js';
 import { homeOf, isNode } from './tables.js';
 
-/** Labels and ports apply at once, and stay. Only where they lead belongs to a version, whose program listens there. */
+/** Returns the present spec with the earlier version's target ports, because that version's program listens on those. */
 function withTargetsOf(earlier: ServiceSpec, present: ServiceSpec): ServiceSpec {
   if (!movesPorts(earlier, present)) return present;
   const spec = structuredClone(present);
@@ -40,7 +40,7 @@ function withTargetsOf(earlier: ServiceSpec, present: ServiceSpec): ServiceSpec 
   return spec;
 }
 
-/** A task on a former home that was lost still has the state that it last reported, so it does not count. */
+/** Leaves out tasks on a former home, because a lost node's tasks keep the state that it last reported. */
 const tasksAtHome = (view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] =>
   view.tasksOfService(id).filter((task) =>
     dataMountsOf(view, task).every(({ localVolume = '' }) => {
@@ -54,7 +54,7 @@ const runs = (view: ClusterView, service: Readonly<Service>): boolean =>
     ({ revisionId, status }) => revisionId === service.revisionId && status.state === 'running',
   );
 
-/** The version that ran last before an open or failed update. It need not be proven: one before it may not fit the data. */
+/** The version that ran last before an open or failed update. It need not be stable, because an older one may not read the data. */
 function earlierVersionOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> | undefined {
   const { spec } = service;
   if (

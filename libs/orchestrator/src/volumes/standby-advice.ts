@@ -4,7 +4,7 @@ import { backupRecords } from './backup-records.js';
 import { wasRestoredSince } from './replaced-volumes.js';
 import { dataNodesOf, describeBackup, volumeDataOf } from './volume-data.js';
 
-/** A machine that leaves and joins again has another ID, and counts as the home only once its old entry is gone. */
+/** If the home has joined again under another ID, returns the command that removes its old entry. It then counts as the home again. */
 export function rejoinOf(
   view: ClusterView,
   volume: string,
@@ -49,7 +49,7 @@ export function standbyAdvice(view: ClusterView, volume: string, opening: string
     : advice;
 }
 
-/** A node that misses a volume knows nothing of its standby, and suggests only a restore or an empty volume. */
+/** Replaces a node's error about a missing volume with advice about the standby, which that node does not know of. */
 export function taskErrorOf(view: ClusterView, { nodeId, status }: Readonly<Task>): string | undefined {
   const { error, volumeFault: fault } = status;
   if (fault === undefined || fault.movedTo !== undefined) return error;

@@ -204,7 +204,7 @@ export function describeBackup(
   return `the ${backup.kind === 'command' ? 'dump' : 'backup'} of ${timeOfBackup(backup)} (${formatBytes(backup.sizeBytes)}${older})`;
 }
 
-/** A silent home may have started the volume's first task without being able to report that. */
+/** Also counts a silent home without data, because it may have started the volume's first task and not reported that. */
 function possibleNodesOf(view: ClusterView, volume: string): NodeReference[] {
   const [known, home] = [dataNodesOf(view, volume), homeOf(view, volume)?.node];
   return known.length === 0 && home && resolveNode(view, home)?.status.state !== 'ready' ? [home] : known;

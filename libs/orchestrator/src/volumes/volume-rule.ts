@@ -117,7 +117,7 @@ function* trialWarning({ view, spec, before }: RuleInput): Objections {
     yield `in a ${strategy} rollout, the old and the new version write to the same anonymous volumes (or the image's VOLUME) at the same time. Remove the label ${serviceLabels.rollout.strategy.name}, or add ${label.name}=false if sharing is safe`;
 }
 
-/** Anonymous volumes stay behind when a new constraint sends their replica to another node. */
+/** Warns if a new constraint sends a replica away from its anonymous volumes. */
 function* departureWarning({ view, spec, before }: RuleInput): Objections {
   if (before === undefined || spec.Mode?.Replicated === undefined || !usesAnonymousVolumes(view, before.id))
     return;
@@ -143,7 +143,7 @@ function* hostPathWarning({ view, spec, before }: RuleInput): Objections {
   }
 }
 
-/** Start-first sounds harmless, but two writers destroy most databases. */
+/** Warns if the old and the new task would write at the same time, which destroys most databases. */
 function* overlapWarning({ view, spec, before, isRollback }: RuleInput): Objections {
   const { isExclusive } = serviceLabels.volumes;
   const stopsFirst = isRollback ? leavesSoleWriter : updatesSoleWriter;

@@ -49,7 +49,7 @@ export async function backUpImages(backup: ImageBackup): Promise<{ images: strin
   return { images, failures };
 }
 
-/** Includes the images that a rollback would need. */
+/** The services' images, including those that a rollback would need. */
 function imagesOfServices(view: ClusterView): Map<string, { isCurrent: boolean; isBuilt: boolean }> {
   const images = new Map<string, { isCurrent: boolean; isBuilt: boolean }>();
   for (const isCurrent of [false, true])

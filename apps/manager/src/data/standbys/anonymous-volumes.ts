@@ -10,7 +10,10 @@ import {
 import type { NodeVolumes } from '../volumes/node-volumes.js';
 import type { VolumeGroup } from './volume-groups.js';
 
-/** Before a failover, or a restore on another node. What the replicas left on a former home can be of any age, so they must not start on it. */
+/**
+ * Before a failover or a restore, makes the target give up the anonymous volumes that replicas once left there,
+ * because they may be very old.
+ */
 export async function disownAnonymousVolumes(
   nodes: Pick<NodeVolumes, 'ask'>,
   view: ClusterView,

@@ -12,7 +12,7 @@ import { overlap } from './volume-sets.js';
 const candidatesAskedMax = 8;
 const refusalsShownMax = 3;
 
-/** A node that fits only the main services is better than none. */
+/** If no node fits all services and the group has no usable copy, settles for one that fits the main services. */
 export const chooseNode: typeof bestNode = (nodes, view, job, signal) =>
   bestNode(nodes, view, job, signal).catch((error: unknown) => {
     const group = { ...job.group, services: mainServicesOf(view, job.group) };
@@ -45,7 +45,7 @@ async function bestNode(
   for (const node of asked) {
     // Only the free space is needed. Passing the standby's ID, which names no volume, saves measuring one.
     const facts = await nodes.facts(node, job.standbyId, signal).catch(() => undefined);
-    // A copy on a node where the services cannot start is better than none.
+    // Look for obstacles only if the group already has a copy, because any copy is better than none.
     const obstacle =
       facts &&
       others.some(({ copy }) => copy) &&

@@ -14,7 +14,7 @@ const liveMs = 5_000;
 export const ageOf = ({ atMs, skippedMs = 0 }: StandbyCopy, nowMs: number): number =>
   nowMs - atMs - skippedMs;
 
-/** A round that begins now is newer than these backups, even if the clock has been set back. */
+/** The time of the volumes' latest backup. A new round must count as newer, even if the clock has been set back. */
 export const latestBackupAtMs = (view: ClusterView, volumes: readonly string[]): number =>
   Math.max(...volumes.map((name) => volumeDataOf(view, name).backup?.atMs ?? 0));
 
@@ -55,12 +55,12 @@ export class CopyAges {
     }
   }
 
-  /** Call it when this manager becomes the leader, because its machine may have been suspended since it last was. */
+  /** Forgets the measured ages when this manager becomes the leader, because its machine may have been suspended since. */
   beginLeading(): void {
     for (const seen of this.#seen.values()) delete seen.measuredAtMs;
   }
 
-  /** Takes the word of the standby's node that the copy is older. That it is younger counts only if no clock was involved. */
+  /** Records the age that the standby's node reports. A lower age counts only if that node did not rely on its wall clock. */
   measured(standbyId: string, { ageMs, isCounted }: CopyAge): void {
     const seen = this.#seen.get(standbyId);
     if (seen === undefined) return;
@@ -68,7 +68,7 @@ export class CopyAges {
     seen.measuredAtMs = isCounted ? beganAtMs : -Infinity;
     // A node may boot with a wrong clock, which must not overrule this manager's own count.
     if (!isCounted && seen.wasLive) return;
-    // The copy's instant is somewhere in its round.
+    // Allow for the round's duration, because the copy may be from any moment of it.
     if (beganAtMs + seen.durationMs + toleranceMs < seen.steadyAtMs) seen.steadyAtMs = beganAtMs;
   }
 

@@ -23,7 +23,7 @@ interface Dependencies {
 
 const everyMs = 30_000;
 const answerMs = 120_000;
-/** A check lists all files, and should take a hundredth of the time at most. */
+/** A check lists all files, so the pause before the next one is this many times its duration. */
 const restFactor = 100;
 
 export class CopyChecker {
@@ -41,7 +41,7 @@ export class CopyChecker {
     const rows = [...standbys.rows(view).all()].filter(
       ({ copy, node, isDiscarded }) => copy && node && !isDiscarded && isUp(resolveNode(view, node)),
     );
-    // So a node that returns is asked at once.
+    // Forget the due times of absent nodes, so that a node is asked as soon as it returns.
     for (const id of this.#due.keys()) if (!rows.some((row) => row.id === id)) this.#due.delete(id);
     await Promise.allSettled(rows.map((row) => this.#checkIfDue(row)));
   }
@@ -57,7 +57,7 @@ export class CopyChecker {
       return steps<T>(node, step, body).catch(() => undefined);
     };
     const isWhole = await ask<boolean | null>('whole');
-    // A standby without room for the latest changes can usually still take over, but no round checks its node.
+    // With a disk fault, no round checks the node, so ask here whether it could still start a container.
     const obstacle =
       standbyFaultsOf(row).disk && (await ask<string | null>('obstacle', { ports: [], paths: [] }));
     const nowMs = steadyClock.nowMs();

@@ -39,7 +39,7 @@ const failuresMin = 2;
 const isRefused = ({ status }: Readonly<Task>): boolean =>
   status.state === 'rejected' || (status.state === 'failed' && status.message === failedAtStart);
 
-/** The docker CLI sends a spec back with its defaults filled in. */
+/** Hashes the container's spec with its defaults filled in, because the docker CLI adds them when it sends a spec back. */
 const programOf = ({ spec }: Readonly<Service>): string =>
   hash(
     'sha256',
@@ -52,7 +52,7 @@ const serversOf = (view: ClusterView, volumes: readonly string[]): Readonly<Serv
 const tasksOn = (view: ClusterView, { id }: Readonly<Service>, node: NodeReference): Readonly<Task>[] =>
   view.tasksOfService(id).filter(({ nodeId }) => isNode(view, node, nodeId));
 
-/** The `arrivals` of a promotion that begins now. */
+/** Lists the services that work on the old home, for a new promotion's `arrivals`. */
 export function arrivalsOf(
   view: ClusterView,
   { volumes, from }: Pick<Promotion, 'volumes' | 'from'>,
@@ -70,7 +70,7 @@ export function arrivalsOf(
   return Object.fromEntries(working.map((service) => [service.id, programOf(service)]));
 }
 
-/** The services that have yet to run after this promotion. A later version might fail on the former home too. */
+/** The services that have yet to run after this promotion. Those updated since are left out, because they might fail anywhere. */
 export function awaitedArrivals(
   view: ClusterView,
   last: Readonly<Promotion> | undefined,
@@ -87,7 +87,10 @@ export function awaitedArrivals(
   });
 }
 
-/** A service that has run on its new home has no way back, because the user may then switch the former one off. */
+/**
+ * Removes the services that run on their new home from `arrivals`. They never return, because the user may now switch
+ * the old home off.
+ */
 export function planArrived(view: ClusterView, last: Readonly<Promotion>): Change | undefined {
   const all = Object.entries(last.arrivals ?? {});
   const left = all.filter(
@@ -123,7 +126,7 @@ export function refusalAfter(
   return undefined;
 }
 
-/** For the transaction that changes the home. Failures on the former one, as on a full disk, do not use up a restart policy. */
+/** Marks the tasks that failed on the old home as halted, so that those failures do not count against the restart policy. */
 export function planFreshStarts(
   view: ClusterView,
   volumes: readonly string[],
@@ -133,7 +136,7 @@ export function planFreshStarts(
     .flatMap((service) => {
       const { Condition, MaxAttempts } = service.spec.TaskTemplate.RestartPolicy ?? {};
       if (Condition !== 'none' && !MaxAttempts) return [];
-      // A service that is never restarted may be a migration, unless it is what the standby is for.
+      // Do not rerun a service that never restarts, because it may be a migration, unless it has the standby label.
       const mayRunAgain = Condition !== 'none' || labelledServices(view.services).includes(service);
       const completed = view.tasksOfService(service.id).filter(({ status }) => status.state === 'complete');
       return tasksOn(view, service, from)

@@ -21,7 +21,7 @@ import type { VolumeGroup } from './volume-groups.js';
 import type { Source } from './volume-sources.js';
 
 const retryMs = 10_000;
-/** A disk that is only mounted late costs no writes. */
+/** Wait this long before a failover, because the disk may only be mounted late. */
 const mountWaitMs = 25_000;
 
 /**
@@ -46,7 +46,7 @@ export function taskWithoutData(
   return tasks.find(({ status }) => volumes.includes(status.volumeFault?.volume ?? ''));
 }
 
-/** A disk that can still be read is handed over without a loss. */
+/** Starts a failover if the home's disk has failed or is gone, or a handover, which loses nothing, if it has turned read-only. */
 export function planDiskTakeover(
   view: ClusterView,
   group: VolumeGroup,
@@ -83,7 +83,7 @@ export function planDiskTakeover(
     : undefined;
 }
 
-/** Only a round looks at the disks, so a crash brings the next one forward. */
+/** True if a task has crashed since the last round. The next round then starts early, because only a round finds a failed disk. */
 export function hasCrashedSince(
   view: ClusterView,
   { services, maxLossMs }: VolumeGroup,

@@ -7,7 +7,7 @@ export class FailedStops {
 
   constructor(readonly nowMs: () => number) {}
 
-  /** Throws the last error while it is too early for another attempt. One failure may be chance. */
+  /** Throws the last error while it is too early for another attempt. The first failure causes no wait. */
   requireTurn(standbyId: string): void {
     const { count = 0, atMs = 0, error } = this.#failures.get(standbyId) ?? {};
     if (count > 1 && this.nowMs() - atMs < Math.min(waitMs.first * 5 ** (count - 2), waitMs.max)) throw error;

@@ -44,7 +44,7 @@ import { localVolumeNames, nodeIdsOf, overlap } from './volume-sets.js';
 import { isRebooting, isUp, sourceOf } from './volume-sources.js';
 
 export const managersMin = 3;
-/** A lost home may have been the third manager, and have left the cluster or been demoted. Its lease still counts. */
+/** An existing lease needs one manager less, because the lost home may have been a manager that was since removed or demoted. */
 const managersLeftMin = managersMin - 1;
 /** A copy ages by about this much between the loss of its home and the failover. */
 export const failoverMs = 60_000;
@@ -85,7 +85,10 @@ function whyStandbyCannot(view: ClusterView, group: VolumeGroup, row: Readonly<S
 const diskFaultOf = (row: Readonly<Standby>): string =>
   `the disk of node ${row.node!.hostname} ${diskProblems[standbyFaultsOf(row).disk!.problem]}`;
 
-/** This ends a lease, but not a failover: a home that still has its lease stops anyway, and the tasks may fit. */
+/**
+ * Why the tasks might not fit on the standby's node. That ends a lease, but does not stop a failover, because the home
+ * stops its tasks anyway.
+ */
 function whyNoRoom(view: ClusterView, group: VolumeGroup, row: Readonly<Standby>): string | undefined {
   const { node } = row;
   if (standbyFaultsOf(row).disk) return diskFaultOf(row);
@@ -186,7 +189,7 @@ export function isNeeded(view: ClusterView, lease: Readonly<Lease>, nowMs: numbe
     return takesTasks(witnessOf(view, lease));
   // The former home is turning its volumes into the copy.
   if (row?.handedOver && !row.isDiscarded && !worstFaultOf(row)) return takesTasks(witnessOf(view, lease));
-  // The handover of a shutdown loses nothing, however old the copy gets meanwhile, and would end with the lease.
+  // Ignore the copy's age during a shutdown. Its handover loses nothing, and needs the lease to go on.
   const limits = source.node.status.stopping ? { ...group, maxLossMs: Infinity } : group;
   return (
     lease.volumes.join() === group.volumes.join() &&
@@ -234,7 +237,7 @@ export function planLeases(
   return [...updates, ...offers];
 }
 
-/** Whatever rules out a failover also ends the lease, and that cause is what the user can do something about. */
+/** Explains a missing lease by whatever ended it, if that is known, because the user can fix that. */
 function whyNoLease(view: ClusterView, group: VolumeGroup, home: NodeReference, nowMs: number): string {
   const [newest] = completeStandbysOf(view, group.volumes[0]!);
   if (newest === undefined) return 'there is no complete copy';
@@ -267,7 +270,7 @@ export function planForecast(
     : [leases.patch(lease, { outlastedAtMs })];
 }
 
-/** A forecast beyond the longest wait is from a clock that has been set back since. */
+/** Ignores a forecast beyond the longest possible wait, because the clock must have been set back since. */
 function forecastWaitMs({ outlastedAtMs = 0 }: Readonly<Lease>, nowMs: number): number {
   return outlastedAtMs - nowMs > slowFailoverMs ? 0 : Math.max(0, outlastedAtMs - nowMs);
 }
@@ -308,7 +311,7 @@ export function judgeFailover(
   return stale === undefined ? { standbyId: row.id, to: referenceTo(node), volumes } : { reason: stale };
 }
 
-/** A copy takes over as a whole, also with volumes that left the group just before the loss. They have no other standby. */
+/** Includes the copied volumes that left the group just before the loss, because they have no other standby. */
 function volumesToTakeOver(view: ClusterView, group: VolumeGroup, lease: Readonly<Lease>): string[] {
   const { copy } = standbys.rows(view).get(lease.standbyId)!;
   return lease.volumes.filter(

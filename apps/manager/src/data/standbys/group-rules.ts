@@ -43,7 +43,7 @@ export function* groupRule(input: RuleInput): Objections {
   const { view, spec } = input;
   if (isCommandRun(spec) || (!asks(spec) && labelledServices(view.services).length === 0)) return;
   const group = isPerNode(spec) ? [] : groupWith(input);
-  // The service that asks for the standby answers for the whole group, and any other for itself.
+  // Check the whole group if this service asks for the standby, and otherwise only this service.
   const judged = asks(spec) ? group : [spec];
   const others = asks(spec)
     ? [...view.services.all()].flatMap((each) => (each.spec.Name === spec.Name ? [] : each.spec))
@@ -69,7 +69,10 @@ export function* groupRule(input: RuleInput): Objections {
   yield* judgeNewMembers(input);
 }
 
-/** The leader moves only the services that name a volume. */
+/**
+ * Reports copied volumes that the service mounts by their host path, because a transfer moves only services that mount
+ * them by name.
+ */
 export function pathMountsOf(spec: ServiceSpec, copied: readonly string[]): string[] {
   return (spec.TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Source = '' }) => {
     const name = /\/volumes\/([\w.-]+)\/_data(\/|$)/.exec(Source)?.[1] ?? '';
@@ -107,7 +110,7 @@ function* judgeFailoverLabels({ spec, before }: RuleInput, group: readonly Servi
     return;
   }
   const conflict = `service ${auto.Name} has ${name}=auto, but shares a standby with ${manual.Name}, which has ${name}=manual, so it cannot fail over by itself. Remove the label from ${manual.Name}, or set both to manual`;
-  // One label must always be enough to stop a failover.
+  // Only warn of a change from `auto` to `manual`, because one label must always be enough to stop a failover.
   const isStopping = before !== undefined && isAuto(before.spec) && forbidsFailover(spec);
   if (isAuto(spec) || forbidsFailover(spec)) yield isStopping ? conflict : refusal(conflict);
 }

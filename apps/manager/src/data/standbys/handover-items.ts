@@ -18,7 +18,10 @@ import { isSwitchedOffWithFailover, stretchedIntervalMs } from './plan-standbys.
 import { groupsIn, mainServicesOf, type VolumeGroup } from './volume-groups.js';
 import { overlap } from './volume-sets.js';
 
-/** A manager may take the quorum with it, and the services would then get no traffic on their new home. */
+/**
+ * True while a manager's shutdown must wait for its services to run on their new home. Without it, the quorum to route
+ * to them may be gone.
+ */
 function isArriving(view: ClusterView, promotion: Readonly<Promotion>): boolean {
   const { state, from, arrivals = {} } = promotion;
   const former = view.nodes.get(from.id);
@@ -29,7 +32,10 @@ function isArriving(view: ClusterView, promotion: Readonly<Promotion>): boolean 
     .some(({ id }) => id in arrivals && view.tasksOfService(id).some(isWanted));
 }
 
-/** A node that only reconnects counts, or a new leader would let the home go off in the middle of its handover. */
+/**
+ * Also true for a node that is reconnecting. Otherwise a change of leader would let the home shut down in the middle
+ * of its handover.
+ */
 const mayTakeTasks = (node: Readonly<Node> | undefined): boolean =>
   node?.spec.Availability === 'active' && node.status.state !== 'down' && node.status.stopping === undefined;
 

@@ -26,12 +26,15 @@ export function hasTasksToStop(view: ClusterView, nodeId: NodeId, volumes: reado
     .some((task) => !isWanted(task) || mustFollowVolume(view, task));
 }
 
-/** The records of tasks on a node that was down may have been deleted, so this proves nothing after its return. */
+/** True if the store shows no task left to stop. That is no proof, because the tasks of a node that was down may have been deleted. */
 export const seemsStopped = (view: ClusterView, lease: Readonly<Lease>): boolean =>
   isUp(view.nodes.get(lease.holderId)) &&
   !hasTasksToStop(view, lease.holderId, abandonedVolumesOf(view, lease));
 
-/** The standby's node renews an abandoned lease for as long as it has the copy, so the standby of a silent holder must go. */
+/**
+ * Ends an abandoned lease. If its holder is down, discards the standby instead, because its node renews the lease
+ * while it has the copy.
+ */
 export function planAbandoned(view: ClusterView, lease: Readonly<Lease>): Change[] {
   const row = standbys.rows(view).get(lease.standbyId);
   if (row === undefined || row.isDiscarded) return [];

@@ -46,7 +46,7 @@ export const offeredLeases: ItemKind = {
   ids: (view) => Array.from(leases.rows(view).all(), ({ id }) => id),
   build(view, id): LeaseItem | undefined {
     const lease = leases.rows(view).get(id);
-    // A copy's age changes with no write, so it is left to the regular renewals.
+    // Ignore the copy's age here, because it changes without a write. The regular renewals check it.
     const isSpare = lease !== undefined && (!isNeeded(view, lease, 0) || isCopyReplaced(view, lease));
     return (
       lease && { kind: 'volume-failover/lease', id, nodeId: lease.holderId, ...(isSpare && { isSpare }) }

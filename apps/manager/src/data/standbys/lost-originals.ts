@@ -33,7 +33,7 @@ export function originalsOf(view: ClusterView, volumes: readonly string[]): Orig
   );
 }
 
-/** A volume from a move, a restore or a promotion is newer than the original, but came with its data. */
+/** True for a new volume of the same name. One from a move, a restore or a promotion does not count, because it came with its data. */
 export const isCreatedAgain = (
   { createdAtMs, moveId }: { createdAtMs?: number | undefined; moveId?: string | undefined },
   originalAtMs = createdAtMs,
@@ -62,7 +62,7 @@ export async function findLoss(
   return undefined;
 }
 
-/** The standby accepts a volume from any transfer, so its copy is kept unless the home shows that it still has the original. */
+/** True unless the home shows that it still has the original. The next round would otherwise overwrite the last good copy. */
 export async function mustKeepStandby(
   nodes: Pick<NodeVolumes, 'facts'>,
   view: ClusterView,

@@ -29,6 +29,6 @@ export function whyRestoreIsLost(view: ClusterView, undo: Readonly<Deployment>):
     : `a failover set volume ${[...new Set(volumes)].join(', ')} back to a copy from before the restore`;
 }
 
-/** The promotion's record is the only evidence of the loss, so it must stay while this is true. */
+/** True if this failover lost the data of an undo. Its record must then stay, because nothing else shows the loss. */
 export const hasTakenBackRestore = (view: ClusterView, promotion: Readonly<Promotion>): boolean =>
   [...deployments.rows(view).all()].some((row) => volumesTakenBack(view, row, promotion).length > 0);

@@ -17,7 +17,7 @@ import {
   type StandbyCopy,
 } from '#libs/orchestrator';
 
-/** All times here are by the leader's clock, but the leader may have changed between two of them. */
+/** Allows for the difference between two leaders' clocks. */
 const marginMs = 1_000;
 
 const stackOf = ({ spec }: Readonly<Service>): string | undefined => spec.Labels?.[stackLabel];
@@ -39,7 +39,7 @@ function completedOf(
   job: Readonly<Service>,
 ): { task: Readonly<Task>; safeFromMs: number }[] {
   if (stackOf(job) === undefined || !isJob(job.spec) || isScheduled(view, job)) return [];
-  // A task's own times are by its node's clock, and its record may change again long after its end.
+  // Use the rollout's end too, because a task's own times are by its node's clock, and its record may change long afterwards.
   const { endedAtMs = Infinity } =
     rolloutsAround(view, latestRollout(job).id)?.rollouts.find(
       ({ state, to }) => state === 'succeeded' && to.revisionId === job.revisionId,
@@ -76,7 +76,7 @@ export function whyWorkIsLost(view: ClusterView, job: Readonly<Service>): string
     : `a failover set volume ${[...new Set(volumes)].join(', ')} back to a copy from before the job's end`;
 }
 
-/** The promotion's record is the only evidence of the loss, so it must stay while this is true. */
+/** True if this failover lost the work of a job. Its record must then stay, because nothing else shows the loss. */
 export const hasTakenBackJob = (view: ClusterView, promotion: Readonly<Promotion>): boolean =>
   stackJobsIn(view.services).some((job) => volumesTakenBack(view, job, promotion).length > 0);
 

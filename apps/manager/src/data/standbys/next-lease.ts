@@ -7,7 +7,7 @@ import type { Promoted } from './promotion-commit.js';
 import { takesTasks } from './standby-nodes.js';
 import { standbySteps } from './standby-steps.js';
 
-/** The tasks are stopped meanwhile. */
+/** Short, because the tasks are stopped during this wait. */
 const waitMs = 2_000;
 
 /** Undefined if the old home could not take over again, or the new one is slow. A lease is then offered as usual. */

@@ -37,7 +37,7 @@ export function whyOneCannotRun(
     const refusal = whyNodeRefuses(view, { serviceId, revisionId, ...(own && { id: own.id }) }, ready);
     // Ignore `enxame.near`, because the service that it names may move to this node too.
     if (refusal !== undefined && refusal.filter !== 'near') return `${refusal.reason} (service ${spec.Name})`;
-    // A service without tasks keeps its ties.
+    // Check an imagined next task, because a service without tasks is still tied to its disks and host paths.
     const next = { id: '' as TaskId, serviceId, revisionId, slot: 1 };
     const disk = dataMountsOf(view, next).find(({ key }) => key.startsWith('device:/dev/'));
     if (disk !== undefined)

@@ -186,7 +186,7 @@ export function planStandbys(input: Input): StandbyPlan {
   return plan;
 }
 
-/** A node counts as up for a while after it is lost, so a job asks the home before the group changes. */
+/** Plans a change of the group's volumes. A job asks the home first, because a node counts as up for a while after it is lost. */
 function planMembers(view: ClusterView, plan: StandbyPlan, { volumes }: { volumes: string[] }): void {
   const changes = planRegrouped(view, { volumes });
   if (changes.length === 0) return;
@@ -220,7 +220,10 @@ function planDiscarded({ view, nowMs }: Input, plan: StandbyPlan, row: Readonly<
     });
 }
 
-/** Such a home hands over even without a lease, as while the copy is late, because nothing would take over afterwards. */
+/**
+ * True if a home with an automatic failover is powering off. It hands over even without a lease, because nothing would
+ * take over afterwards.
+ */
 export const isSwitchedOffWithFailover = (
   view: ClusterView,
   home: Readonly<Node> | undefined,
@@ -311,7 +314,7 @@ function planRunning(
   );
 }
 
-/** Groups go to a node one at a time if it has room for each, but not for all. */
+/** True if this promotion must wait for an earlier one, because the node has room for each group but not for all. */
 function awaitsTurn(
   view: ClusterView,
   { promotion, node }: { promotion: Readonly<Promotion>; node: Readonly<Node> },
@@ -381,13 +384,14 @@ function planGroup(
   if (takeover !== undefined) return void plan.changes.push(takeover);
   if (source.state !== 'usable') {
     if (source.state === 'down') plan.changes.push(...planAutomatic(input, group, source.home));
-    // No round will replace a time that came from a wrong clock, just when the copy's age matters.
+    // Ask the standby's node for the copy's age, because no round will now correct a time from a wrong clock.
     for (const row of source.state === 'down' ? rows : []) {
       const to = row.copy && reachable(row);
       if (to) plan.jobs.push({ kind: 'check-age', standbyId: row.id, to, dueAtMs: 0 });
     }
     const lost = source.state === 'missing' && recordedLossOf(view, volumes, source.home)?.row;
-    // So far only a waiting task knows. A restore or a move replaces that task, and would then overwrite the last copy.
+    // Record the loss, which only a waiting task shows so far. A restore or a move replaces that task, and would then
+    // overwrite the last copy.
     if (source.state === 'missing' && !lost && !volumes.some((name) => isLostVolume(view, name)))
       for (const row of rows.filter((each) => each.copy && !isCopyDamaged(each)))
         plan.changes.push(patchFaults(row, { loss: { atMs: nowMs, error: source.reason, ...source.loss } }));
@@ -402,7 +406,7 @@ function planGroup(
   }
   const { home: from, node: home } = source;
   const stranded = group.services.find((each) => isLeftWaiting(view, each, home));
-  // A move may be what the update waits for.
+  // Do not roll back during an operation on the volumes, because the update may be waiting for a move.
   if (stranded && !volumes.some((name) => operationOn(view, name))) {
     plan.changes.push(
       ...planReturnTo(input, stranded, 'the update could not start, and the earlier task has ended').changes,
@@ -414,7 +418,7 @@ function planGroup(
     .sort((a, b) => (b.startIndex ?? 0) - (a.startIndex ?? 0));
   const escape = arrival && planReturn(input, group, rows, arrival);
   if (escape !== undefined) return void plan.changes.push(escape);
-  // The alternative to a shutdown's handover is a failover to the lease's standby, so that one is good enough.
+  // During a shutdown, accept the lease's standby even if it is unfit, because a failover would use it anyway.
   const successorId = home.status.stopping && confirmedLeaseOf(view, volumes, home)?.standbyId;
   const chosen = chooseActive(view, rows, { group, home, nowMs });
   const active =
@@ -508,7 +512,7 @@ function planGroup(
   }
 }
 
-/** Tasks start on a drained home too, until a standby has taken over. */
+/** True if volumes may return to this node. A drained one counts, because tasks start there until a standby has taken over. */
 const takesReturn = (node: Readonly<Node> | undefined): boolean =>
   isUp(node) && node.spec.Availability !== 'pause' && node.status.stopping === undefined;
 
@@ -550,7 +554,10 @@ function planReturn(
   });
 }
 
-/** The standby's node then renews no lease until it has committed another round. */
+/**
+ * True if a failover was given up since the last round. A round is then due, because the standby's node renews no
+ * lease until it has one.
+ */
 function hasGivenUpFailover({ view, nowMs }: Input, { id, copy }: Readonly<Standby>): boolean {
   const { cause, updatedAtMs = 0 } = promotions.rows(view).get(id) ?? {};
   return cause === 'failover' && copy !== undefined && copy.atMs < updatedAtMs && updatedAtMs <= nowMs;

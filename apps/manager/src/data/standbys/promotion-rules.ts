@@ -127,7 +127,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: VolumeLo
         : whole.reason,
     );
   }
-  // A handover can wait for a standby that suits the update.
+  // Fall back to the earlier version only for a failover, because a handover can wait for a standby that suits the update.
   const versionOf = (each: Readonly<Service>) =>
     (source.state !== 'usable' && fallbackOf(view, each, row)) || each;
   const isLeftOut = (each: Readonly<Service>): boolean =>
@@ -208,7 +208,7 @@ export function planPromotion(view: ClusterView, volume: string, loss?: VolumeLo
   };
 }
 
-/** A disk can return wrong data for a while before its file system notices. */
+/** Warns that the copy may be damaged too, because a disk can return wrong data before its file system notices. */
 export const corruptionWarning = (row: Readonly<Standby>): string | undefined =>
   standbyFaultsOf(row).homeDisk?.problem === 'corrupt'
     ? "the home's file system was found damaged after the last round, so the copy may be damaged too. Check the data, and restore a backup if needed"
@@ -268,7 +268,7 @@ function outcomeFor(
 /** How long a promotion may be mistaken for one that was interrupted, and repeated. */
 const repeatMs = 600_000;
 
-/** A user whose command was cut would otherwise move the volumes a second time. */
+/** Warns of a recent promotion, so that a user whose command was interrupted does not move the volumes twice. */
 export function repeatWarnings(view: ClusterView, volume: string, nowMs: number): string[] {
   const last = latestPromotionOf(view, volume);
   if (last?.state !== 'done' || last.isReturn || dataNodesOf(view, volume)[0]?.id !== last.to.id) return [];

@@ -107,7 +107,7 @@ export async function sendRound(
   };
 }
 
-/** A round that sends more was not mere upkeep of an idle volume's directories. */
+/** A volume counts as idle if its last round sent no more than this. */
 const idleBytesMax = 1e6;
 const lookMsMax = 3_000;
 

@@ -52,7 +52,7 @@ export function splitOf(view: ClusterView, { volumes, services }: VolumeGroup): 
     const users = sorted(used.flatMap((copy) => (copy.node.id === node.id ? copy.service : [])));
     return `Node ${node.hostname} has ${volumesOn(node, [...used, ...homes]).join(', ')}, for ${users.join(', ') || 'no service'}.`;
   });
-  // Nothing can be moved from or to a node that is down.
+  // If a node is down, suggest its standby or backup, because nothing can be moved from or to it.
   const [stranded] = nodes.flatMap((node) => (isUp(resolveNode(view, node)) ? [] : volumesOn(node)));
   if (stranded !== undefined) {
     const { standby, backup } = volumeDataOf(view, stranded);

@@ -40,7 +40,7 @@ function attemptsOf(
     );
 }
 
-/** An update from after the loss of the home is the user's answer to that loss, and stands. `--force` only tries again. */
+/** The version to fall back to. There is none if the user updated the service after its home was lost, unless only with `--force`. */
 function wayBackOf(view: ClusterView, service: Readonly<Service>): Readonly<Service> | undefined {
   const serving = servingVersionOf(view, service);
   if (serving === undefined) return undefined;

@@ -48,7 +48,7 @@ export function standbyFindings(view: ClusterView, nowMs: number): Identified[] 
       const what = `Service ${name} has the label ${serviceLabels.standby.intervalMs.name}, but no named volume on its node's own disk.`;
       return about('standby', { type: 'service', name }, { ...problem(what), service: name });
     });
-  // Admission cannot warn a new service, because only its node reads the image.
+  // Report anonymous volumes here, because admission cannot see an image's VOLUME.
   const uncopied = groupsIn(view)
     .flatMap(({ services }) => services)
     .flatMap((service) => {
@@ -208,7 +208,7 @@ function findingOf(view: ClusterView, state: StandbyState, nowMs: number): Found
           `The standby of ${subject} would not take over by itself until it is updated, because ${failover.reason}.`,
           list,
         );
-      // Late in the interval, the failover's own reason is only the copy's age.
+      // Check the interval first, because the failover's own reason would name only the copy's age.
       const tooRare = failover?.reason && whyTooRare(standby!, group!);
       if (tooRare)
         return problem(
@@ -246,7 +246,7 @@ function describeMove(view: ClusterView, old: Readonly<Standby>): string | undef
   );
 }
 
-/** If only finished jobs mount the volume that is lost, the others need not go back to their copy. */
+/** Suggests removing the jobs if only finished ones mount the lost volume. The other volumes then keep their latest writes. */
 function jobRemovals(view: ClusterView, lost: string): string[] {
   const users = usersOf(view, [lost]);
   return users.length > 0 && users.every((each) => isFinished(view, each))
@@ -261,7 +261,7 @@ function divergedFindings(view: ClusterView): Identified[] {
     const node = resolveNode(view, from);
     if (!isUp(node) || !isSetAside) return [];
     return (diverged?.volumes ?? []).flatMap(({ name, keptAs }) => {
-      // It is back in service.
+      // Skip a copy that is in use again.
       if (
         usersOf(view, [keptAs]).some((each) => standbyOwners(view).get(keptAs) === each) ||
         !nodeOfKeptCopy(view, keptAs)

@@ -16,7 +16,7 @@ import { groupsIn, mainServicesOf, type VolumeGroup } from './volume-groups.js';
 import { overlap } from './volume-sets.js';
 import { isUp } from './volume-sources.js';
 
-/** A node that reboots is back within this time, and then needs only the changes. */
+/** How long a standby waits for its node. One that reboots is back by then, and needs only the changes. */
 export const absenceMsMax = 300_000;
 
 const unreachedMsMax = 30_000;
@@ -40,7 +40,7 @@ export const whyUnsuitable = (
   node: Readonly<Node>,
 ): string | undefined => whyOneCannotRun(view, services, node) ?? whyNotTogether(view, services, node);
 
-/** The scheduler judges one task at a time, but all replicas of a group go to the same node. */
+/** Checks the sum of the services' reservations, because the scheduler judges one task at a time. */
 function whyNotTogether(
   view: ClusterView,
   services: VolumeGroup['services'],
@@ -188,6 +188,6 @@ export function candidatesOf(
     node,
     refusal: refusal ?? whyCrowded(view, group, node),
   }));
-  // A copy on a crowded node is better than none.
+  // Accept a crowded node if there is no copy and no other node.
   return others.some(({ copy }) => copy) || roomy.some(({ refusal }) => !refusal) ? roomy : candidates;
 }

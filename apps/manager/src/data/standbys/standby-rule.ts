@@ -57,7 +57,7 @@ export function* standbyRule({ view, spec, before }: RuleInput): Objections {
     yield `service ${spec.Name} gets no standby until a second node can run it`;
 }
 
-/** Only the standby label keeps tasks running on a drained home. */
+/** Warns that removing the standby label stops the tasks on a drained home. */
 function* drainWarning({ view, spec }: Pick<RuleInput, 'view' | 'spec'>): Objections {
   if (isPerNode(spec) || groupWith({ view, spec }).some(asks)) return;
   for (const volume of fixedVolumesOf(spec.TaskTemplate).keys()) {

@@ -159,7 +159,7 @@ export function whyTooRare(standby: Readonly<Standby>, group: VolumeGroup): stri
   return `its copy is updated only every ${formatDuration(Math.ceil(intervalMs / 1_000) * 1_000)}${cause}, a takeover needs a minute more, and ${maxLossLabel} allows ${formatDuration(maxLossMs)}`;
 }
 
-/** A standby is offered only if its promotion would be accepted. */
+/** Returns `needed` only if a promotion of the standby would be accepted. */
 function judgeLoss(
   view: ClusterView,
   standby: Readonly<Standby> | undefined,

@@ -144,7 +144,7 @@ export class StandbysController {
   @Operation({ summary: "Get the progress of a volume's latest promotion", response: PromotionDto })
   async getVolumePromotion(@Param('name') name: string): Promise<PromotionDto> {
     const last = latestPromotionOf(this.store.view(), name);
-    // A lost node counts as up for longer than a client watches its tasks.
+    // Ask the new home directly, because a lost node counts as up for longer than a client watches its tasks.
     const isSilent =
       last?.state === 'done' &&
       !(
@@ -214,7 +214,7 @@ function presentStandby(view: ClusterView, state: StandbyState, ages: CopyAges, 
   };
 }
 
-/** What a `silent` node last reported of its tasks proves nothing. */
+/** Tasks on the `silent` node do not count as running, because their records may be out of date. */
 export function presentPromotion(view: ClusterView, volume: string, silent?: NodeReference): PromotionDto {
   const promotion = latestPromotionOf(view, volume);
   if (promotion === undefined)

@@ -28,7 +28,10 @@ export const sparingMainServices = ({ error }: Obstacle): Obstacle => ({
   sparesMainServices: true,
 });
 
-/** The scheduler knows neither host paths nor the ports of other programs, and a pinned task cannot try another node. */
+/**
+ * Asks the node about its volumes, host paths and ports. The scheduler does not know them, and a pinned task cannot
+ * try another node.
+ */
 export async function firstObstacle(
   nodes: Pick<NodeVolumes, 'ask' | 'facts'>,
   {
@@ -88,7 +91,7 @@ export async function firstObstacle(
   const [ask, needs] = [standbySteps(nodes, standbyId, { signal }), { ports, paths, volumes }];
   const obstacle = await ask<string | null>(to, `obstacle${kind === 'handover' ? '?start=1' : ''}`, needs);
   if (!obstacle && paths.length > 0) {
-    // `docker run -v` leaves a directory where a file was missing.
+    // Compare both nodes, because `docker run -v` may have created a directory in place of a missing file.
     const kindsOn = (node: NodeReference) => ask<(boolean | null)[]>(node, 'directories', needs);
     const [here, there] = await Promise.all([kindsOn(from), kindsOn(to)]);
     const odd = paths.find((_path, at) => typeof here[at] === 'boolean' && there[at] === !here[at]);

@@ -1,4 +1,4 @@
-/** Nothing starts on the new home until every task has stopped, so one slow task can keep all others down. Pure. */
+/** Orders the stops of a handover, so that the database does not stay down while a slow task exits. Pure. */
 import { isTerminal, type ClusterView, type Service, type ServiceId, type ServiceSpec } from '#libs/model';
 import { dataMountsOf, fixedVolumesOf, standbyIntervalOf, type NodeReference } from '#libs/orchestrator';
 import type { VolumeGroup } from './volume-groups.js';

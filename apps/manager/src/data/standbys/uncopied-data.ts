@@ -9,7 +9,7 @@ function writtenPathsOf(view: ClusterView, { revisionId }: Readonly<Service>): s
   });
 }
 
-/** A handover takes anonymous volumes along. */
+/** Leaves out anonymous volumes for a handover, which takes them along. */
 export function uncopiedDataOf(view: ClusterView, service: Readonly<Service>, isHandover = false): string[] {
   const { Name } = service.spec;
   return [

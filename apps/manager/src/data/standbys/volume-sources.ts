@@ -74,7 +74,7 @@ export function sourceOf(view: ClusterView, volumes: readonly string[]): Source 
     (name) => isLostVolume(view, name) || faults.some(({ volume }) => volume === name),
   );
   const recorded = recordedLossOf(view, volumes, home)?.loss;
-  // A round knows more about a disk than a task does.
+  // Prefer a disk fault that a round has recorded, because a task sees only that the volume is missing.
   const isOfDisk = recorded?.how === 'disk-failed' || recorded?.how === 'unmounted';
   const loss: VolumeLoss | undefined =
     missing === undefined || isOfDisk

@@ -89,7 +89,7 @@ export function planCommit(
     ...shared.values(),
     ...parts.flatMap((part) => [
       ...relocate(view, { ...part, id: part.volume }),
-      // A move takes along whatever is there, also the half of an unfinished restore.
+      // A move keeps the lost mark, because it may only have moved the half of an unfinished restore.
       ...(source === 'home' && oldData === 'old-copy' ? [] : planFound(view, part.volume)),
       ...(changesNode(part) && oldData !== 'diverged'
         ? [recordMove(view, part, nowMs)]
@@ -107,7 +107,7 @@ function recordMove(view: ClusterView, part: Part, nowMs: number): Change {
     : storeMove(view, { id, moveId, from, to, replace: true, copiedBytes: 0, totalBytes: 0, ...done });
 }
 
-/** The record of an earlier move away from the target would mark the new data as an old copy. */
+/** Deletes the record of an earlier move away from the target, which would mark the new data as an old copy. */
 export function forgetDeparture(view: ClusterView, { volume, to }: Part): Change[] {
   const last = volumeMoves.rows(view).get(volume);
   return last && isNode(view, last.from, to.id) ? [volumeMoves.delete(volume, last.version)] : [];

@@ -112,7 +112,7 @@ export class Move {
       copiedBytes: 0,
       totalBytes: source.diskBytes,
     }));
-    // The service should not be down during the pull. A failure is left for the task to report.
+    // Pull the images now, while the service still runs. If that fails, the new task reports it.
     const pull = { services: servicesMounting(store.view(), volume), node: to, signal: this.#signal };
     await pullImages({ store, nodes }, pull).catch(() => undefined);
     const copy = await this.#catchUp(row).catch((error: unknown) => {

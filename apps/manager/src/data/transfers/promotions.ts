@@ -70,7 +70,7 @@ function runHandover(deps: JobDependencies, job: Round, stops: FailedStops, lock
   const [row, view] = [() => rowOf(store.view(), job), () => store.view()];
   const isShuttingDown = (): boolean => view().nodes.get(from.id)?.status.stopping !== undefined;
   const { cause, isReturn, diskFault } = promotions.rows(view()).get(standbyId) ?? {};
-  // Even if the handover is refused, this copy may be all that is left of a machine that shuts down.
+  // During a shutdown, send a round before any check, because the copy may be all that is left if the handover is refused.
   const sendsFirst = isShuttingDown();
   const isUrgent = sendsFirst || diskFault !== undefined;
   const evidence: Evidence = { lastRound: inherited.lastRound };
@@ -101,7 +101,7 @@ function runHandover(deps: JobDependencies, job: Round, stops: FailedStops, lock
       return partsOf(job, group.volumes);
     },
     async stop(parts) {
-      // A task may write for minutes before it stops, and the home can be lost meanwhile.
+      // Keep sending rounds, because a task may write for minutes before it stops, and the home can be lost meanwhile.
       let writtenAtMs = steadyClock.nowMs();
       const keepUp = async (): Promise<void> => {
         if (hasWriterOn(view(), group.volumes, from)) writtenAtMs = steadyClock.nowMs();
@@ -170,7 +170,7 @@ export async function failOver(deps: JobDependencies, job: Failover, signal: Abo
       mode: 'failover',
       stage: async () => partsOf(job, volumes),
       async stop(parts) {
-        // The copy would age during the tasks' grace period.
+        // If the home has lost the data, kill its tasks, because the copy would age during their grace period.
         await lock.stopTasks(parts, async () => {
           if (promotion.isDataMissing) await killUsers(deps, job, volumes, lock.signal);
         });

@@ -113,7 +113,10 @@ async function install(
   return (await nodes.commit(node, volume, body, signal)) ?? undefined;
 }
 
-/** No failover can follow new data, so a home that kept its lease would kill the new tasks for nothing if it were cut off. */
+/**
+ * Waits for the home to give up its lease. No failover is possible on new data, so the lease could only kill the new
+ * tasks for nothing.
+ */
 async function awaitRelease(
   { view }: TransferDependencies,
   parts: readonly Part[],

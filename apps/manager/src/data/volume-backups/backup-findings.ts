@@ -39,7 +39,7 @@ type Check = [check: string, Found];
 const setTarget = 'enxame backup target set --help';
 const labels = serviceLabels.backup;
 
-/** The later lines are a container's output, which viewers must not see. */
+/** Drops the later lines, which are a container's output that viewers must not see. */
 const firstLine = (error = ''): string => error.split('\n')[0]!;
 
 export function backupFindings(view: ClusterView, nowMs: number): Identified[] {
@@ -215,7 +215,10 @@ export function describeDoubt(
   return backup.id === '' ? `${what} That backup has not been found at this target.` : what;
 }
 
-/** Only for a loss that the standby has recorded. Otherwise a promotion would first copy the present data over it. */
+/**
+ * Suggests a promotion only if the standby has recorded the loss. Otherwise that would first copy the present data
+ * over the standby.
+ */
 function promotionAfterLoss(view: ClusterView, volume: string): string[] {
   const { standby } = volumeDataOf(view, volume);
   return standby && dataNodesOf(view, volume).some((home) => recordedLossOf(view, [volume], home))
@@ -250,7 +253,7 @@ function* ofDoubt(view: ClusterView, { volume, record, schedule }: BackupState):
         ]
       : []),
   ];
-  // A user who has given up backups altogether has no way to settle the doubt.
+  // Without a schedule and a target this is only advice, because the user has no way to settle the doubt.
   const report = (schedule ?? targetOf(view)) ? problem : advice;
   yield [
     `backup-${kind}`,

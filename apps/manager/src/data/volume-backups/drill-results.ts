@@ -44,11 +44,11 @@ export function planDrillResult(
     const latest = latestOf(record);
     // A mistyped name, or a drill before the first backup, must not leave a problem behind.
     if (error !== undefined && (record?.lastBackup ?? latest) === undefined) return [];
-    // A database is healthy on an emptied volume too, so that must not count as a backup that passed.
+    // A pass does not count while data loss is suspected, because a database is healthy on an emptied volume too.
     const isConclusive = isAboutBackup && (error !== undefined || lossOf(record) === undefined);
     const failing = failingServicesOf(view, id);
     const isOpen = (each: PastDrill): boolean => failing.includes(each.service);
-    // Reading the files does not show that a service can now start on them.
+    // Keep an open failure if the files were only read, because that does not show that a service starts on them.
     const conclusive = record?.drills?.filter(({ backupAtMs }) => backupAtMs !== undefined);
     if (drill.wasOnlyRead && openFailuresIn(conclusive).some(isOpen)) return [];
     const drills = withDrill(record?.drills, {

@@ -31,7 +31,7 @@ import {
 const operationsPerNodeMax = 2;
 /** SSH servers refuse connections when ten are being set up at once. */
 const operationsOnSftpMax = 8;
-/** Pruning reads the repository's whole index, and rewrites data. */
+/** Prune only once a day, because it reads the repository's whole index and rewrites data. */
 const pruneEveryMs = 86_400_000;
 
 type Operation = Readonly<BackupOperation>;

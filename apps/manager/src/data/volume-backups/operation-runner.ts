@@ -158,7 +158,7 @@ export class OperationRunner extends LeaderLoop {
   async #drill(operation: Operation, { signal }: HeldLock, run: Run): Promise<void> {
     await run.write(planStart);
     const node = chooseNode(this.store.view(), operation.volumes);
-    // A drill of an older backup must not pass for one of a latest backup that has vanished.
+    // List the backups first, so that if the latest has vanished, the result is not credited to it.
     for (const volume of operation.volumes) {
       const before = this.store.view();
       const listed = await readTarget(this.jobs, before, volume, node);
@@ -187,7 +187,7 @@ export class OperationRunner extends LeaderLoop {
       await catchUpState(this.store, signal);
     }
     await run.end({ backups });
-    // Once the accepted backup has expired, only the state tells a restore that the smaller size is no loss.
+    // Back up the state too. Once the accepted backup has expired, only the state tells a restore that the smaller size is no loss.
     if (operation.accepts !== undefined) await requestStateBackup(this.store);
   }
 
@@ -265,7 +265,7 @@ export class OperationRunner extends LeaderLoop {
       if (kind === 'drill') {
         const before = fingerprintOf(this.store.view());
         await insist((view, current) => planDrillResult(view, current, outcome, attempt));
-        // Only the state tells `enxame restore --from` of a failed drill, and the user may run that next.
+        // Back up the state now, because only that tells `enxame restore --from` of a failed drill.
         if (isManual && fingerprintOf(this.store.view()) !== before)
           await catchUpState(this.store, signal).catch(() => undefined);
       }

@@ -151,7 +151,7 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
   ];
 }
 
-/** A restore on the home sets the present data aside there. In every other case, the standby may be its last copy. */
+/** Warns that the standby may have newer data, unless the restore runs on the home and sets the present data aside there. */
 function standbyWarning(view: ClusterView, name: string, node: Readonly<Node>): string | undefined {
   const { standby, downStandby } = volumeDataOf(view, name);
   const hostname = (standby?.node ?? downStandby)?.hostname;

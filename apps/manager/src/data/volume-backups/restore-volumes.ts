@@ -87,7 +87,7 @@ export async function restoreVolumes(
       progress.begun.push(part);
       await run.write((now, current) => planUnconfirmed(now, current, part.volume, clock.nowMs()));
     },
-    // If a later volume failed, an undo would otherwise take these back to the data from before an earlier restore.
+    // Record each volume as it is committed. Otherwise, if a later one failed, an undo would use the record of an earlier restore.
     record: (now, parts) =>
       progress.committed.length + parts.length === backups.length
         ? []

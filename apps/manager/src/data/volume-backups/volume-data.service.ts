@@ -57,7 +57,7 @@ export class VolumeDataService {
     };
   }
 
-  /** The cluster has no record of a volume that an earlier cluster has left on a node, but a task would use it. */
+  /** Asks all nodes, because a task would also use files that an earlier cluster has left, of which there is no record. */
   async #nodesWithFiles(view: ClusterView, volume: string): Promise<string[]> {
     const signal = AbortSignal.timeout(sizeWaitMs);
     const ready = [...view.nodes.all()].filter(({ status }) => status.state === 'ready');

@@ -65,7 +65,7 @@ export class ArchiveNodes {
     return usable(name, place).node;
   }
 
-  /** Nothing is guessed: any other copy, even an old one, makes the user choose. */
+  /** Throws if more than one node has a copy, even an old one, so that the user chooses. */
   async forRemoval(
     name: string,
     asked: string | undefined,

@@ -81,7 +81,7 @@ export function checkNodes(view: ClusterView, move: MoveRequest): void {
         `cannot move volume ${move.id} ${id === move.from.id ? 'from' : 'to'} node ${hostname}: ${reason}`,
       );
   }
-  // A move copies everything, and the machine would go off before the standby had its turn.
+  // Refuse during an urgent promotion, because the machine would be off before a move had copied everything.
   const urgent = urgentPromotionOf(view, [move.id]);
   if (urgent !== undefined)
     throw refuse(

@@ -56,7 +56,7 @@ export function useOf(
     return {
       reason: `volume ${originalOf(name)} is being ${volumeOperations[operation]}, which may need it`,
     };
-  // A standby whose original is gone would keep its copy as another volume.
+  // Wait for the standby to end. If the original went first, the standby would keep its copy as another volume.
   const hasStandby = [...standbys.rows(view).all()].some(
     (row) =>
       row.volumes.includes(name) &&

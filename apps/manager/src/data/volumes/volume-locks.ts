@@ -81,7 +81,7 @@ export interface HeldLock {
   finish(plan: () => Change[]): Promise<void>;
 }
 
-/** An unpinned task that left a dead node runs on an empty stand-in, and would keep writing there. */
+/** Includes the stand-ins, where an unpinned task that left a dead node would otherwise keep writing. */
 function nodesToStop(
   view: ClusterView,
   { volume, from, to }: Pick<Part, 'volume' | 'from' | 'to'>,

@@ -189,7 +189,7 @@ export class VolumesService {
       this.nodes.facts(to, volume, signal),
     ]);
     view = this.store.view();
-    // A script may name a volume that an earlier move has taken along.
+    // Count the move as done if an earlier one has taken this volume along, because a script may name each volume in turn.
     if (
       isRepeated &&
       last.state === 'done' &&
