@@ -12,6 +12,7 @@ import {
 import type { Clock } from '../../timing/clock.js';
 import { NodeVolumes } from '../volumes/node-volumes.js';
 import { isUp } from './volume-sources.js';
+import { standbySteps } from './standby-steps.js';
 
 interface Dependencies {
   store: Pick<ClusterStore, 'view' | 'propose'>;
@@ -22,7 +23,7 @@ interface Dependencies {
 
 const everyMs = 30_000;
 const answerMs = 120_000;
-/** A check lists all files, and should take a hundredth of the time at most. */
+/** A check lists all files, so the pause before the next one is this many times its duration. */
 const restFactor = 100;
 
 export class CopyChecker {
@@ -40,7 +41,7 @@ export class CopyChecker {
     const rows = [...standbys.rows(view).all()].filter(
       ({ copy, node, isDiscarded }) => copy && node && !isDiscarded && isUp(resolveNode(view, node)),
     );
-    // So a node that returns is asked at once.
+    // Forget the due times of absent nodes, so that a node is asked as soon as it returns.
     for (const id of this.#due.keys()) if (!rows.some((row) => row.id === id)) this.#due.delete(id);
     await Promise.allSettled(rows.map((row) => this.#checkIfDue(row)));
   }
@@ -51,19 +52,12 @@ export class CopyChecker {
     if (beganAtMs < (this.#due.get(row.id)?.atMs ?? -Infinity)) return;
     this.#due.set(row.id, due);
     const node = referenceTo(resolveNode(store.view(), row.node!)!);
-    const ask = <T>(step: string, body?: object): Promise<T | undefined> =>
-      nodes
-        .ask<T>({
-          node,
-          method: 'POST',
-          path: `/${row.id}/standby/${step}`,
-          body,
-          isRoutine: true,
-          signal: AbortSignal.timeout(answerMs),
-        })
-        .catch(() => undefined);
+    const ask = <T>(step: string, body?: object): Promise<T | undefined> => {
+      const steps = standbySteps(nodes, row.id, { isRoutine: true, signal: AbortSignal.timeout(answerMs) });
+      return steps<T>(node, step, body).catch(() => undefined);
+    };
     const isWhole = await ask<boolean | null>('whole');
-    // A standby without room for the latest changes can usually still take over, but no round checks its node.
+    // With a disk fault, no round checks the node, so ask here whether it could still start a container.
     const obstacle =
       standbyFaultsOf(row).disk && (await ask<string | null>('obstacle', { ports: [], paths: [] }));
     const nowMs = steadyClock.nowMs();

@@ -22,6 +22,7 @@ import { checkOnlyTasksUse } from '../volumes/move-rules.js';
 import type { HeldLock } from '../volumes/volume-locks.js';
 import type { Part } from './commit.js';
 import { transfer, type Transfer } from './transfer.js';
+import { standbySteps } from '../standbys/standby-steps.js';
 
 type Failover = Extract<Job, { kind: 'failover' }>;
 
@@ -69,7 +70,7 @@ function runHandover(deps: JobDependencies, job: Round, stops: FailedStops, lock
   const [row, view] = [() => rowOf(store.view(), job), () => store.view()];
   const isShuttingDown = (): boolean => view().nodes.get(from.id)?.status.stopping !== undefined;
   const { cause, isReturn, diskFault } = promotions.rows(view()).get(standbyId) ?? {};
-  // Even if the handover is refused, this copy may be all that is left of a machine that shuts down.
+  // During a shutdown, send a round before any check, because the copy may be all that is left if the handover is refused.
   const sendsFirst = isShuttingDown();
   const isUrgent = sendsFirst || diskFault !== undefined;
   const evidence: Evidence = { lastRound: inherited.lastRound };
@@ -100,7 +101,7 @@ function runHandover(deps: JobDependencies, job: Round, stops: FailedStops, lock
       return partsOf(job, group.volumes);
     },
     async stop(parts) {
-      // A task may write for minutes before it stops, and the home can be lost meanwhile.
+      // Keep sending rounds, because a task may write for minutes before it stops, and the home can be lost meanwhile.
       let writtenAtMs = steadyClock.nowMs();
       const keepUp = async (): Promise<void> => {
         if (hasWriterOn(view(), group.volumes, from)) writtenAtMs = steadyClock.nowMs();
@@ -169,7 +170,7 @@ export async function failOver(deps: JobDependencies, job: Failover, signal: Abo
       mode: 'failover',
       stage: async () => partsOf(job, volumes),
       async stop(parts) {
-        // The copy would age during the tasks' grace period.
+        // If the home has lost the data, kill its tasks, because the copy would age during their grace period.
         await lock.stopTasks(parts, async () => {
           if (promotion.isDataMissing) await killUsers(deps, job, volumes, lock.signal);
         });
@@ -188,12 +189,9 @@ async function outlast(
   signal: AbortSignal,
 ): Promise<void> {
   const query = promotions.rows(store.view()).get(standbyId)?.isAutomatic ? '?automatic=1' : '';
+  const ask = standbySteps(nodes, standbyId, { signal });
   for (;;) {
-    const path = `/${standbyId}/standby/revoke${query}`;
-    const waitMs = Math.max(
-      await nodes.ask<number>({ node: to, method: 'POST', path, signal }),
-      remainingMs(lease),
-    );
+    const waitMs = Math.max(await ask<number>(to, `revoke${query}`), remainingMs(lease));
     if (waitMs <= 0) return;
     const forecast = planForecast(store.view(), lease.id, { nowMs: clock.nowMs(), waitMs });
     if (forecast.length > 0) await store.propose(forecast).catch(() => undefined);
@@ -208,8 +206,7 @@ async function killUsers(
   cancelled: AbortSignal,
 ): Promise<void> {
   const signal = AbortSignal.any([cancelled, AbortSignal.timeout(answerMs)]);
-  const call = { node: from, method: 'POST', path: `/${standbyId}/standby/kill`, signal };
-  await nodes.ask({ ...call, body: { volumes } }).catch(() => undefined);
+  await standbySteps(nodes, standbyId, { signal })(from, 'kill', { volumes }).catch(() => undefined);
 }
 
 /** Why the old home no longer writes. */
@@ -237,7 +234,7 @@ function promoting(
           `the state of the volumes on ${from.hostname} has changed. Try again`,
         );
       const body = { volumes, afterLease: evidence.endedLeaseId !== undefined };
-      await nodes.ask({ node: to, method: 'POST', path: `/${standbyId}/standby/promote`, body, signal });
+      await standbySteps(nodes, standbyId, { signal })(to, 'promote', body);
       nextLease = await sendNextLease(nodes, store.view(), { ...ids, ...evidence }, newId());
     },
     record: (view) =>

@@ -20,6 +20,7 @@ import {
   servicesMounting,
   usesAnonymousVolumes,
   volumeDataOf,
+  type BackupRecord,
   type Doubt,
 } from '#libs/orchestrator';
 import { whyReadOnly } from '#libs/restic';
@@ -30,7 +31,7 @@ import { backupStates, protectionOf, type BackupState } from './backup-states.js
 import { otherBackersOf } from './connected-volumes.js';
 import { firstUsedAtMs, hasOtherKind } from './first-backup.js';
 import type { Fault } from './protection.js';
-import { backupSchedules, type BackupRecord } from './tables.js';
+import { backupSchedules } from './tables.js';
 import { owns, previews } from '../../releases/previews/preview-tables.js';
 
 type Check = [check: string, Found];
@@ -38,7 +39,7 @@ type Check = [check: string, Found];
 const setTarget = 'enxame backup target set --help';
 const labels = serviceLabels.backup;
 
-/** The later lines are a container's output, which viewers must not see. */
+/** Drops the later lines, which are a container's output that viewers must not see. */
 const firstLine = (error = ''): string => error.split('\n')[0]!;
 
 export function backupFindings(view: ClusterView, nowMs: number): Identified[] {
@@ -214,7 +215,10 @@ export function describeDoubt(
   return backup.id === '' ? `${what} That backup has not been found at this target.` : what;
 }
 
-/** Only for a loss that the standby has recorded. Otherwise a promotion would first copy the present data over it. */
+/**
+ * Suggests a promotion only if the standby has recorded the loss. Otherwise that would first copy the present data
+ * over the standby.
+ */
 function promotionAfterLoss(view: ClusterView, volume: string): string[] {
   const { standby } = volumeDataOf(view, volume);
   return standby && dataNodesOf(view, volume).some((home) => recordedLossOf(view, [volume], home))
@@ -249,7 +253,7 @@ function* ofDoubt(view: ClusterView, { volume, record, schedule }: BackupState):
         ]
       : []),
   ];
-  // A user who has given up backups altogether has no way to settle the doubt.
+  // Without a schedule and a target this is only advice, because the user has no way to settle the doubt.
   const report = (schedule ?? targetOf(view)) ? problem : advice;
   yield [
     `backup-${kind}`,

@@ -1,6 +1,7 @@
 /** Which operations may start, and what is stored when one starts and ends. Pure. */
 import { isTerminal, type Change, type ClusterView } from '#libs/model';
 import {
+  dataNodesOf,
   isLostVolume,
   latestOf,
   lostVolumes,
@@ -8,7 +9,6 @@ import {
   type Doubt,
   type Knowledge,
 } from '#libs/orchestrator';
-import { dataNodesOf } from './backup-sources.js';
 import { changeRepository, repositoryNameOf } from '../backup/repository-records.js';
 import { requireTarget, targetOf } from '../backup/target-table.js';
 import { operationAhead } from '../volumes/volume-queue.js';
@@ -31,7 +31,7 @@ import {
 const operationsPerNodeMax = 2;
 /** SSH servers refuse connections when ten are being set up at once. */
 const operationsOnSftpMax = 8;
-/** Pruning reads the repository's whole index, and rewrites data. */
+/** Prune only once a day, because it reads the repository's whole index and rewrites data. */
 const pruneEveryMs = 86_400_000;
 
 type Operation = Readonly<BackupOperation>;

@@ -13,25 +13,24 @@ import {
   type VolumeBackup,
 } from '#libs/model';
 import {
-  fixedVolumesOf,
+  dataNodesOf,
   describeBackup,
+  fixedVolumesOf,
   isLostVolume,
   isStandbyLastCopy,
-  lostVolumes,
   isWrittenAfter,
+  lossIn,
+  lostVolumes,
   referenceTo,
   resolveNode,
-  servicesMounting,
   restoreCommand,
-  lossIn,
+  servicesMounting,
+  volumeDataOf,
   type Listing,
   type NodeReference,
-  volumeDataOf,
 } from '#libs/orchestrator';
-import { dataNodesOf, refusal, whyUnusable } from './backup-sources.js';
+import { refusal, whyUnusable } from './backup-sources.js';
 import { recordOf, type RestorePlan } from './tables.js';
-
-export { parseLimitMs } from '#libs/orchestrator';
 
 /** Leaves out the jobs of `enxame run`: they are bound to the data's old node, and end with the restore. */
 function servicesOf(view: ClusterView, volumes: readonly string[]): Readonly<Service>[] {
@@ -152,7 +151,7 @@ export function checkRestore(view: ClusterView, volumes: readonly string[], node
   ];
 }
 
-/** A restore on the home sets the present data aside there. In every other case, the standby may be its last copy. */
+/** Warns that the standby may have newer data, unless the restore runs on the home and sets the present data aside there. */
 function standbyWarning(view: ClusterView, name: string, node: Readonly<Node>): string | undefined {
   const { standby, downStandby } = volumeDataOf(view, name);
   const hostname = (standby?.node ?? downStandby)?.hostname;

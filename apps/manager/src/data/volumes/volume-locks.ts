@@ -22,7 +22,6 @@ import {
   promotions,
   urgentPromotionOf,
   volumeLocks,
-  volumeOperations,
   volumeTurns,
   type NodeReference,
   type VolumeLock,
@@ -39,7 +38,7 @@ import {
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
 import type { Part } from '../transfers/commit.js';
-import { lastPlace, operationAhead } from './volume-queue.js';
+import { busy, lastPlace, operationAhead } from './volume-queue.js';
 
 const renewEveryMs = 10_000;
 const abandonedAfterMs = 30_000;
@@ -82,20 +81,13 @@ export interface HeldLock {
   finish(plan: () => Change[]): Promise<void>;
 }
 
-/** An unpinned task that left a dead node runs on an empty stand-in, and would keep writing there. */
+/** Includes the stand-ins, where an unpinned task that left a dead node would otherwise keep writing. */
 function nodesToStop(
   view: ClusterView,
   { volume, from, to }: Pick<Part, 'volume' | 'from' | 'to'>,
 ): NodeId[] {
   const standIns = locationsOfVolume(view, volume).flatMap(({ standIn }) => standIn?.id ?? []);
   return [...new Set([from.id, to.id, ...standIns])];
-}
-
-function busy({ volume, operation }: { volume: string; operation: VolumeOperation }): EnxameError {
-  return new EnxameError(
-    'conflict',
-    `volume ${volume} is being ${volumeOperations[operation]}. Try again when the ${operation} has ended`,
-  );
 }
 
 /**
