@@ -17,15 +17,8 @@ export function blockedPaths(nodes: readonly GatheredHealth[]): BlockedPath[] {
       if (other === undefined) return [];
       const hasCome = port.endsWith('/udp') && other.health?.heard?.includes(node.id) === true;
       const [from, into] = hasCome ? [other, node] : [node, other];
-      return [
-        {
-          from: from.hostname,
-          into: { name: into.hostname, address: into.address },
-          port,
-          how,
-          ...(packetBytes === undefined ? {} : { packetBytes }),
-        },
-      ];
+      const way = { from: from.hostname, into: { name: into.hostname, address: into.address }, port, how };
+      return [packetBytes === undefined ? way : { ...way, packetBytes }];
     }),
   );
   const keyOf = (way: BlockedPath): string => `${way.from} ${way.into.name} ${way.port}`;

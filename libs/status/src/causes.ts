@@ -55,17 +55,13 @@ function merged(found: readonly Identified[]): Map<string, Identified> {
   const byKey = new Map<string, Identified>();
   for (const each of found) {
     const first = byKey.get(each.key);
-    byKey.set(
-      each.key,
-      first === undefined
-        ? each
-        : {
-            ...first,
-            kind: each.kind === 'wrong' ? each.kind : first.kind,
-            details: [each.what, ...(each.details ?? []), ...(first.details ?? [])],
-            commands: [...new Set([...first.commands, ...each.commands])],
-          },
-    );
+    const both = first && {
+      ...first,
+      kind: each.kind === 'wrong' ? each.kind : first.kind,
+      details: [each.what, ...(each.details ?? []), ...(first.details ?? [])],
+      commands: [...new Set([...first.commands, ...each.commands])],
+    };
+    byKey.set(each.key, both ?? each);
   }
   return byKey;
 }

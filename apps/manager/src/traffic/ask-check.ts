@@ -11,6 +11,7 @@ import {
   type Task,
 } from '#libs/model';
 import { portSpecOf } from '#libs/orchestrator';
+import { askNode } from '../api/engine/ask-node.js';
 import type { EngineClient } from '../api/engine/engine-client.js';
 import { checkRequestOf } from './check-request.js';
 import { exposedPortOf } from './entry-ports.js';
@@ -48,10 +49,8 @@ export async function sendCheck(
 ): Promise<CheckResult | undefined> {
   if (nodeId === undefined || container === undefined) return undefined;
   const order: CheckOrder = { containerId: container.id, request };
-  const answer = await client
-    .call(nodeId, 'POST', taskCheckPath, order, AbortSignal.timeout(answerWaitMs))
-    .catch(() => undefined);
-  const { passes, text } = (answer?.body ?? {}) as Partial<CheckResult>;
-  if (answer?.status !== 200 || typeof passes !== 'boolean' || typeof text !== 'string') return undefined;
+  const answer = await askNode<Partial<CheckResult>>(client, nodeId, taskCheckPath, answerWaitMs, order);
+  const { passes, text } = answer ?? {};
+  if (typeof passes !== 'boolean' || typeof text !== 'string') return undefined;
   return { passes, text: text.slice(0, textLengthMax) };
 }

@@ -132,13 +132,9 @@ function peerOf(
     other.id !== task.id &&
     other.status.state === 'running' &&
     view.nodes.get(other.nodeId ?? '')?.status.state !== 'down';
-  const serves = (other: Readonly<Task>): boolean => runs(other) && isWanted(other);
-  return (
-    (task.cause === 'scale' ? undefined : tasks.find((other) => serves(other) && isInSlotOf(task, other))) ??
-    (task.cause === 'scale'
-      ? undefined
-      : tasks.find((other) => serves(other) && other.revisionId !== task.revisionId)) ??
-    tasks.find(serves) ??
-    tasks.find(runs)
-  );
+  const serving = tasks.filter((other) => runs(other) && isWanted(other));
+  const earlier =
+    serving.find((other) => isInSlotOf(task, other)) ??
+    serving.find((other) => other.revisionId !== task.revisionId);
+  return (task.cause === 'scale' ? undefined : earlier) ?? serving[0] ?? tasks.find(runs);
 }

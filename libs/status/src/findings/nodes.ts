@@ -165,46 +165,39 @@ export function diskAndCertificate(node: {
 
 const crashesMin = 3;
 
-export function managerCrashes({ nodes }: ClusterFacts): Identified[] {
-  return nodes
-    .filter(({ health }) => (health?.managerCrashes ?? 0) >= crashesMin)
-    .map((node) =>
-      aboutNode('manager', node, {
-        ...problem(`The manager on ${node.name} keeps crashing.`, onNode(node, 'journalctl -u enxame')),
-        details: ['Each change of the leader delays deployments and automatic failovers.'],
-      }),
-    );
-}
+/** A check that makes at most one finding about each node. */
+const ofEachNode =
+  (check: string, find: (node: NodeFacts) => Found | undefined) =>
+  ({ nodes }: ClusterFacts): Identified[] =>
+    nodes.flatMap((node) => {
+      const found = find(node);
+      return found ? aboutNode(check, node, found) : [];
+    });
+
+export const managerCrashes = ofEachNode('manager', (node) => {
+  if ((node.health?.managerCrashes ?? 0) < crashesMin) return undefined;
+  return {
+    ...problem(`The manager on ${node.name} keeps crashing.`, onNode(node, 'journalctl -u enxame')),
+    details: ['Each change of the leader delays deployments and automatic failovers.'],
+  };
+});
 
 /** Managers that refuse the clients with API tokens, such as CI jobs and the dashboard. */
-export function apiPorts({ nodes }: ClusterFacts): Identified[] {
-  return nodes.flatMap((node) => {
-    const fault = node.health?.apiFault;
-    if (fault === undefined) return [];
-    const next = fault.includes('EADDRINUSE')
-      ? 'ss -ltnp   # shows which program has the port'
-      : 'journalctl -u enxame';
-    return aboutNode(
-      'api',
-      node,
-      problem(`The HTTPS API on ${node.name} has a problem${because(fault)}`, onNode(node, next)),
-    );
-  });
-}
+export const apiPorts = ofEachNode('api', (node) => {
+  const fault = node.health?.apiFault;
+  if (fault === undefined) return undefined;
+  const next = fault.includes('EADDRINUSE')
+    ? 'ss -ltnp   # shows which program has the port'
+    : 'journalctl -u enxame';
+  return problem(`The HTTPS API on ${node.name} has a problem${because(fault)}`, onNode(node, next));
+});
 
-/** Such a node writes new volumes to its root disk, where the returning disk would hide them. */
-export function missingDisks({ nodes }: ClusterFacts): Identified[] {
-  return nodes.flatMap((node) => {
-    const fault = node.health?.missingDisk;
-    return fault === undefined
-      ? []
-      : aboutNode(
-          'volumes-disk',
-          node,
-          problem(`On ${node.name}, ${fault}`, onNode(node, 'findmnt --verify')),
-        );
-  });
-}
+/** A node whose disk for volumes is missing writes new volumes to its root disk, where the returning disk would hide them. */
+export const missingDisks = ofEachNode('volumes-disk', (node) => {
+  const fault = node.health?.missingDisk;
+  if (fault === undefined) return undefined;
+  return problem(`On ${node.name}, ${fault}`, onNode(node, 'findmnt --verify'));
+});
 
 /** The clocks were compared with that of one manager, which is the wrong one if most nodes agree on another time. */
 function usualAheadMs(nodes: ClusterFacts['nodes']): number {
@@ -217,31 +210,19 @@ function usualAheadMs(nodes: ClusterFacts['nodes']): number {
 
 export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
   const usualMs = usualAheadMs(nodes);
+  const setClock = (node: NodeFacts): RemoteCommand => onNode(node, 'timedatectl set-ntp true');
   return nodes.flatMap((node) => {
     if (node.silence === 'clock') {
       const text =
         `The certificate of ${node.name} is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
         "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.";
-      return aboutNode(
-        'clock',
-        node,
-        problem(
-          text,
-          ...nodes
-            .filter((each) => each !== node && each.role !== 'worker')
-            .map((each) => onNode(each, 'timedatectl set-ntp true')),
-          onNode(node, 'timedatectl set-ntp true'),
-        ),
-      );
+      const managers = nodes.filter((each) => each !== node && each.role !== 'worker');
+      return aboutNode('clock', node, problem(text, ...[...managers, node].map(setClock)));
     }
     const aheadMs = (node.health?.clockAheadMs ?? usualMs) - usualMs;
     if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
     const skew = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
-    return aboutNode(
-      'clock',
-      node,
-      problem(`The clock of ${node.name} is ${skew}.`, onNode(node, 'timedatectl set-ntp true')),
-    );
+    return aboutNode('clock', node, problem(`The clock of ${node.name} is ${skew}.`, setClock(node)));
   });
 }
 

@@ -2,7 +2,10 @@
 import { formatBytes, serviceLabels, withWarning } from '#libs/model';
 import type { ClusterFacts } from '../facts.js';
 import { addLabel } from '../compose-advice.js';
-import { about, advice, listed, onNode, problem, type Identified } from './finding.js';
+import { about, advice, listed, onNode, problem, type Found, type Identified } from './finding.js';
+
+const aboutVolume = (check: string, name: string, found: Found, part?: string): Identified =>
+  about(check, { type: 'volume', name }, found, part);
 
 export function displacedVolumes({
   volumeLocations = [],
@@ -16,9 +19,9 @@ export function displacedVolumes({
     if (!isDisplaced) {
       if (!nodes.some(({ name }) => name === standIn)) return [];
       return [
-        about(
+        aboutVolume(
           'stray-data',
-          { type: 'volume', name: volume },
+          volume,
           advice(
             `Task ${task} ran on ${standIn} for a while. The data it wrote during that time is in volume ${volume} on ${standIn}, not on ${node}.`,
             `enxame volume rm ${volume} --node ${standIn}   # if you do not need that data`,
@@ -45,9 +48,9 @@ export function displacedVolumes({
       `enxame volume forget ${volume}   # continue on ${standIn} without the original data`,
     );
     return [
-      about(
+      aboutVolume(
         'displaced',
-        { type: 'volume', name: volume },
+        volume,
         { ...found, service, ...(home && !isUp && { causeNode: node }) },
         task,
       ),
@@ -81,7 +84,7 @@ export function unusableVolumes({ volumeHomes = [], nodes }: ClusterFacts): Iden
             `enxame volume use ${volume} --on ${node}   # go back to the data from before the move`,
             ...there(`docker volume rm ${volume}   # if you want neither copy`),
           );
-    return [about('missing-data', { type: 'volume', name: volume }, { ...found, service, nodes: [node] })];
+    return [aboutVolume('missing-data', volume, { ...found, service, nodes: [node] })];
   });
 }
 
@@ -113,16 +116,12 @@ export function splitVolumes({
       ...labels.flatMap(({ commands }) => commands),
     );
     return [
-      about(
-        'split',
-        { type: 'volume', name: volume },
-        {
-          ...found,
-          ...(details.length > 0 && { details }),
-          service: services[0],
-          nodes: copies.map(({ node }) => node),
-        },
-      ),
+      aboutVolume('split', volume, {
+        ...found,
+        ...(details.length > 0 && { details }),
+        service: services[0],
+        nodes: copies.map(({ node }) => node),
+      }),
     ];
   });
 }

@@ -1,7 +1,7 @@
 /** Exchanges the signed token of a pipeline's job for an API token. */
 import { describeError, EnxameError, errorCodeOf, type ClusterStore, type ClusterView } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
-import type { JWTPayload, JWTVerifyGetKey } from 'jose';
+import type { JWTVerifyGetKey } from 'jose';
 import { hash } from 'node:crypto';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
@@ -74,7 +74,7 @@ export class JobLogins {
       });
   }
 
-  async #verify(jwt: string, rule: Readonly<TrustRule>): Promise<JWTPayload> {
+  async #verify(jwt: string, rule: Readonly<TrustRule>): Promise<void> {
     const [{ jwtVerify }, keys] = await Promise.all([import('jose'), this.#keysOf(rule)]);
     const audience = audienceOf(this.store.view());
     const options = {
@@ -84,14 +84,13 @@ export class JobLogins {
       clockTolerance: clockToleranceSeconds,
       currentDate: new Date(this.clock.nowMs()),
     };
-    const { payload } = await jwtVerify(jwt, keys, options).catch((error: unknown) => {
+    await jwtVerify(jwt, keys, options).catch((error: unknown) => {
       throw refusal(
         (error as { claim?: string }).claim === 'aud'
           ? `its audience must be ${audience}`
           : describeError(error),
       );
     });
-    return payload;
   }
 
   #keysOf(rule: Issuer): Promise<JWTVerifyGetKey> {

@@ -1,6 +1,7 @@
 /** The latest changes of services, tasks, nodes and rollouts by Raft index, which is the same on every manager. */
 import type { AppliedChange, ClusterStore, ClusterView, StoreEvent } from '#libs/model';
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
+import { nextCall } from '../../timing/next-call.js';
 import { storeToken } from '../edge/providers.js';
 import { serviceOfTask, type Named } from '../routing/index.js';
 import type { ChangeDto } from './changes.dto.js';
@@ -53,17 +54,7 @@ export class ChangeHistory implements OnModuleInit, OnModuleDestroy {
 
   /** Resolves at the next change, after `waitMs`, or when the signal aborts. */
   changed(waitMs: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        clearTimeout(timer);
-        this.#waiting.delete(done);
-        signal.removeEventListener('abort', done);
-        resolve();
-      };
-      const timer = setTimeout(done, waitMs);
-      this.#waiting.add(done);
-      signal.addEventListener('abort', done);
-    });
+    return nextCall(this.#waiting, waitMs, signal);
   }
 
   #add({ index, changes: applied }: StoreEvent): void {

@@ -1,6 +1,6 @@
 /** Parses and validates request bodies that use Docker's field names. */
 import { readJson, refuseOtherTypes, validateBody } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { Injectable, type PipeTransform } from '@nestjs/common';
 import { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
@@ -14,7 +14,7 @@ export function bodyOf<T extends object>(Dto: new () => T): new () => PipeTransf
   class BodyPipe implements PipeTransform {
     async transform(body: Readable | undefined): Promise<unknown> {
       if (body === undefined || body === null) {
-        throw new EnxameError('invalid-argument', 'the request body is empty');
+        throw invalidArgument('the request body is empty');
       }
       if (body instanceof IncomingMessage) refuseOtherTypes(body.headers);
       return documentOf(Dto, await readJson(body, undefined));

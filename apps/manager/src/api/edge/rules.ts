@@ -9,28 +9,19 @@ import {
   IsString,
   Max,
   Min,
-  registerDecorator,
+  ValidateBy,
   type ValidationOptions,
 } from 'class-validator';
 
 /** A map of strings, such as labels. */
 export function IsStringMap(options?: ValidationOptions): PropertyDecorator {
-  return (target, property) => {
-    registerDecorator({
-      name: 'isStringMap',
-      target: target.constructor,
-      propertyName: String(property),
-      ...(options === undefined ? {} : { options }),
-      validator: {
-        validate: (value: unknown) =>
-          typeof value === 'object' &&
-          value !== null &&
-          !Array.isArray(value) &&
-          Object.values(value).every((member) => typeof member === 'string' || member === null),
-        defaultMessage: () => 'must be a map of strings',
-      },
-    });
-  };
+  const validate = (value: unknown): boolean =>
+    typeof value === 'object' &&
+    value !== null &&
+    !Array.isArray(value) &&
+    Object.values(value).every((member) => typeof member === 'string' || member === null);
+  const defaultMessage = (): string => 'must be a map of strings';
+  return ValidateBy({ name: 'isStringMap', validator: { validate, defaultMessage } }, options);
 }
 
 export const OptionalString = (): PropertyDecorator => applyDecorators(IsOptional(), IsString());

@@ -28,7 +28,7 @@ export class EngineClient {
   }
 
   /** Sends a GET request, and returns the response stream as soon as the headers arrive. */
-  async open(nodeId: NodeId, path: string, signal: AbortSignal): Promise<IncomingMessage> {
+  open(nodeId: NodeId, path: string, signal: AbortSignal): Promise<IncomingMessage> {
     return this.#send(nodeId, 'GET', path, undefined, signal);
   }
 

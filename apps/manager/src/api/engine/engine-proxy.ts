@@ -3,8 +3,15 @@
  * `docker exec` and `docker logs` work from any manager on any container in the cluster.
  */
 import { inTimeSlices } from '#libs/concurrency';
-import { proxyTo, readJson, taskName, type Exchange } from '#libs/docker-api';
-import { EnxameError, type ClusterStore, type ClusterView, type NodeId, type Task } from '#libs/model';
+import { proxyTo, readJson, responseOf, taskName, type Exchange } from '#libs/docker-api';
+import {
+  EnxameError,
+  invalidArgument,
+  type ClusterStore,
+  type ClusterView,
+  type NodeId,
+  type Task,
+} from '#libs/model';
 import type { EngineClient } from './engine-client.js';
 
 const containerPath = /^\/containers\/([^/]+)(\/.*)?$/;
@@ -43,11 +50,9 @@ export class EngineProxy {
     const { nodeId, containerId } = await findContainer(this.#store.view(), reference);
     const target = this.#client.target(nodeId);
     const path = `/containers/${containerId}${verb}${queryOf(exchange)}`;
-    if (verb === '/exec' && exchange.request.method === 'POST') {
+    if (verb === '/exec' && exchange.request.method === 'POST')
       await this.#createExec(exchange, nodeId, path);
-      return;
-    }
-    await proxyTo(target, exchange, { path });
+    else await proxyTo(target, exchange, { path });
   }
 
   /** Reads the response to remember the exec's node, because later requests carry only the exec ID. */
@@ -56,12 +61,7 @@ export class EngineProxy {
     const answer = await this.#client.call(nodeId, 'POST', path, body, exchange.signal);
     const id = (answer.body as { Id?: unknown } | undefined)?.Id;
     if (typeof id === 'string') this.#rememberExec(id, nodeId);
-    const text = Buffer.from(JSON.stringify(answer.body ?? {}));
-    exchange.response.writeHead(answer.status, {
-      'Content-Type': 'application/json',
-      'Content-Length': text.length,
-    });
-    exchange.response.end(text);
+    responseOf(exchange).json(answer.status, answer.body ?? {});
   }
 
   #rememberExec(id: string, nodeId: NodeId): void {
@@ -111,7 +111,7 @@ export async function findContainer(
     throw new EnxameError('not-found', `No such container: ${reference}`);
   }
   if (found.length > 1) {
-    throw new EnxameError('invalid-argument', `Multiple IDs found with provided prefix: ${reference}`);
+    throw invalidArgument(`Multiple IDs found with provided prefix: ${reference}`);
   }
   return { task: first, nodeId: first.nodeId, containerId: first.status.container.id };
 }

@@ -3,6 +3,7 @@ import { EnxameError, errorCatalogue, managerOfNode, type ClusterStore, type Err
 import { Inject, Injectable } from '@nestjs/common';
 import { leadershipToken, storeToken, type Leadership } from '../edge/providers.js';
 import { SelfNode } from '../edge/self-node.js';
+import { callNode } from './ask-node.js';
 import { EngineClient } from './engine-client.js';
 
 const leaderWaitMs = 10_000;
@@ -26,13 +27,8 @@ export class LeaderClient {
     const parameters = new URLSearchParams();
     for (const [name, values] of Object.entries(query))
       for (const value of [values ?? []].flat()) parameters.append(name, String(value));
-    const { status, body } = await this.client.call(
-      leader.id,
-      'GET',
-      `${managerOfNode}${path}?${parameters.toString()}`,
-      undefined,
-      AbortSignal.timeout(leaderWaitMs),
-    );
+    const target = `${managerOfNode}${path}?${parameters.toString()}`;
+    const { status, body } = await callNode(this.client, leader.id, target, leaderWaitMs);
     if (status === 200) return body as Answer;
     const [code = 'unavailable'] =
       Object.entries(errorCatalogue).find(([, { http }]) => http === status) ?? [];

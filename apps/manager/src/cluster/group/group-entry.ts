@@ -67,8 +67,6 @@ async function ask(target: string, tls: ServerTls, request: group.JoinRequest): 
     return await callUnary<group.JoinRequest, group.JoinReply>(client.join.bind(client), request, {
       timeoutMs: callWaitMs,
     });
-  } catch (error) {
-    throw isEnxameError(error) ? error : new EnxameError('unavailable', String(error), { cause: error });
   } finally {
     client.close();
   }

@@ -17,19 +17,13 @@ export interface GroupPeersOptions {
   log: Log;
 }
 
-interface Peer {
-  address: string;
-  /** Absent in files from older versions, which saved only the address. */
-  nodeId?: string;
-}
-
-/** The format on disk: Raft ID, address, node ID. */
-type Line = [string, string, string?];
+/** The format on disk. Some stored files have no node IDs. */
+type Line = [raftId: string, address: string, nodeId?: string];
 
 export class GroupPeers {
   readonly #options: GroupPeersOptions;
   readonly #file: string;
-  #peers: ReadonlyMap<string, Peer> = new Map();
+  #peers: readonly Line[] = [];
   #unwatch: (() => void) | undefined;
 
   constructor(options: GroupPeersOptions) {
@@ -39,7 +33,7 @@ export class GroupPeers {
 
   /** With `alone`, the other managers are permanently lost, so the saved list is ignored. */
   start(options: { alone: boolean }): void {
-    this.#peers = options.alone ? new Map() : this.#read();
+    this.#peers = options.alone ? [] : this.#read();
     this.#tell();
     this.#follow();
     this.#unwatch = this.#options.store.watch((event) => {
@@ -53,12 +47,12 @@ export class GroupPeers {
 
   /** Addresses of the other managers. */
   addresses(): string[] {
-    return [...this.#peers.values()].map(({ address }) => address);
+    return this.#peers.map(([, address]) => address);
   }
 
   /** Returns the ID of the node that a Raft member runs on. The member's certificate must name that node. */
   holderOf(raftId: string): string | undefined {
-    return this.#peers.get(raftId)?.nodeId;
+    return this.#peers.find(([id]) => id === raftId)?.[2];
   }
 
   /** Adopts the list of peers from another manager, until the store has them. */
@@ -82,10 +76,9 @@ export class GroupPeers {
   #take(all: Line[]): void {
     const { self, log } = this.#options;
     const lines = all.filter(([id]) => id !== self).sort(([a], [b]) => (a < b ? -1 : 1));
-    const peers = peersOf(lines);
     const text = JSON.stringify(lines);
-    if (text === JSON.stringify(linesOf(this.#peers))) return;
-    this.#peers = peers;
+    if (text === JSON.stringify(this.#peers)) return;
+    this.#peers = lines;
     this.#tell();
     try {
       // Write durably: after a power failure of the whole cluster, no other manager can supply the list.
@@ -97,27 +90,16 @@ export class GroupPeers {
   }
 
   #tell(): void {
-    this.#options.setPeers(new Map([...this.#peers].map(([id, { address }]) => [id, address])));
+    this.#options.setPeers(new Map(this.#peers.map(([id, address]) => [id, address])));
   }
 
-  #read(): ReadonlyMap<string, Peer> {
+  #read(): Line[] {
     try {
-      return peersOf(JSON.parse(readFileSync(this.#file, 'utf8')) as Line[]);
+      const lines = JSON.parse(readFileSync(this.#file, 'utf8')) as Line[];
+      return lines.map(([raftId, address, nodeId]) => [raftId, address, nodeId]);
     } catch {
       // The file is absent at the first start. If it is damaged, the other managers send the list again.
-      return new Map();
+      return [];
     }
   }
-}
-
-function peersOf(lines: readonly Line[]): ReadonlyMap<string, Peer> {
-  return new Map(
-    lines.map(([id, address, nodeId]) => [id, nodeId === undefined ? { address } : { address, nodeId }]),
-  );
-}
-
-function linesOf(peers: ReadonlyMap<string, Peer>): Line[] {
-  return [...peers].map(([id, { address, nodeId }]) =>
-    nodeId === undefined ? [id, address] : [id, address, nodeId],
-  );
 }

@@ -1,6 +1,7 @@
 /** The gRPC service through which another manager asks to join the Raft group, or announces its new address. */
 import {
   EnxameError,
+  invalidArgument,
   isEnxameError,
   isHostPort,
   managerRefusal,
@@ -10,9 +11,8 @@ import {
   type Node,
 } from '#libs/model';
 import type { CertifiedIdentity } from '#libs/pki';
-import { group, toServiceError, type RpcService } from '#libs/rpc';
-import type { sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
-import { certifiedCaller } from '../membership/certificate-service.js';
+import { group, type RpcService } from '#libs/rpc';
+import { answerCall, certifiedCaller } from '../membership/certificate-service.js';
 import type { Membership } from '../membership/membership.js';
 
 export interface GroupServiceOptions {
@@ -27,17 +27,7 @@ const attemptsMax = 5;
 
 export function groupService(options: GroupServiceOptions): RpcService {
   const implementation: group.ManagerGroupServer = {
-    join: (
-      call: ServerUnaryCall<group.JoinRequest, group.JoinReply>,
-      done: sendUnaryData<group.JoinReply>,
-    ) => {
-      Promise.resolve()
-        .then(() => takeIn(options, certifiedCaller(call), call.request))
-        .then(
-          (reply) => done(null, reply),
-          (error: unknown) => done(toServiceError(error)),
-        );
-    },
+    join: (call, done) => answerCall(() => takeIn(options, certifiedCaller(call), call.request), done),
   };
   return { definition: group.ManagerGroupService, implementation };
 }
@@ -53,10 +43,10 @@ export async function takeIn(
   }
   const { raftId, address } = request;
   if (!raftIdPattern.test(raftId)) {
-    throw new EnxameError('invalid-argument', 'raft_id: must be 16 hexadecimal digits');
+    throw invalidArgument('raft_id: must be 16 hexadecimal digits');
   }
   if (!isHostPort(address)) {
-    throw new EnxameError('invalid-argument', 'address: must be host:port');
+    throw invalidArgument('address: must be host:port');
   }
   for (let attempt = 1; ; attempt++) {
     await options.current();

@@ -1,6 +1,7 @@
 /** This manager's knowledge of the current leader, with time-limited waits for one. */
 import { EnxameError, type ClusterStore, type Node } from '#libs/model';
 import type { Leadership } from '#libs/raft';
+import { nextCall } from '../../timing/next-call.js';
 
 export interface LeadersOptions {
   raft: {
@@ -62,7 +63,9 @@ export class Leaders {
       if (node?.manager && (!isSelf || this.#leading)) return node.manager.address;
       const leftMs = giveUpAt - performance.now();
       if (leftMs <= 0 || options.signal.aborted) return undefined;
-      await this.#change(leftMs, options.signal);
+      // Also poll: the leader may be known before the store has its node, and no listener is called when the node
+      // appears.
+      await nextCall(this.#listeners, Math.min(leftMs, 4 * retryMs), options.signal);
     }
   }
 
@@ -84,22 +87,6 @@ export class Leaders {
 
   #changed(): void {
     for (const listener of this.#listeners) listener();
-  }
-
-  #change(waitMs: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        clearTimeout(timer);
-        this.#listeners.delete(done);
-        signal.removeEventListener('abort', done);
-        resolve();
-      };
-      // Also poll: the leader may be known before the store has its node, and no listener is called when the node
-      // appears.
-      const timer = setTimeout(done, Math.min(waitMs, 4 * retryMs));
-      this.#listeners.add(done);
-      signal.addEventListener('abort', done, { once: true });
-    });
   }
 }
 

@@ -2,8 +2,9 @@
  * Opens the keys that encrypt this manager's Raft log. Reads them from disk, creates them, or waits for the unlock key
  * if they are locked.
  */
+import { listenUnix } from '#libs/files';
 import type { Log } from '#libs/log';
-import { EnxameError, managerLockedFile, swarmLocked, type NodeConfig } from '#libs/model';
+import { EnxameError, invalidArgument, managerLockedFile, swarmLocked, type NodeConfig } from '#libs/model';
 import { createApiServer } from '#libs/docker-api';
 import { makeStorageKey, readStorageKeys, writeStorageKeys, type KeyRing, type StorageKeys } from '#libs/pki';
 import { rmSync, writeFileSync } from 'node:fs';
@@ -48,10 +49,7 @@ async function waitForUnlock(
   locked: Extract<StorageKeys, { kind: 'locked' }>,
   log: Log,
 ): Promise<OpenedKeys> {
-  let unlocked: (opened: OpenedKeys) => void = () => undefined;
-  const opened = new Promise<OpenedKeys>((resolve) => {
-    unlocked = resolve;
-  });
+  const { promise: opened, resolve: unlocked } = Promise.withResolvers<OpenedKeys>();
   const api = createApiServer({
     routes: [
       {
@@ -60,7 +58,7 @@ async function waitForUnlock(
         handler: async (request, response) => {
           const { UnlockKey } = ((await request.json()) ?? {}) as { UnlockKey?: unknown };
           if (typeof UnlockKey !== 'string') {
-            throw new EnxameError('invalid-argument', 'invalid UnlockKey: must be a string');
+            throw invalidArgument('invalid UnlockKey: must be a string');
           }
           const ring = locked.open(UnlockKey);
           response.empty(200);
@@ -74,12 +72,7 @@ async function waitForUnlock(
   const server = createServer();
   api.attach(server);
   rmSync(managerSocket, { force: true });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    const mask = process.umask(0o177);
-    server.listen(managerSocket, resolve);
-    process.umask(mask);
-  });
+  await listenUnix(server, managerSocket, { mode: 0o600 });
   const result = await opened;
   // Let the response be sent before its connection is closed.
   await new Promise((resolve) => setImmediate(resolve));

@@ -103,6 +103,7 @@ export interface NewNodeFacts {
   features?: readonly string[];
   /** Needed before the node's first session, because other managers may be reachable only over encrypted links. */
   link?: { linkKey: string; enginePort: number; linksNodes: true };
+  /** The router that the node is behind. */
   site?: string;
 }
 

@@ -27,26 +27,13 @@ export function certifiedCaller(
 
 export function certificateService(membership: Membership): RpcService {
   const implementation: ca.CertificateAuthorityServer = {
-    getRootCertificate: (
-      _call: ServerUnaryCall<ca.RootCertificateRequest, ca.RootCertificateReply>,
-      done: sendUnaryData<ca.RootCertificateReply>,
-    ) => {
-      answer(async () => ({ rootCertificatePem: await membership.currentRoot() }), done);
-    },
-    issueCertificate: (
-      call: ServerUnaryCall<ca.IssueRequest, ca.IssueReply>,
-      done: sendUnaryData<ca.IssueReply>,
-    ) => {
-      answer(async () => {
-        const issued = await issue(membership, call);
-        return {
-          nodeId: issued.nodeId,
-          certificatePem: issued.certificatePem,
-          rootCertificatePem: issued.rootCertificatePem,
-          restoredAtMs: membership.history.atMs,
-        };
-      }, done);
-    },
+    getRootCertificate: (_call, done) =>
+      answerCall(async () => ({ rootCertificatePem: await membership.currentRoot() }), done),
+    issueCertificate: (call, done) =>
+      answerCall(async () => {
+        const { nodeId, certificatePem, rootCertificatePem } = await issue(membership, call);
+        return { nodeId, certificatePem, rootCertificatePem, restoredAtMs: membership.history.atMs };
+      }, done),
   };
   return { definition: ca.CertificateAuthorityService, implementation };
 }
@@ -61,7 +48,6 @@ function issue(
   if (earlyCertificatePem !== '') return membership.renewEarly(earlyCertificatePem, requestPem);
   const { joinToken, hostname, address, availability, features, linkKey, enginePort } = call.request;
   const remote = hostOf(call);
-  const site = siteOf(address, remote);
   return membership.join({
     requestPem,
     token: joinToken,
@@ -71,11 +57,12 @@ function issue(
     features,
     remote,
     ...(linkKey === '' ? {} : { link: { linkKey, enginePort, linksNodes: true } }),
-    ...(site === undefined ? {} : { site }),
+    site: siteOf(address, remote),
   });
 }
 
-function answer<Reply>(compute: () => Promise<Reply>, done: sendUnaryData<Reply>): void {
+/** Completes a unary call with the result or the error of `compute`. */
+export function answerCall<Reply>(compute: () => Promise<Reply>, done: sendUnaryData<Reply>): void {
   Promise.resolve()
     .then(compute)
     .then(

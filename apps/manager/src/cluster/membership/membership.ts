@@ -6,6 +6,7 @@ import type { Log } from '#libs/log';
 import {
   EnxameError,
   historyOf,
+  invalidArgument,
   managerRefusal,
   nodeRefusal,
   objectIdFromBytes,
@@ -86,7 +87,7 @@ export class Membership {
     this.#options = options;
     this.#newNodes = new NewNodes(options);
     const { nodeIdentity, signerWaitMs: waitMs } = options;
-    this.#signer = new ExternalSigner({ tls: () => this.tls(), ...(waitMs === undefined ? {} : { waitMs }) });
+    this.#signer = new ExternalSigner({ tls: () => this.tls(), waitMs });
     if (nodeIdentity !== undefined) this.#identity = { ...nodeIdentity.identity, role: 'manager' };
     this.#own = new OwnCertificate({
       ...options,
@@ -105,11 +106,9 @@ export class Membership {
    */
   async lead(): Promise<void> {
     if (!this.#options.store.view().cluster) await this.#bootstrap();
-    const { cluster } = this.#options.store.view();
-    if (!cluster)
+    if (!this.#options.store.view().cluster)
       throw new EnxameError('failed-precondition', "this manager's stored state contains no cluster");
-    this.#identity = { nodeId: this.#ownNode().id, clusterId: cluster.id, role: 'manager' };
-    await this.#own.ensure();
+    await this.certify();
   }
 
   /**
@@ -196,27 +195,23 @@ export class Membership {
    * Admits a node by its join token. The same key identifies the same node, so a join whose response was lost can be
    * retried.
    */
-  async join(options: {
-    requestPem: string;
-    token: string;
-    hostname: string;
-    address: string;
-    /** An empty string means `active`. */
-    availability: string;
-    features: readonly string[];
-    /** Absent if the node cannot use encrypted links. */
-    link?: NewNodeFacts['link'];
-    /** The router that the node is behind. */
-    site?: string;
-    /** The source address of the node's connection. Defaults to `address`. */
-    remote?: string;
-  }): Promise<IssuedCertificate> {
+  async join(
+    options: Pick<NewNodeFacts, 'hostname' | 'address' | 'link' | 'site'> & {
+      requestPem: string;
+      token: string;
+      /** An empty string means `active`. */
+      availability: string;
+      features: readonly string[];
+      /** The source address of the node's connection. Defaults to `address`. */
+      remote?: string;
+    },
+  ): Promise<IssuedCertificate> {
     parseJoinToken(options.token);
     await this.#options.current();
     const role = roleOfToken(options.token, this.#cluster().joinTokens);
     if (!role) throw new EnxameError('unauthorized', 'A valid join token is necessary to join this cluster');
     if (options.hostname.length === 0 || options.hostname.length > hostnameLengthMax) {
-      throw new EnxameError('invalid-argument', `hostname: must have 1 to ${hostnameLengthMax} characters`);
+      throw invalidArgument(`hostname: must have 1 to ${hostnameLengthMax} characters`);
     }
     checkAddress('address', options.address);
     if (options.link !== undefined) {
@@ -225,7 +220,7 @@ export class Membership {
     }
     const availability = options.availability || 'active';
     if (!isAvailability(availability)) {
-      throw new EnxameError('invalid-argument', 'availability: must be active, pause or drain');
+      throw invalidArgument('availability: must be active, pause or drain');
     }
     const features = supportedFeatures.filter((feature) => options.features.includes(feature));
     const node = { hostname: options.hostname, features };
@@ -236,9 +231,8 @@ export class Membership {
     const request = await checkCertificateRequest(options.requestPem);
     const nodeId = objectIdFromBytes<NodeId>(request.fingerprint);
     const { hostname, address, link, site, remote = address } = options;
-    const hidden = site === undefined ? {} : { site };
     const view = this.#options.store.view();
-    requireOwnAddresses(view, { nodeId, remote }, { address, ...hidden });
+    requireOwnAddresses(view, { nodeId, remote }, { address, site });
     const linked =
       link === undefined || isLinkKeyTaken(view, { nodeId, remote }, link.linkKey) ? {} : { link };
     requireEncryptedLinks(view, hostname, { address, ...linked.link });
@@ -252,7 +246,7 @@ export class Membership {
       availability,
       features,
       ...linked,
-      ...hidden,
+      site,
     });
     return issued;
   }

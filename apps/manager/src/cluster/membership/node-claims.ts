@@ -5,6 +5,7 @@
 import {
   canLink,
   EnxameError,
+  invalidArgument,
   isLinkEncrypted,
   isPublicAddress,
   trafficEncryptionOf,
@@ -47,7 +48,7 @@ export function checkLinkKey(key: string): void {
 export const mtuMin = 1_000;
 
 function invalid(field: string, rule: string): EnxameError {
-  return new EnxameError('invalid-argument', `${field}: ${rule}`);
+  return invalidArgument(`${field}: ${rule}`);
 }
 
 /** Normalizes an address, because an IPv6 address can be written in many ways. */

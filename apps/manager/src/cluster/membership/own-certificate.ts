@@ -3,6 +3,7 @@
  * updated at once when the cluster changes its issuer or trusted root. The issuer and root in use are recorded on the
  * manager's node in the store.
  */
+import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import { describeError, EnxameError, type ClusterStore, type HeldTls, type NodeId } from '#libs/model';
 import {
@@ -37,7 +38,7 @@ export interface OwnCertificateOptions {
   renewalLookIntervalMs?: number;
 }
 
-const retryMs = 1_000;
+const retryMs = { first: 1_000, max: 1_000 };
 
 export class OwnCertificate {
   readonly #options: OwnCertificateOptions;
@@ -45,11 +46,9 @@ export class OwnCertificate {
   readonly #listeners = new Set<(tls: ServerTls) => void>();
   #tls: ServerTls | undefined;
   #validity = { notBeforeMs: 0, notAfterMs: 0 };
-  #retry: NodeJS.Timeout | undefined;
   #unwatch: (() => void) | undefined;
-  /** Checks run one at a time, and once more when something has changed meanwhile. */
-  #isLooking = false;
-  #lookAgain = false;
+  /** Checks that the certificate still matches the cluster's CA settings. */
+  readonly #checks: Reconciler;
 
   constructor(options: OwnCertificateOptions) {
     this.#options = options;
@@ -58,7 +57,14 @@ export class OwnCertificate {
       nowMs: () => clock.nowMs(),
       fraction: () => random.fraction(),
       renew: () => this.#renewInTime(),
-      ...(lookIntervalMs === undefined ? {} : { lookIntervalMs }),
+      lookIntervalMs,
+    });
+    this.#checks = new Reconciler({
+      name: 'own certificate',
+      run: () => this.#bringUpToDate(),
+      retryMs,
+      failed: (error) => options.log('debug', "cannot check this manager's certificate", { error }),
+      nowMs: () => clock.nowMs(),
     });
     if (nodeIdentity === undefined) return;
     const { keyPem, certificatePem, rootCertificatePem } = nodeIdentity;
@@ -73,16 +79,15 @@ export class OwnCertificate {
       const concerns = changes.some(
         ({ table, id }) => table === 'clusters' || (table === 'nodes' && id === nodeId()),
       );
-      if (concerns || isSnapshot) this.look();
+      if (concerns || isSnapshot) this.#checks.kick('the cluster changed');
     });
-    this.look();
+    this.#checks.start();
   }
 
   stop(): void {
     this.#unwatch?.();
-    this.#unwatch = undefined;
     this.#renewal.stop();
-    clearTimeout(this.#retry);
+    void this.#checks.stop();
   }
 
   /** True if the certificate exists and has not expired. */
@@ -106,33 +111,7 @@ export class OwnCertificate {
    */
   async ensure(): Promise<void> {
     if (!this.counts) await this.#renew();
-    this.look();
-  }
-
-  /** Starts a check that the certificate still matches the cluster's CA settings. */
-  look(): void {
-    if (this.#unwatch === undefined) return;
-    this.#lookAgain = true;
-    if (this.#isLooking) return;
-    this.#isLooking = true;
-    void this.#lookUntilRight().finally(() => {
-      this.#isLooking = false;
-      if (this.#lookAgain) this.look();
-    });
-  }
-
-  async #lookUntilRight(): Promise<void> {
-    while (this.#lookAgain && this.#unwatch !== undefined) {
-      this.#lookAgain = false;
-      try {
-        await this.#bringUpToDate();
-      } catch (error) {
-        this.#options.log('debug', "cannot check this manager's certificate", { error });
-        clearTimeout(this.#retry);
-        if (this.#unwatch !== undefined) this.#retry = setTimeout(() => this.look(), retryMs);
-        return;
-      }
-    }
+    this.#checks.kick('became the leader');
   }
 
   async #bringUpToDate(): Promise<void> {

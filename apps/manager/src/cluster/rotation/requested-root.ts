@@ -1,5 +1,12 @@
 /** Works out the root CA that the user's settings request (`docker swarm ca --rotate`, `--external-ca`). */
-import { describeError, EnxameError, type Cluster, type ExternalCa, type SwarmSpec } from '#libs/model';
+import {
+  describeError,
+  EnxameError,
+  invalidArgument,
+  type Cluster,
+  type ExternalCa,
+  type SwarmSpec,
+} from '#libs/model';
 import {
   acceptCrossSigned,
   certificateDer,
@@ -85,10 +92,7 @@ async function rotateTo(
     return { rootRotation: { ...root, crossSignedPem: await crossSign({ by, root, nowMs }) } };
   }
   if (root.keyPem === '') {
-    throw new EnxameError(
-      'invalid-argument',
-      'rotating from one external CA to a different external CA is not supported',
-    );
+    throw invalidArgument('rotating from one external CA to a different external CA is not supported');
   }
   const external = externalCasOf(by, next);
   if (external.length === 0) throw noSigner();
@@ -141,7 +145,7 @@ function checkExternalCas(list: readonly ExternalCa[]): void {
 }
 
 function invalid(words: string): EnxameError {
-  return new EnxameError('invalid-argument', `invalid CAConfig.${words}`);
+  return invalidArgument(`invalid CAConfig.${words}`);
 }
 
 /**

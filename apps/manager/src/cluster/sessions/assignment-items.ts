@@ -69,11 +69,12 @@ export type ShownDesiredState = (task: Readonly<Task>) => DesiredState;
  * or DNS.
  */
 export function isEndpoint(task: Readonly<Task>, node: Readonly<Node> | undefined): boolean {
+  return task.networks.length > 0 && isServing(task) && mayBalanceTo(node);
+}
+
+export function isServing(task: Readonly<Task> | undefined): boolean {
   return (
-    task.networks.length > 0 &&
-    task.status.state === 'running' &&
-    (task.desiredState === 'running' || task.desiredState === 'complete') &&
-    mayBalanceTo(node)
+    task?.status.state === 'running' && (task.desiredState === 'running' || task.desiredState === 'complete')
   );
 }
 
@@ -402,18 +403,11 @@ export function payloadsOf(view: ClusterView, revision: Readonly<Revision>): Pay
   const itemOf = (
     kind: PayloadItem['kind'],
     payload: Readonly<Secret | Config> | undefined,
-  ): PayloadItem[] =>
-    payload === undefined
-      ? []
-      : [
-          {
-            kind,
-            id: payload.id,
-            name: payload.spec.Name,
-            data: payload.spec.Data ?? '',
-            isTemplate: (payload.spec.Templating?.Name ?? '') !== '',
-          },
-        ];
+  ): PayloadItem[] => {
+    if (payload === undefined) return [];
+    const { Name: name, Data: data = '', Templating } = payload.spec;
+    return [{ kind, id: payload.id, name, data, isTemplate: Boolean(Templating?.Name) }];
+  };
   return [
     ...Secrets.flatMap(({ SecretID = '' }) => itemOf('secret', view.secrets.get(SecretID))),
     ...Configs.flatMap(({ ConfigID = '' }) => itemOf('config', view.configs.get(ConfigID))),

@@ -52,10 +52,6 @@ export interface ItemKind {
   reaches?(item: AssignmentItem): readonly ServiceId[];
 }
 
-function* idsOf(objects: Iterable<{ id: string }>): Iterable<string> {
-  for (const { id } of objects) yield id;
-}
-
 const settings: ItemKind = {
   kind: 'settings',
   ids: () => ['settings'],
@@ -73,7 +69,7 @@ const settings: ItemKind = {
 
 const network: ItemKind = {
   kind: 'network',
-  ids: (view) => idsOf(view.networks.all()),
+  ids: (view) => Array.from(view.networks.all(), ({ id }) => id),
   build: networkItem,
   onChange({ table, id, before, after }, view, rebuild) {
     if (table === 'networks') rebuild(id);
@@ -84,7 +80,7 @@ const network: ItemKind = {
 
 const peer: ItemKind = {
   kind: 'peer',
-  ids: (view) => idsOf(view.nodes.all()),
+  ids: (view) => Array.from(view.nodes.all(), ({ id }) => id),
   build(view, id) {
     const node = view.nodes.get(id);
     return node && peerItem(node);
@@ -96,7 +92,7 @@ const peer: ItemKind = {
 
 const balance: ItemKind = {
   kind: 'balance',
-  ids: (view) => idsOf(view.services.all()),
+  ids: (view) => Array.from(view.services.all(), ({ id }) => id),
   build(view, id) {
     const service = view.services.get(id);
     return service && balanceItem(view, service);
@@ -125,7 +121,7 @@ function inactivityOf(task: Readonly<Task> | undefined): 'draining' | 'coming' |
 
 const attachment: ItemKind = {
   kind: 'attachment',
-  ids: (view) => idsOf(view.attachments.all()),
+  ids: (view) => Array.from(view.attachments.all(), ({ id }) => id),
   build: attachmentItem,
   onChange({ table, id }, _view, rebuild) {
     if (table === 'attachments') rebuild(id);

@@ -4,6 +4,7 @@
  * Nodes that are down are called periodically throughout the term, because a node that was off while its managers moved
  * knows none of their addresses.
  */
+import { forEachLimited } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import type { ClusterStore, Node, NodeId } from '#libs/model';
 
@@ -86,17 +87,13 @@ export class LeaderCall {
 
   async #callAll(nodes: readonly Readonly<Node>[], ending: AbortSignal): Promise<void> {
     const { call, log } = this.#options;
-    const next = nodes.values();
-    const callInTurn = async (): Promise<void> => {
-      for (const { id } of next) {
-        try {
-          await call(id, AbortSignal.any([ending, AbortSignal.timeout(callWaitMs)]));
-        } catch (error) {
-          // An unreachable node connects on its own when it is back.
-          log('debug', 'cannot tell a node which manager is the leader', { node: id, error });
-        }
+    await forEachLimited(nodes, callsAtOnce, async ({ id }) => {
+      try {
+        await call(id, AbortSignal.any([ending, AbortSignal.timeout(callWaitMs)]));
+      } catch (error) {
+        // An unreachable node connects on its own when it is back.
+        log('debug', 'cannot tell a node which manager is the leader', { node: id, error });
       }
-    };
-    await Promise.all(Array.from({ length: callsAtOnce }, callInTurn));
+    });
   }
 }

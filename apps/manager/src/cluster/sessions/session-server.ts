@@ -232,14 +232,15 @@ export class SessionServer {
     this.#timer = undefined;
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe();
     this.#dispatcher.stop();
-    this.#statuses.stop();
+    void this.#statuses.stop();
     this.#attachments.stop();
     const sessions = [...this.#sessions.values()];
     this.#sessions.clear();
     this.#images.clear();
     this.#nodes.stop();
     this.#directiveSender.stop();
-    for (const { stream } of sessions) stream.end(notLeading());
+    const notLeading = new EnxameError('not-manager', 'this manager is not the leader');
+    for (const { stream } of sessions) stream.end(notLeading);
   }
 
   connectedNodes(): NodeId[] {
@@ -525,8 +526,4 @@ export class SessionServer {
 
 function isManager(node: Readonly<Node> | undefined): boolean {
   return node !== undefined && roleOf(node) === 'manager';
-}
-
-function notLeading(): EnxameError {
-  return new EnxameError('not-manager', 'this manager is not the leader');
 }

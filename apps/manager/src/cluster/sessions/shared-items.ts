@@ -58,8 +58,4 @@ export class SharedItems {
     this.#items.set(key, { source: item, put, changes });
     return true;
   }
-
-  clear(): void {
-    this.#items.clear();
-  }
 }

@@ -2,7 +2,6 @@
  * Writes the task statuses that agents report to the store. A status is proposed at once if no write is in progress,
  * and otherwise batched with those that arrive meanwhile. A task's newest status wins, until the task has ended.
  */
-import { Reconciler } from '#libs/concurrency';
 import type { Log } from '#libs/log';
 import {
   hasNewPortWait,
@@ -21,6 +20,7 @@ import {
 } from '#libs/model';
 import { dataMountsOf, hasLostLease, promotions, type Promotion } from '#libs/orchestrator';
 import type { Clock } from '../../timing/clock.js';
+import { LeaderLoop } from '../../timing/leader-loop.js';
 
 export interface ReportedStatus extends TaskStatusReport {
   nodeId: NodeId;
@@ -81,11 +81,10 @@ function keyOf({ nodeId, taskId }: ReportedStatus): string {
   return `${nodeId} ${taskId}`;
 }
 
-export class StatusWriter {
+export class StatusWriter extends LeaderLoop {
   readonly #store: ClusterStore;
   readonly #onUnknown: (nodeId: NodeId, taskId: TaskId) => void;
   readonly #pending = new Map<string, ReportedStatus>();
-  readonly reconciler: Reconciler;
 
   constructor(options: {
     store: ClusterStore;
@@ -93,24 +92,14 @@ export class StatusWriter {
     log: Log;
     onUnknown: (nodeId: NodeId, taskId: TaskId) => void;
   }) {
+    const failure = 'cannot store task statuses; retrying';
+    super({ ...options, name: 'task statuses', failure, retryMs, mayOutlastTerm: true });
     this.#store = options.store;
     this.#onUnknown = options.onUnknown;
-    this.reconciler = new Reconciler({
-      name: 'task statuses',
-      run: () => this.#write(),
-      retryMs,
-      failed: (error) => options.log('warn', 'cannot store task statuses; retrying', { error }),
-      nowMs: options.clock.nowMs,
-    });
   }
 
-  start(): void {
-    this.reconciler.start();
-  }
-
-  stop(): void {
-    this.#pending.clear();
-    void this.reconciler.stop();
+  protected override begin(): (() => void)[] {
+    return [() => this.#pending.clear()];
   }
 
   add(report: ReportedStatus): void {
@@ -121,7 +110,7 @@ export class StatusWriter {
     this.reconciler.kick('status reported');
   }
 
-  async #write(): Promise<void> {
+  protected async run(): Promise<void> {
     while (this.#pending.size > 0 && this.reconciler.isOn) {
       const batch: ReportedStatus[] = [];
       for (const report of this.#pending.values()) if (batch.push(report) === changesPerProposalMax) break;

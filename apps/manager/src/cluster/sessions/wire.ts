@@ -1,8 +1,9 @@
 /** Translates between the model's objects and the session's messages. Messages from nodes are validated before use. */
 import {
   EnxameError,
-  nodeRefusal,
   failureKinds,
+  invalidArgument,
+  nodeRefusal,
   taskStateOrder,
   taskStateOwner,
   type AssignmentItem,
@@ -47,7 +48,7 @@ function parse(bytes: Buffer, what: string): Record<string, unknown> {
     throw new EnxameError('invalid-argument', `invalid ${what}: not JSON`, { cause: error });
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw new EnxameError('invalid-argument', `invalid ${what}: not an object`);
+    throw invalidArgument(`invalid ${what}: not an object`);
   }
   return value as Record<string, unknown>;
 }
@@ -102,10 +103,7 @@ export function decodeTls(tls: session.HeldTls | undefined): HeldTls | undefined
   if (tls === undefined) return undefined;
   const { trustRootPem, issuerSubject, issuerPublicKey } = tls;
   if (trustRootPem.length + issuerSubject.length + issuerPublicKey.length > tlsLengthMax) {
-    throw new EnxameError(
-      'invalid-argument',
-      `the node's TLS information is longer than ${tlsLengthMax} characters`,
-    );
+    throw invalidArgument(`the node's TLS information is longer than ${tlsLengthMax} characters`);
   }
   return { trustRootPem, issuerSubject, issuerPublicKey };
 }
@@ -179,16 +177,10 @@ export function decodeReport(bytes: Buffer): TaskStatusReport {
   const status = value['status'] as Partial<TaskStatusReport['status']> | undefined;
   const state = status?.state;
   if (typeof value['taskId'] !== 'string' || !state || !(state in taskStateOrder)) {
-    throw new EnxameError(
-      'invalid-argument',
-      'the node sent a task status that lacks "taskId" or a valid "state"',
-    );
+    throw invalidArgument('the node sent a task status that lacks "taskId" or a valid "state"');
   }
   if (taskStateOwner[state] !== 'agent') {
-    throw new EnxameError(
-      'invalid-argument',
-      `the node sent a task status with the state ${state}, which only managers may set`,
-    );
+    throw invalidArgument(`the node sent a task status with the state ${state}, which only managers may set`);
   }
   const { container, failure, volumeFault: fault, portWait } = status;
   const taskId = value['taskId'] as TaskStatusReport['taskId'];
@@ -270,10 +262,7 @@ function decodeClaim(bytes: Buffer): AttachmentClaim {
   const value = parse(bytes, 'attachment');
   const { id, networkId, containerId } = value as Partial<AttachmentClaim>;
   if (typeof id !== 'string' || typeof networkId !== 'string' || typeof containerId !== 'string') {
-    throw new EnxameError(
-      'invalid-argument',
-      'the node sent a network attachment that lacks "id", "networkId" or "containerId"',
-    );
+    throw invalidArgument('the node sent a network attachment that lacks "id", "networkId" or "containerId"');
   }
   if (id === '' || Math.max(id.length, containerId.length) > idLengthMax)
     throw protocolError(`the ids in a network attachment must have 1 to ${idLengthMax} characters`);
@@ -297,7 +286,7 @@ export function decodeEvent(bytes: Buffer): ClusterEvent | undefined {
   if (bytes.length > documentBytesMax) return undefined;
   const value = parse(bytes, 'event') as unknown as ClusterEvent;
   if (typeof value.Type !== 'string' || typeof value.Actor?.ID !== 'string') {
-    throw new EnxameError('invalid-argument', 'the node sent an event that lacks "Type" or "Actor.ID"');
+    throw invalidArgument('the node sent an event that lacks "Type" or "Actor.ID"');
   }
   return value.scope === 'local' && !clusterEventTypes.has(value.Type) ? value : undefined;
 }

@@ -17,7 +17,7 @@ import {
 } from '#libs/orchestrator';
 import { backupTargets, targetId } from '#libs/restic';
 import { describeVolumeWork } from '../../problems/events/describe-volume-work.js';
-import { isServing } from '../../traffic/gateway/gateway-endpoints.js';
+import { isServing } from '../../cluster/sessions/assignment-items.js';
 import { isBeingReplaced } from '../../traffic/gateway/replacement.js';
 import { relocate } from '../transfers/commit.js';
 import { checkRestore } from '../volume-backups/restore-rules.js';

@@ -13,8 +13,6 @@ const checkMs = 5_000;
 
 @Injectable()
 export class RunSweeper extends LeaderLoop {
-  readonly #runs = new Set<string>();
-
   constructor(
     @Inject(leaderStoreToken) private readonly store: ClusterStore,
     @Inject(clockToken) private readonly clock: Clock,
@@ -27,34 +25,21 @@ export class RunSweeper extends LeaderLoop {
       log,
       name: 'one-off commands',
       failure: 'cannot remove the job of a one-off command',
+      runsAfter: ({ table, after }) => table === 'services' && isCommandRun(after?.spec),
     });
-  }
-
-  protected override begin(): (() => void)[] {
-    const { store } = this;
-    const follow = (id: string): void => {
-      this.#runs.add(id);
-      this.reconciler.kick('a run exists');
-    };
-    for (const { id, spec } of store.view().services.all()) if (isCommandRun(spec)) follow(id);
-    return [
-      store.watch(({ changes }) => {
-        for (const { table, id, after } of changes)
-          if (table === 'services' && isCommandRun(after?.spec)) follow(id);
-      }),
-    ];
   }
 
   protected async run(): Promise<void> {
     const { store, clock, newId } = this;
-    for (const id of this.#runs) {
+    let hasRuns = false;
+    for (const { id, spec } of store.view().services.all()) {
+      if (spec.Mode?.ReplicatedJob === undefined || !isCommandRun(spec)) continue;
+      hasRuns = true;
       const [view, nowMs] = [store.view(), clock.nowMs()];
       const service = view.services.get(id);
-      if (service?.spec.Mode?.ReplicatedJob === undefined || !isCommandRun(service.spec))
-        this.#runs.delete(id);
-      else if (isAbandoned(view.tasksOfService(service.id), nowMs))
+      if (service?.spec === spec && isAbandoned(view.tasksOfService(id), nowMs))
         await store.propose(planRemoval({ view, nowMs, newId, access: rootAccess() }, service));
     }
-    this.wakeAt(this.#runs.size > 0 ? clock.nowMs() + checkMs : undefined);
+    this.wakeAt(hasRuns ? clock.nowMs() + checkMs : undefined);
   }
 }

@@ -2,6 +2,7 @@
 import { mergeByTime } from '#libs/concurrency';
 import {
   EnxameError,
+  invalidArgument,
   isSearched,
   logTimeOf,
   stackLabel,
@@ -159,11 +160,9 @@ export class ClusterSearch {
 
 function searchOf({ name, query, access, view }: ClusterSearchOptions): LogSearch {
   const { since, until, ...filters } = query;
-  if (until !== undefined && query.follow)
-    throw new EnxameError('invalid-argument', 'until cannot be combined with follow');
+  if (until !== undefined && query.follow) throw invalidArgument('until cannot be combined with follow');
   const timeOf = (text: string): string => {
-    if (Number.isNaN(Date.parse(text)))
-      throw new EnxameError('invalid-argument', `not a valid time: ${text}`);
+    if (Number.isNaN(Date.parse(text))) throw invalidArgument(`not a valid time: ${text}`);
     return logTimeOf(Date.parse(text));
   };
   const times = {

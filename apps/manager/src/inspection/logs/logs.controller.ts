@@ -1,6 +1,7 @@
 /** `GET /services/{id}/logs` and `/tasks/{id}/logs`. */
+import { untilAborted } from '#libs/concurrency';
 import { type ApiRequest, type ApiResponse, findService, findTask, queryFlag } from '#libs/docker-api';
-import { EnxameError, type ClusterStore, type ClusterView, type Task } from '#libs/model';
+import { invalidArgument, type ClusterStore, type ClusterView, type Task } from '#libs/model';
 import type { Clock } from '../../timing/clock.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
 import { LoggedTasks } from '../../objects/tasks/logged-tasks.js';
@@ -16,33 +17,22 @@ import {
   type Named,
 } from '../../api/routing/index.js';
 
-interface LogDependencies {
-  store: ClusterStore;
-  client: EngineClient;
-  clock: Clock;
-  logged: LoggedTasks;
-}
-
 @Controller()
 export class LogsController {
-  readonly #deps: LogDependencies;
-
   constructor(
-    @Inject(storeToken) store: ClusterStore,
-    @Inject(EngineClient) client: EngineClient,
-    @Inject(clockToken) clock: Clock,
-    @Inject(LoggedTasks) logged: LoggedTasks,
-  ) {
-    this.#deps = { store, client, clock, logged };
-  }
+    @Inject(storeToken) readonly store: ClusterStore,
+    @Inject(EngineClient) readonly client: EngineClient,
+    @Inject(clockToken) readonly clock: Clock,
+    @Inject(LoggedTasks) readonly logged: LoggedTasks,
+  ) {}
 
   @Get('services/:id/logs')
   @Raw()
   @Permission('operator', { scoped: true })
   async ofService(request: ApiRequest, response: ApiResponse, access: Access): Promise<void> {
-    const service = findService(this.#deps.store.view(), request.params['id'] ?? '');
+    const service = findService(this.store.view(), request.params['id'] ?? '');
     requireInScope(access, 'service', service.spec);
-    await streamLogs(this.#deps, request, response, {
+    await streamLogs(this, request, response, {
       service: service.spec,
       tty: service.spec.TaskTemplate.ContainerSpec?.TTY === true,
       tasks: (view) => view.tasksOfService(service.id),
@@ -53,11 +43,11 @@ export class LogsController {
   @Raw()
   @Permission('operator', { scoped: true })
   async ofTask(request: ApiRequest, response: ApiResponse, access: Access): Promise<void> {
-    const view = this.#deps.store.view();
+    const view = this.store.view();
     const task = findTask(view, request.params['id'] ?? '');
     const service = serviceOfTask(view, task);
     requireInScope(access, 'service', service);
-    await streamLogs(this.#deps, request, response, {
+    await streamLogs(this, request, response, {
       service,
       tty: view.revisions.get(task.revisionId)?.taskTemplate.ContainerSpec?.TTY === true,
       tasks: (now) => [now.tasks.get(task.id)].filter((each) => each !== undefined),
@@ -74,13 +64,13 @@ interface Selection {
 const passedOn = ['follow', 'stdout', 'stderr', 'since', 'until', 'timestamps', 'tail'] as const;
 
 async function streamLogs(
-  deps: LogDependencies,
+  deps: LogsController,
   request: ApiRequest,
   response: ApiResponse,
   selection: Selection,
 ): Promise<void> {
   if (!queryFlag(request.query, 'stdout') && !queryFlag(request.query, 'stderr')) {
-    throw new EnxameError('invalid-argument', 'Bad parameters: you must choose at least one stream');
+    throw invalidArgument('Bad parameters: you must choose at least one stream');
   }
   const query = new URLSearchParams();
   for (const name of passedOn) {
@@ -110,25 +100,11 @@ async function streamLogs(
   };
   addAll();
   logs.start();
-  await (follow ? followUntilGone(deps.store, request.signal, addAll) : logs.finished());
-  output.end();
-}
-
-/** Adds new tasks to the stream as they appear, until the client disconnects. */
-function followUntilGone(store: ClusterStore, signal: AbortSignal, addAll: () => void): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const stop = store.watch((event) => {
-      if (event.changes.some((change) => change.table === 'tasks')) addAll();
+  if (follow) {
+    const unwatch = deps.store.watch(({ changes }) => {
+      if (changes.some(({ table }) => table === 'tasks')) addAll();
     });
-    signal.addEventListener(
-      'abort',
-      () => {
-        stop();
-        resolve();
-      },
-      { once: true },
-    );
-    addAll();
-  });
+    await untilAborted(request.signal).then(unwatch);
+  } else await logs.finished();
+  output.end();
 }

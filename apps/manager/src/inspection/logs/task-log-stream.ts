@@ -151,18 +151,13 @@ export class TaskLogStream {
     // The container may be created and not started yet.
     if (follow) wanted.set('awaitStart', '1');
     const answer = await this.#client.open(nodeId, `/containers/${containerId}/logs?${wanted}`, signal);
-    if (answer.statusCode === 404) {
-      // The container is gone, and its log with it.
-      answer.resume();
-      return;
-    }
-    if (answer.statusCode === 501) {
-      answer.resume();
-      throw new EnxameError('not-implemented', 'configured logging driver does not support reading');
-    }
     if (answer.statusCode !== 200) {
       answer.resume();
-      throw new EnxameError('unavailable', `the node returned HTTP status ${answer.statusCode}`);
+      // The container is gone, and its log with it.
+      if (answer.statusCode === 404) return;
+      throw answer.statusCode === 501
+        ? new EnxameError('not-implemented', 'configured logging driver does not support reading')
+        : new EnxameError('unavailable', `the node returned HTTP status ${answer.statusCode}`);
     }
     onOpen();
     await (source ? copyLines(task, answer, source, position) : this.#copyTerminal(answer));

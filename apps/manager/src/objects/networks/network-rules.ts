@@ -1,5 +1,12 @@
 /** Validates the body of `POST /networks/create`, and converts it to a network spec. Pure. */
-import { EnxameError, isEncrypted, type ClusterView, type IpamConfig, type NetworkSpec } from '#libs/model';
+import {
+  EnxameError,
+  invalidArgument,
+  isEncrypted,
+  type ClusterView,
+  type IpamConfig,
+  type NetworkSpec,
+} from '#libs/model';
 import {
   askedSubnets,
   checkAddresses,
@@ -73,7 +80,7 @@ function networkSpecOf(view: ClusterView, body: NetworkCreateDto): NetworkSpec {
     return spec;
   }
   if (ipv4.some(({ Subnet }) => Subnet !== undefined))
-    throw new EnxameError('invalid-argument', `invalid IPAM.Config: ${conflict}`);
+    throw invalidArgument(`invalid IPAM.Config: ${conflict}`);
   // Start with Docker's own error message.
   throw new EnxameError(
     'resource-exhausted',
@@ -100,10 +107,7 @@ function withoutEmpty({ Subnet = '', IPRange, Gateway, AuxiliaryAddresses }: Add
 function checkConfig(config: AddressConfig): void {
   const { Subnet: subnet = '', Gateway, IPRange } = config;
   if (subnet === '' && (Gateway || IPRange))
-    throw new EnxameError(
-      'invalid-argument',
-      'invalid IPAM.Config: "Gateway" and "IPRange" require "Subnet"',
-    );
+    throw invalidArgument('invalid IPAM.Config: "Gateway" and "IPRange" require "Subnet"');
   // Normalize the subnet first: one that has host bits set has always been accepted here.
   const prefix = parsePrefix(subnet);
   if (subnet !== '')
@@ -117,10 +121,7 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
   for (const config of asked) {
     const prefix = parseIpv6Prefix(config.Subnet ?? '');
     if (prefix === undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        `invalid IPAM.Config: subnet ${config.Subnet} is not an IPv6 CIDR`,
-      );
+      throw invalidArgument(`invalid IPAM.Config: subnet ${config.Subnet} is not an IPv6 CIDR`);
     checkAddresses({ ...config, Subnet: formatIpv6Prefix(prefix) });
   }
   const subnet = askedSubnets(spec)[0] ?? `0.0.0.0/${view.cluster?.subnetSize ?? 24}`;
@@ -128,14 +129,13 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
     const { Subnet, IPRange } = asked[number] ?? asked[0]!;
     const length = parsePrefix(pair.subnet)?.length ?? 0;
     if (!hasRoomFor({ ...pair, ipv6Subnet: IPRange ?? Subnet ?? '' }, length))
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `invalid IPAM.Config: subnet ${IPRange ?? Subnet} is too small: it needs at least as many addresses as the IPv4 subnet${number === 0 ? '' : 's'}. Use a prefix length of /${96 + length} or shorter`,
       );
   }
   // The allocator checks again, because another network may be created at the same moment.
   const conflict = findIpv6Conflict({ id: '', spec }, view.networks.all());
-  if (conflict !== undefined) throw new EnxameError('invalid-argument', `invalid IPAM.Config: ${conflict}`);
+  if (conflict !== undefined) throw invalidArgument(`invalid IPAM.Config: ${conflict}`);
   requireApart(asked.map(({ Subnet = '' }) => Subnet));
 }
 
@@ -143,15 +143,9 @@ function checkIpv6(view: ClusterView, spec: NetworkSpec): void {
 function nodeLocalSpecOf(body: NetworkCreateDto): NetworkSpec {
   const { Name, Labels = {}, Driver = '', Internal, Attachable, Options, IPAM, ConfigFrom } = body;
   if (body.Ingress === true)
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid Ingress: an ingress network cannot use the driver ${Driver}`,
-    );
+    throw invalidArgument(`invalid Ingress: an ingress network cannot use the driver ${Driver}`);
   if (body.ConfigOnly === true)
-    throw new EnxameError(
-      'invalid-argument',
-      'invalid ConfigOnly: config-only networks must have local scope',
-    );
+    throw invalidArgument('invalid ConfigOnly: config-only networks must have local scope');
   const from = ConfigFrom?.Network ?? '';
   if (from !== '' && (Object.keys(Options ?? {}).length > 0 || (IPAM?.Config ?? []).length > 0)) {
     throw new EnxameError(
@@ -184,13 +178,13 @@ function refuseMissing(body: NetworkCreateDto): void {
     throw missing(`cluster networks with the driver ${driver || 'bridge'}`);
   }
   if (body.Scope !== undefined && body.Scope !== '' && body.Scope !== 'swarm') {
-    throw new EnxameError('invalid-argument', 'invalid Scope: an overlay network must have swarm scope');
+    throw invalidArgument('invalid Scope: an overlay network must have swarm scope');
   }
   if (body.ConfigOnly === true || (body.ConfigFrom?.Network ?? '') !== '') {
     throw missing('config-only networks (ConfigOnly, ConfigFrom)');
   }
   if (body.EnableIPv4 === false)
-    throw new EnxameError('invalid-argument', 'invalid EnableIPv4: overlay networks always have IPv4');
+    throw invalidArgument('invalid EnableIPv4: overlay networks always have IPv4');
   const ipam = body.IPAM;
   if ((ipam?.Driver ?? '') !== '' && ipam?.Driver !== 'default')
     throw missing(`the IPAM driver ${ipam?.Driver}`);
@@ -200,8 +194,8 @@ function checkIngress(view: ClusterView, { Attachable, Internal }: NetworkCreate
   const present = ingressNetwork(view);
   if (present !== undefined)
     throw new EnxameError('conflict', `ingress network (${present.id}) is already present`);
-  if (Attachable === true) throw new EnxameError('invalid-argument', 'ingress network cannot be attachable');
-  if (Internal === true) throw new EnxameError('invalid-argument', 'ingress network cannot be internal');
+  if (Attachable === true) throw invalidArgument('ingress network cannot be attachable');
+  if (Internal === true) throw invalidArgument('ingress network cannot be internal');
 }
 
 const mtuOption = 'com.docker.network.driver.mtu';
@@ -243,10 +237,7 @@ function checkOverlayOptions(options: Readonly<Record<string, string>>): void {
   const mtu = options[mtuOption] ?? '';
   if (mtu === '') return;
   if (!/^\d+$/.test(mtu) || Number(mtu) < mtuRange.first || Number(mtu) > mtuRange.last)
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid Options.${mtuOption}: must be from ${mtuRange.first} to ${mtuRange.last}`,
-    );
+    throw invalidArgument(`invalid Options.${mtuOption}: must be from ${mtuRange.first} to ${mtuRange.last}`);
 }
 
 function missing(feature: string): EnxameError {

@@ -15,6 +15,7 @@ const plugins = Object.entries(drivers).flatMap(([Type, names]) => names.map((Na
 
 export function presentNode(node: Readonly<Node>, context: NodeContext): Record<string, unknown> {
   const { description, status, manager, spec } = node;
+  const isLeader = manager?.raftId === context.leaderId;
   return {
     ...presentMeta(node),
     Spec: { ...spec, Labels: spec.Labels ?? {} },
@@ -45,19 +46,17 @@ export function presentNode(node: Readonly<Node>, context: NodeContext): Record<
       ...(status.message === '' ? {} : { Message: status.message }),
       Addr: status.address,
     },
-    ...(manager === undefined
-      ? {}
-      : {
-          ManagerStatus: {
-            ...(manager.raftId === context.leaderId ? { Leader: true } : {}),
-            Reachability: reachabilityOf(manager, context),
-            Addr: manager.address,
-          },
-        }),
+    ...(manager && {
+      ManagerStatus: {
+        ...(isLeader && { Leader: true }),
+        // A known leader is reachable by definition, whatever the store says.
+        Reachability: isLeader ? 'reachable' : (manager.reachability ?? 'unknown'),
+        Addr: manager.address,
+      },
+    }),
   };
 }
 
-/** A known leader is reachable by definition, whatever the store says. */
-function reachabilityOf(manager: NonNullable<Node['manager']>, context: NodeContext): string {
-  return manager.raftId === context.leaderId ? 'reachable' : (manager.reachability ?? 'unknown');
+export function byHostname(a: Readonly<Node>, b: Readonly<Node>): number {
+  return a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true });
 }

@@ -10,7 +10,6 @@ import {
 import {
   EnxameError,
   managerRefusal,
-  type Change,
   type ClusterStore,
   type ClusterView,
   type Node,
@@ -35,15 +34,11 @@ const filterNames = ['id', 'label', 'membership', 'name', 'node.label', 'role'];
 
 @Controller('nodes')
 export class NodesController {
-  readonly #self: SelfNode;
-
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
     @Inject(leadershipToken) private readonly leadership: Leadership,
-    self: SelfNode,
-  ) {
-    this.#self = self;
-  }
+    @Inject(SelfNode) private readonly self: SelfNode,
+  ) {}
 
   @Get()
   @Permission('viewer', { scoped: true })
@@ -65,7 +60,7 @@ export class NodesController {
   @Permission('viewer', { scoped: true })
   inspect(@Param('id') id: string): unknown {
     const view = this.store.view();
-    return presentNode(findNode(view, id, this.#self.idIn(view)), this.#context(view));
+    return presentNode(findNode(view, id, this.self.idIn(view)), this.#context(view));
   }
 
   @Post(':id/update')
@@ -80,11 +75,18 @@ export class NodesController {
     const version = parseObjectVersion(versionText);
     await proposeInSequence(this.store, () => {
       const view = this.store.view();
-      const node = findNode(view, id, this.#self.idIn(view));
+      const node = findNode(view, id, this.self.idIn(view));
       access.audit.object = `node ${node.description.hostname}`;
       requireSpecOf(node, version);
-      if (spec.Role === 'worker' && node.manager !== undefined) requireRemovable(view, node);
-      if (spec.Role === 'manager' && node.spec.Role !== 'manager') requirePromotable(view, node);
+      const removal = spec.Role === 'worker' && node.manager && removalRefusal(view.managers(), node.id);
+      if (removal)
+        throw new EnxameError(
+          'failed-precondition',
+          `rpc error: code = FailedPrecondition desc = ${removal}`,
+        );
+      const promotion =
+        spec.Role === 'manager' && node.spec.Role !== 'manager' && managerRefusal(view, node.description);
+      if (promotion) throw new EnxameError('failed-precondition', promotion);
       return [{ op: 'patch', table: 'nodes', id: node.id, fields: { spec }, ifVersion: node.version }];
     });
   }
@@ -98,7 +100,7 @@ export class NodesController {
     @Query() query: Record<string, string>,
   ): Promise<void> {
     const force = queryFlag(new URLSearchParams(query), 'force');
-    const find = () => findNode(this.store.view(), id, this.#self.idIn(this.store.view()));
+    const find = () => findNode(this.store.view(), id, this.self.idIn(this.store.view()));
     let node = find();
     access.audit.object = `node ${node.description.hostname}`;
     // `docker node demote` returns before the node has left Raft, and is often followed at once by `docker node rm`.
@@ -119,23 +121,10 @@ export class NodesController {
       );
     }
     // The leader's loops then treat the node's tasks as lost, and replace them.
-    const changes: Change[] = [{ op: 'delete', table: 'nodes', id: node.id }];
-    await this.store.propose(changes);
+    await this.store.propose([{ op: 'delete', table: 'nodes', id: node.id }]);
   }
 
   #context(view: ClusterView): NodeContext {
     return { leaderId: this.leadership.leaderId(), wanted: view.cluster && wantedTls(view.cluster) };
   }
-}
-
-/** Throws Swarm's error if removing this manager would leave the cluster without a quorum. */
-function requireRemovable(view: ClusterView, node: Readonly<Node>): void {
-  const refusal = removalRefusal(view.managers(), node.id);
-  if (refusal === undefined) return;
-  throw new EnxameError('failed-precondition', `rpc error: code = FailedPrecondition desc = ${refusal}`);
-}
-
-function requirePromotable(view: ClusterView, node: Readonly<Node>): void {
-  const refusal = managerRefusal(view, node.description);
-  if (refusal !== undefined) throw new EnxameError('failed-precondition', refusal);
 }

@@ -1,7 +1,7 @@
 /**
  * Validates secrets and configs, with SwarmKit's error messages (`manager/controlapi/secret.go`, `config.go`). Pure.
  */
-import { EnxameError, type PayloadSpec } from '#libs/model';
+import { EnxameError, invalidArgument, type PayloadSpec } from '#libs/model';
 
 export type PayloadNoun = 'secret' | 'config';
 
@@ -48,6 +48,6 @@ export function checkPayloadUpdate(before: PayloadSpec, after: PayloadSpec): voi
   if (after.Name !== before.Name || changesData) throw invalid('only updates to Labels are allowed');
 }
 
-function invalid(message: string): EnxameError {
-  return new EnxameError('invalid-argument', `rpc error: code = InvalidArgument desc = ${message}`);
+export function invalid(message: string): EnxameError {
+  return invalidArgument(`rpc error: code = InvalidArgument desc = ${message}`);
 }

@@ -29,6 +29,9 @@ export function isNewVersion(before: Payload, sent: PayloadSpec): boolean {
   );
 }
 
+export const specPatch = (table: PayloadTable, { id, version }: Payload, spec: PayloadSpec): Change =>
+  ({ op: 'patch', table, id, ifVersion: version, fields: { spec } }) as Change;
+
 /** An old version with the same content gets the name back, so services that were rolled back to it do not restart. */
 export function newVersionChanges(
   view: ClusterView,
@@ -36,8 +39,6 @@ export function newVersionChanges(
   current: Payload,
   next: { id: string; spec: PayloadSpec },
 ): Change[] {
-  const replaceSpec = ({ id, version }: Payload, spec: PayloadSpec) =>
-    ({ op: 'patch', table, id, ifVersion: version, fields: { spec } }) as Change;
   const prefix = `${current.spec.Name}@`;
   const same = [...view[table].all()].find(
     ({ spec }) =>
@@ -46,7 +47,7 @@ export function newVersionChanges(
       !changesContent(spec, next.spec),
   );
   return [
-    replaceSpec(current, { ...current.spec, Name: `${prefix}${current.id}` }),
-    same === undefined ? ({ op: 'put', table, object: next } as Change) : replaceSpec(same, next.spec),
+    specPatch(table, current, { ...current.spec, Name: `${prefix}${current.id}` }),
+    same === undefined ? ({ op: 'put', table, object: next } as Change) : specPatch(table, same, next.spec),
   ];
 }

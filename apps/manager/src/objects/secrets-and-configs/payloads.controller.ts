@@ -1,12 +1,11 @@
 /** The `/secrets` and `/configs` routes, which are the same for both. Only a config's data is ever returned. */
 import { anyValue, findPayload, labelsMatch, parseFilters, parseObjectVersion } from '#libs/docker-api';
 import {
+  type Change,
   type ClusterStore,
   type ClusterView,
-  type ConfigId,
   type IdSource,
   type PayloadSpec,
-  type SecretId,
 } from '#libs/model';
 import {
   Body,
@@ -28,7 +27,13 @@ import { requireUsableByAll } from './password-file.js';
 import { requireNotHeld } from '../services/payload-references.js';
 import { checkPayload, checkPayloadUpdate, type PayloadNoun } from './payload-rules.js';
 import { PayloadSpecDto } from './payload-spec.dto.js';
-import { isNewVersion, isOldVersion, newVersionChanges, type Payload } from './payload-versions.js';
+import {
+  isNewVersion,
+  isOldVersion,
+  newVersionChanges,
+  specPatch,
+  type Payload,
+} from './payload-versions.js';
 import {
   Caller,
   inScope,
@@ -91,13 +96,8 @@ function payloadRoutes(noun: PayloadNoun): Type {
       access.policy?.checkNew(this.store.view(), noun, spec);
       checkPayload(noun, spec);
       const { Driver: _driver, ...own } = spec;
-      if (noun === 'secret') {
-        const id = this.newId<SecretId>();
-        await this.store.propose([{ op: 'put', table: 'secrets', object: { id, spec: own } }]);
-        return { ID: id };
-      }
-      const id = this.newId<ConfigId>();
-      await this.store.propose([{ op: 'put', table: 'configs', object: { id, spec: own } }]);
+      const id = this.newId();
+      await this.store.propose([{ op: 'put', table: tables[noun], object: { id, spec: own } } as Change]);
       return { ID: id };
     }
 
@@ -112,12 +112,9 @@ function payloadRoutes(noun: PayloadNoun): Type {
     @Permission('deployer', { scoped: true })
     @HttpCode(204)
     async remove(@Caller() access: Access, @Param('id') reference: string): Promise<void> {
-      requireNotHeld(this.store.view(), noun, this.#find(access, reference));
-      await this.store.propose([
-        noun === 'secret'
-          ? { op: 'delete', table: 'secrets', id: this.#find(access, reference).id as SecretId }
-          : { op: 'delete', table: 'configs', id: this.#find(access, reference).id as ConfigId },
-      ]);
+      const payload = this.#find(access, reference);
+      requireNotHeld(this.store.view(), noun, payload);
+      await this.store.propose([{ op: 'delete', table: tables[noun], id: payload.id } as Change]);
     }
 
     @Post(':id/update')
@@ -143,12 +140,7 @@ function payloadRoutes(noun: PayloadNoun): Type {
         requireSpecOf(payload, version);
         const spec: PayloadSpec = { ...payload.spec, Labels: sent.Labels ?? {} };
         requireInScope(access, noun, spec);
-        const guarded = { op: 'patch', fields: { spec }, ifVersion: payload.version } as const;
-        return [
-          noun === 'secret'
-            ? { ...guarded, table: 'secrets', id: payload.id as SecretId }
-            : { ...guarded, table: 'configs', id: payload.id as ConfigId },
-        ];
+        return [specPatch(tables[noun], payload, spec)];
       });
     }
 

@@ -2,7 +2,7 @@
  * Validates a service's mounts as far as SwarmKit's managers do. The node that creates the container checks the rest,
  * and rejects the task with a reason if a mount is not possible.
  */
-import { EnxameError, type Mount } from '#libs/model';
+import { EnxameError, invalidArgument, type Mount } from '#libs/model';
 import { posix } from 'node:path';
 
 export function checkMounts(mounts: readonly Mount[]): void {
@@ -11,7 +11,7 @@ export function checkMounts(mounts: readonly Mount[]): void {
     const at = `TaskTemplate.ContainerSpec.Mounts[${index}]`;
     const target = posix.normalize(`${Target}/`);
     if (targets.has(target)) {
-      throw new EnxameError('invalid-argument', `invalid ${at}.Target: duplicate mount point: ${Target}`);
+      throw invalidArgument(`invalid ${at}.Target: duplicate mount point: ${Target}`);
     }
     targets.add(target);
     if (Type === 'cluster' || Type === 'npipe')

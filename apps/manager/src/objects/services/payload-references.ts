@@ -3,7 +3,6 @@
  * (`validateSecretRefsSpec`, `checkSecretExistence`). Pure.
  */
 import {
-  EnxameError,
   routeSecretsOf,
   stackLabel,
   type Change,
@@ -16,6 +15,7 @@ import {
 } from '#libs/model';
 import { heldSpecOf } from '#libs/orchestrator';
 import { reserverOf } from '../../releases/deployments/deployment-table.js';
+import { invalid } from '../secrets-and-configs/payload-rules.js';
 
 interface Reference {
   id: string;
@@ -28,14 +28,8 @@ export function checkPayloadReferences(view: ClusterView, container: Partial<Con
   const configs = configsOf(container);
   checkTargets('secret', secrets);
   checkTargets('config', configs);
-  checkPresence(
-    'secret',
-    secrets.filter(({ id }) => view.secrets.get(id) === undefined),
-  );
-  checkPresence(
-    'config',
-    configs.filter(({ id }) => view.configs.get(id) === undefined),
-  );
+  checkPresence('secret', secrets, view.secrets);
+  checkPresence('config', configs, view.configs);
 }
 
 /**
@@ -122,12 +116,13 @@ function checkTargets(noun: string, references: readonly Reference[]): void {
   }
 }
 
-function checkPresence(noun: string, missing: readonly Reference[]): void {
+function checkPresence(
+  noun: string,
+  references: Reference[],
+  stored: ClusterView['secrets' | 'configs'],
+): void {
+  const missing = references.filter(({ id }) => stored.get(id) === undefined);
   if (missing.length === 0) return;
   const names = missing.map(({ name }) => name).join(', ');
   throw invalid(`${noun}${missing.length === 1 ? '' : 's'} not found: ${names}`);
-}
-
-function invalid(message: string): EnxameError {
-  return new EnxameError('invalid-argument', `rpc error: code = InvalidArgument desc = ${message}`);
 }

@@ -58,7 +58,7 @@ export function checkServiceSpec(view: ClusterView, spec: ServiceSpec, serviceId
       'rpc error: code = FailedPrecondition desc = service needs ingress network, but no ingress network is present',
     );
   }
-  const conflict = findPortConflict(view, { spec, ...(serviceId === undefined ? {} : { id: serviceId }) });
+  const conflict = findPortConflict(view, { spec, id: serviceId });
   if (conflict !== undefined) throw invalidArgument(conflict);
 }
 

@@ -43,6 +43,8 @@ import {
 
 const nameAttemptsMax = 100;
 
+type Chooser = (view: ClusterView, service: Readonly<Service>) => Restoration;
+
 export interface Written {
   warnings: string[];
   rolloutId: string;
@@ -82,11 +84,7 @@ export class ServiceWriter {
   }
 
   /** Rolls back to the spec that `choose` returns. `choose` is called again if the service changes meanwhile. */
-  restore(
-    access: Access,
-    reference: string,
-    choose: (view: ClusterView, service: Readonly<Service>) => Restoration,
-  ): Promise<Written> {
+  restore(access: Access, reference: string, choose: Chooser): Promise<Written> {
     return this.#write(access, (context) => {
       const service = findInScope(context, reference);
       return planRestoreByHand(context, service, choose(context.view, service));
@@ -103,18 +101,11 @@ export class ServiceWriter {
   }
 
   /** Says what `restore` would do. */
-  describeRestore(
-    access: Access,
-    reference: string,
-    choose: (view: ClusterView, service: Readonly<Service>) => Restoration,
-  ): UpdatePlanDto {
+  describeRestore(access: Access, reference: string, choose: Chooser): UpdatePlanDto {
     const context = this.#context(access);
     const service = findInScope(context, reference);
-    return describeUpdate(
-      context,
-      service,
-      besideOwners(context.view, planRestoreByHand(context, service, choose(context.view, service))),
-    );
+    const write = planRestoreByHand(context, service, choose(context.view, service));
+    return describeUpdate(context, service, besideOwners(context.view, write));
   }
 
   async remove(access: Access, reference: string): Promise<void> {

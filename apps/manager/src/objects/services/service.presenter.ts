@@ -17,6 +17,7 @@ import {
 import { partWith, subnetsOf, twinAddress } from '#libs/network';
 import { hasLostSchedule, lastRunOf, restsBetweenRuns, withReplicas } from '#libs/orchestrator';
 import { presentMeta } from '../../api/edge/present.js';
+import { isServing } from '../../cluster/sessions/assignment-items.js';
 
 // Docker leaves out the durations that are 0.
 const { Window: _window, ...restartShown } = restartDefaults;
@@ -31,13 +32,9 @@ export function presentService(
   return {
     ...presentMeta(service),
     Spec: presentSpec(withReplicas(service.spec, wantedReplicas(service)), insertDefaults),
-    ...(service.previousSpec === undefined
-      ? {}
-      : { PreviousSpec: presentSpec(service.previousSpec, insertDefaults) }),
+    ...(service.previousSpec && { PreviousSpec: presentSpec(service.previousSpec, insertDefaults) }),
     Endpoint: presentEndpoint(view, service),
-    ...(service.updateStatus === undefined
-      ? {}
-      : { UpdateStatus: presentUpdateStatus(service.updateStatus) }),
+    ...(service.updateStatus && { UpdateStatus: presentUpdateStatus(service.updateStatus) }),
     ...(restsBetweenRuns(view, service) ? { UpdateStatus: presentScheduled(view, service) } : {}),
     ...presentJobStatus(view, service),
     ...(options.withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
@@ -52,14 +49,11 @@ function presentSpec(spec: ServiceSpec, insertDefaults: boolean): Record<string,
     ...shown,
     TaskTemplate: {
       ...task,
-      ContainerSpec:
-        task.ContainerSpec === undefined
-          ? undefined
-          : {
-              StopGracePeriod: stopGracePeriodDefault,
-              DNSConfig: {},
-              ...task.ContainerSpec,
-            },
+      ContainerSpec: task.ContainerSpec && {
+        StopGracePeriod: stopGracePeriodDefault,
+        DNSConfig: {},
+        ...task.ContainerSpec,
+      },
       Resources: task.Resources ?? {},
       RestartPolicy: { ...restartShown, ...task.RestartPolicy },
       Placement: task.Placement ?? {},
@@ -149,10 +143,7 @@ export function serviceStatus(view: ClusterView, service: Readonly<Service>): Se
   const wanted = tasks.filter((task) => taskIsWanted(task));
   const running = tasks.filter(
     (task) =>
-      task.status.state === 'running' &&
-      (task.desiredState === 'running' || task.desiredState === 'complete') &&
-      task.nodeId !== undefined &&
-      view.nodes.get(task.nodeId)?.status.state !== 'down',
+      isServing(task) && task.nodeId !== undefined && view.nodes.get(task.nodeId)?.status.state !== 'down',
   );
   return {
     RunningTasks: running.length,

@@ -8,7 +8,13 @@ import {
   parseObjectVersion,
   queryFlag,
 } from '#libs/docker-api';
-import { EnxameError, rolloutHeader, type ClusterStore, type Service, type ServiceSpec } from '#libs/model';
+import {
+  invalidArgument,
+  rolloutHeader,
+  type ClusterStore,
+  type Service,
+  type ServiceSpec,
+} from '#libs/model';
 import {
   Body,
   Controller,
@@ -44,14 +50,10 @@ const filterNames = ['id', 'label', 'mode', 'name', 'runtime'];
 
 @Controller('services')
 export class ServicesController {
-  readonly #writer: ServiceWriter;
-
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
-    writer: ServiceWriter,
-  ) {
-    this.#writer = writer;
-  }
+    @Inject(ServiceWriter) private readonly writer: ServiceWriter,
+  ) {}
 
   @Get()
   @Permission('viewer', { scoped: true })
@@ -80,7 +82,7 @@ export class ServicesController {
     @Body(bodyOf(ServiceSpecDto)) spec: ServiceSpec,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<unknown> {
-    const written = await this.#writer.create(access, spec, parseRegistryAuth(auth));
+    const written = await this.writer.create(access, spec, parseRegistryAuth(auth));
     return { ID: written.id, ...answer(reply, written) };
   }
 
@@ -112,22 +114,22 @@ export class ServicesController {
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<unknown> {
     const version = parseObjectVersion(versionText);
-    if (rollback === 'previous') return answer(reply, await this.#writer.rollBack(access, id, version));
+    if (rollback === 'previous') return answer(reply, await this.writer.rollBack(access, id, version));
     if (rollback && rollback !== 'none')
-      throw new EnxameError('invalid-argument', 'invalid rollback: must be "previous" or "none"');
+      throw invalidArgument('invalid rollback: must be "previous" or "none"');
     const options = {
       version,
       auth: parseRegistryAuth(auth),
       isAuthFromPrevious: authFrom === 'previous-spec',
     };
-    return answer(reply, await this.#writer.update(access, id, spec, options));
+    return answer(reply, await this.writer.update(access, id, spec, options));
   }
 
   @Delete(':id')
   @Permission('deployer', { scoped: true })
   @HttpCode(200)
   async remove(@Caller() access: Access, @Param('id') id: string): Promise<void> {
-    await this.#writer.remove(access, id);
+    await this.writer.remove(access, id);
   }
 }
 

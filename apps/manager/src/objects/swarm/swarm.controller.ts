@@ -2,6 +2,7 @@
 import { logLimitsOf, parseObjectVersion, queryFlag } from '#libs/docker-api';
 import {
   EnxameError,
+  invalidArgument,
   trafficEncryptionOf,
   type Change,
   type Cluster,
@@ -103,10 +104,7 @@ export class SwarmController {
 
 function checkSwarmSpec(spec: SwarmSpec, cluster: Readonly<Cluster>): void {
   if ((spec.Name ?? 'default') !== (cluster.spec.Name ?? 'default')) {
-    throw new EnxameError(
-      'invalid-argument',
-      "invalid Name: the name of a swarm cannot be changed from 'default'",
-    );
+    throw invalidArgument("invalid Name: the name of a swarm cannot be changed from 'default'");
   }
   const log = spec.TaskDefaults?.LogDriver;
   // Validate the log options, because wrong ones would fail every new task. Accept an unknown driver name: it may be a

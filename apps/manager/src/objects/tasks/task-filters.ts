@@ -1,6 +1,6 @@
 /** Filters of `GET /tasks`. */
 import { anyValue, findNode, findService, labelsMatch, parseFilters, taskName } from '#libs/docker-api';
-import { EnxameError, satisfiesConstraints, type ClusterView, type NodeId, type Task } from '#libs/model';
+import { invalidArgument, satisfiesConstraints, type ClusterView, type NodeId, type Task } from '#libs/model';
 import { TemplateComparison } from '#libs/orchestrator';
 import { hasRuntime } from '../services/runtime-filter.js';
 
@@ -14,8 +14,7 @@ export function selectTasks(
 ): { candidates: Iterable<Readonly<Task>>; matches(task: Readonly<Task>): boolean; upToDate: boolean } {
   const filters = parseFilters(text, filterNames);
   for (const state of filters.get('desired-state') ?? []) {
-    if (!desiredStates.includes(state))
-      throw new EnxameError('invalid-argument', `invalid filter 'desired-state=${state}'`);
+    if (!desiredStates.includes(state)) throw invalidArgument(`invalid filter 'desired-state=${state}'`);
   }
   const upToDate = filters.get('_up-to-date')?.some((value) => value === 'true' || value === '1') ?? false;
   const templates = new TemplateComparison(view);

@@ -4,13 +4,13 @@ import {
   extended,
   isTerminal,
   isWanted,
+  memoized,
   shownGenericResources,
   shownTaskSpec,
   type ClusterView,
   type Network,
   type Revision,
   type Task,
-  type TaskSpec,
 } from '#libs/model';
 import { dataWarningOf, handoverNoteOf, isOnTrial, phaseText, taskErrorOf } from '#libs/orchestrator';
 import { presentMeta } from '../../api/edge/present.js';
@@ -92,36 +92,17 @@ function presentAttachments(view: ClusterView, task: Readonly<Task>): unknown[] 
   return task.networks.map(({ networkId, address }) => {
     const network = view.networks.get(networkId);
     return {
-      Network: network === undefined ? { ID: networkId } : attachedNetwork(view, network.id),
+      Network: network === undefined ? { ID: networkId } : attachedNetwork(network),
       Addresses: shownAddresses(view, networkId, address),
     };
   });
 }
 
-/** A cache. Store objects are immutable, and the tasks of a list share only a few revisions. */
-const shownTemplates = new WeakMap<Readonly<Revision>, TaskSpec>();
-
-function shownTemplate(revision: Readonly<Revision>): TaskSpec {
-  const shown = shownTemplates.get(revision) ?? shownTaskSpec(revision.taskTemplate);
-  shownTemplates.set(revision, shown);
-  return shown;
-}
-
-const shownNetworks = new WeakMap<Readonly<Network>, Record<string, unknown>>();
+/** Cached, because the tasks of a list share only a few revisions. */
+const shownTemplate = memoized(({ taskTemplate }: Readonly<Revision>) => shownTaskSpec(taskTemplate));
 
 /** Inside a task a network has the shape of a cluster object, unlike in `/networks`. */
-function attachedNetwork(view: ClusterView, id: string): Record<string, unknown> {
-  const network = view.networks.get(id);
-  if (network === undefined) return { ID: id };
-  let shown = shownNetworks.get(network);
-  if (shown === undefined) {
-    shown = presentAttachedNetwork(network);
-    shownNetworks.set(network, shown);
-  }
-  return shown;
-}
-
-function presentAttachedNetwork(network: Readonly<Network>): Record<string, unknown> {
+const attachedNetwork = memoized((network: Readonly<Network>): Record<string, unknown> => {
   const shown = presentNetwork(network);
   return {
     ...presentMeta(network),
@@ -136,4 +117,4 @@ function presentAttachedNetwork(network: Readonly<Network>): Record<string, unkn
     DriverState: { Name: 'overlay', Options: shown['Options'] },
     IPAMOptions: { Driver: { Name: 'default' }, Configs: (shown['IPAM'] as { Config: unknown }).Config },
   };
-}
+});

@@ -1,6 +1,6 @@
 /** Docker's `/tasks` routes. */
 import { findTask } from '#libs/docker-api';
-import type { ClusterStore, NodeId } from '#libs/model';
+import type { ClusterStore } from '#libs/model';
 import { Controller, Get, Inject, Param, Query } from '@nestjs/common';
 import { SelfNode } from '../../api/edge/self-node.js';
 import { listAnswer } from '../../api/edge/list-answer.js';
@@ -20,22 +20,17 @@ import {
 
 @Controller('tasks')
 export class TasksController {
-  readonly #self: SelfNode;
-
   constructor(
     @Inject(storeToken) private readonly store: ClusterStore,
-    self: SelfNode,
+    @Inject(SelfNode) private readonly self: SelfNode,
     @Inject(LoggedTasks) private readonly logged: LoggedTasks,
-  ) {
-    this.#self = self;
-  }
+  ) {}
 
   @Get()
   @Permission('viewer', { scoped: true })
   list(@Caller() access: Access, @Query('filters') filters: string | undefined): unknown {
     const view = this.store.view();
-    const self: NodeId | undefined = this.#self.idIn(view);
-    const { candidates, matches, upToDate } = selectTasks(view, filters, self);
+    const { candidates, matches, upToDate } = selectTasks(view, filters, this.self.idIn(view));
     return listAnswer(candidates, {
       matches: (task) => matches(task) && inScope(access, serviceOfTask(view, task)),
       present: (task) => shownTo(access, presentTask(view, task, { forProgress: upToDate })),

@@ -1,6 +1,6 @@
 /** Queues messages after each of the leader's checks for problems. */
 import type { Log } from '#libs/log';
-import type { ClusterView, ClusterStore } from '#libs/model';
+import { isJob, type ClusterStore, type ClusterView } from '#libs/model';
 import { runsOf } from '#libs/orchestrator';
 import { about, evidenceLines, problem, type Problem } from '#libs/status';
 import { Inject, Injectable } from '@nestjs/common';
@@ -95,6 +95,5 @@ export class AlertLoop extends LeaderLoop {
 function isIncident({ isEvent, service: name = '' }: Problem, view: ClusterView): boolean {
   if (!isEvent) return false;
   const service = view.serviceByName(name);
-  const mode = service?.spec.Mode;
-  return !(service && (mode?.ReplicatedJob || mode?.GlobalJob) && runsOf(view, service.id).length === 0);
+  return !(service && isJob(service.spec) && runsOf(view, service.id).length === 0);
 }

@@ -3,6 +3,7 @@ import { managerOfNode, type ClusterStore } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { storeToken } from '../../api/edge/providers.js';
 import { SelfNode } from '../../api/edge/self-node.js';
+import { askNode } from '../../api/engine/ask-node.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
 import type { QuorumAlertsDto } from './alerts.dto.js';
 
@@ -29,10 +30,9 @@ export class QuorumPeers {
     const ownId = this.self.idIn(view) ?? '';
     const others = view.managers().filter(({ id }) => id !== ownId);
     const answers = others.map(async ({ id }) => {
-      const answer = await this.client
-        .call(id, 'GET', managerOfNode + quorumAlertsPath, undefined, AbortSignal.timeout(answerWaitMs))
-        .catch(() => undefined);
-      return answer?.status === 200 ? [{ ...(answer.body as QuorumAlertsDto), isAhead: id < ownId }] : [];
+      const path = managerOfNode + quorumAlertsPath;
+      const sent = await askNode<QuorumAlertsDto>(this.client, id, path, answerWaitMs);
+      return sent ? [{ ...sent, isAhead: id < ownId }] : [];
     });
     return (await Promise.all(answers)).flat();
   }

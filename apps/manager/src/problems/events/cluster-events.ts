@@ -6,6 +6,7 @@ import {
   type Config,
   type Network,
   type Node,
+  type RowChange,
   type Secret,
   type Service,
   type StoreEvent,
@@ -14,42 +15,33 @@ import { rolloutSettings } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
 
 export function eventsOf({ atMs, changes }: StoreEvent): ClusterEvent[] {
-  return changes.flatMap((change) => {
+  return changes.flatMap((change): ClusterEvent | [] => {
     const described = describe(change);
     if (described === undefined || isHousekeeping(change)) return [];
-    const { type, id, attributes } = described;
-    return [
-      {
-        Type: type,
-        Action: actionOf(change),
-        Actor: { ID: id, Attributes: attributes },
-        scope: 'swarm' as const,
-        time: Math.floor(atMs / 1000),
-        timeNano: atMs * 1_000_000,
-      },
-    ];
+    return {
+      Type: described.type,
+      Action: change.before === undefined ? 'create' : change.after === undefined ? 'remove' : 'update',
+      Actor: { ID: change.id, Attributes: described.attributes },
+      scope: 'swarm',
+      time: Math.floor(atMs / 1000),
+      timeNano: atMs * 1_000_000,
+    };
   });
 }
 
-interface Described {
-  type: string;
-  id: string;
-  attributes: Record<string, string>;
-}
-
-function describe(change: AppliedChange): Described | undefined {
+function describe(change: AppliedChange): { type: string; attributes: Record<string, string> } | undefined {
   switch (change.table) {
     case 'services':
-      return { type: 'service', id: change.id, attributes: serviceAttributes(change.before, change.after) };
+      return { type: 'service', attributes: serviceAttributes(change) };
     case 'nodes':
-      return { type: 'node', id: change.id, attributes: nodeAttributes(change.before, change.after) };
+      return { type: 'node', attributes: nodeAttributes(change) };
     case 'networks':
-      return { type: 'network', id: change.id, attributes: networkAttributes(change.after ?? change.before) };
+      return { type: 'network', attributes: networkAttributes(change.after ?? change.before) };
     case 'secrets':
     case 'configs': {
       const { spec } = (change.after ?? change.before) as Readonly<Secret | Config>;
       const type = change.table === 'secrets' ? 'secret' : 'config';
-      return { type, id: change.id, attributes: { name: spec.Name } };
+      return { type, attributes: { name: spec.Name } };
     }
     case 'tasks':
     case 'revisions':
@@ -59,8 +51,7 @@ function describe(change: AppliedChange): Described | undefined {
       return undefined;
     default: {
       const shownAs = (change.after ?? change.before)?.shownAs;
-      if (shownAs?.isHistory && change.after === undefined) return undefined;
-      return shownAs && { ...shownAs, id: change.id };
+      return shownAs?.isHistory && change.after === undefined ? undefined : shownAs;
     }
   }
 }
@@ -83,23 +74,15 @@ function isHousekeeping(change: AppliedChange): boolean {
   }
 }
 
-function actionOf({ before, after }: AppliedChange): 'create' | 'update' | 'remove' {
-  if (before === undefined) return 'create';
-  return after === undefined ? 'remove' : 'update';
-}
-
-function serviceAttributes(
-  before: Readonly<Service> | undefined,
-  after: Readonly<Service> | undefined,
-): Record<string, string> {
+function serviceAttributes({ before, after }: RowChange<Service>): Record<string, string> {
   const service = after ?? before;
   return {
     name: service?.spec.Name ?? '',
     ...changed('image', imageOf(before), imageOf(after)),
     ...changed('replicas', replicasOf(before), replicasOf(after)),
-    ...scaleReason(before, after),
+    ...scaleReason({ before, after }),
     ...changed('updatestate', before?.updateStatus?.state, after?.updateStatus?.state),
-    ...rolloutAttributes(before, after),
+    ...rolloutAttributes({ before, after }),
   };
 }
 
@@ -107,10 +90,7 @@ function serviceAttributes(
  * Describes each decision of a rollout that uses the `enxame.rollout` labels. The message has the reason and the
  * numbers.
  */
-function rolloutAttributes(
-  before: Readonly<Service> | undefined,
-  after: Readonly<Service> | undefined,
-): Record<string, string> {
+function rolloutAttributes({ before, after }: RowChange<Service>): Record<string, string> {
   const message = after?.updateStatus?.message;
   if (before === undefined || message === undefined || message === before.updateStatus?.message) return {};
   const hasLabels = [before, after!].some(({ spec }) => rolloutSettings(spec).deadlineMs !== undefined);
@@ -121,19 +101,13 @@ function rolloutAttributes(
   };
 }
 
-function scaleReason(
-  before: Readonly<Service> | undefined,
-  after: Readonly<Service> | undefined,
-): Record<string, string> {
+function scaleReason({ before, after }: RowChange<Service>): Record<string, string> {
   const decision = after?.scaleDecisions?.at(-1);
   const isNew = decision !== undefined && !isDeepStrictEqual(decision, before?.scaleDecisions?.at(-1));
   return isNew ? { 'scale.reason': decision.reason } : {};
 }
 
-function nodeAttributes(
-  before: Readonly<Node> | undefined,
-  after: Readonly<Node> | undefined,
-): Record<string, string> {
+function nodeAttributes({ before, after }: RowChange<Node>): Record<string, string> {
   const node = after ?? before;
   return {
     name: node?.description.hostname ?? '',

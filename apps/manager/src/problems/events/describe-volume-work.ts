@@ -108,27 +108,18 @@ function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>)
   const promoted = `${subject} has taken over from ${from.hostname}${cause ? ` by itself, because ${cause}` : ''}.`;
   const uncopied = usersOf(view, volumes).flatMap((service) => uncopiedDataOf(view, service, !loss));
   const rest = uncopied.length > 0 ? ` The standby did not include ${uncopied.join(' or ')}.` : '';
+  const alert = { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] };
   if (after.isReturn && loss === undefined) {
     const message = `${promoted} A service could not start on ${from.hostname}, so a failover to it would not work either.`;
     return [
-      {
-        volume,
-        message,
-        alert: { key: `promoted/volume/${volume}`, commands: [`docker node ps --no-trunc ${from.hostname}`] },
-      },
+      { volume, message, alert: { ...alert, commands: [`docker node ps --no-trunc ${from.hostname}`] } },
     ];
   }
   if (loss === undefined)
-    return [
-      {
-        volume,
-        message: `${promoted} Nothing was lost.${rest}`,
-        ...(diskFault && { alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }),
-      },
-    ];
+    return [{ volume, message: `${promoted} Nothing was lost.${rest}`, ...(diskFault && { alert }) }];
   const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
   const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.${after.doubt ? ` But ${after.doubt}.` : ''}${rest}`;
-  return [{ volume, message, alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }];
+  return [{ volume, message, alert }];
 }
 
 /** A scheduled operation is deleted when it ends, so only the volume's record shows its outcome. */

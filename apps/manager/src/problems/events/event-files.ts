@@ -46,12 +46,7 @@ export class EventFiles {
 
   /** Resolves when the records are on disk. */
   add(records: readonly EventRecord[]): Promise<void> {
-    const byHour = new Map<string, EventRecord[]>();
-    for (const record of records) {
-      const hour = hourOf(record.atMs);
-      if (byHour.has(hour)) byHour.get(hour)!.push(record);
-      else byHour.set(hour, [record]);
-    }
+    const byHour = Map.groupBy(records, ({ atMs }) => hourOf(atMs));
     return this.#turns.take(async () => {
       for (const [hour, some] of byHour) if (hour >= this.#firstHour()) await this.#append(hour, some);
     });

@@ -9,6 +9,7 @@ import { EnxameError, managerOfNode, type Node, type NodeId, type ClusterStore }
 import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from '@nestjs/common';
 import { clockToken, historyToken, logToken, storeToken } from '../../api/edge/providers.js';
 import { SelfNode } from '../../api/edge/self-node.js';
+import { callNode } from '../../api/engine/ask-node.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
 import type { Clock } from '../../timing/clock.js';
 import type { EventHistory } from './event-history.js';
@@ -101,13 +102,7 @@ export class HistoryExchange implements OnModuleInit, OnModuleDestroy {
 
   async #get<Answer>(nodeId: NodeId, rest: string): Promise<Answer> {
     const path = `${managerOfNode}/enxame/v1/events/hours${rest}`;
-    const { status, body } = await this.client.call(
-      nodeId,
-      'GET',
-      path,
-      undefined,
-      AbortSignal.timeout(answerWaitMs),
-    );
+    const { status, body } = await callNode(this.client, nodeId, path, answerWaitMs);
     if (status !== 200) throw new EnxameError('unavailable', `manager ${nodeId} returned status ${status}`);
     return body as Answer;
   }

@@ -1,4 +1,5 @@
 /** `enxame status`: each node's disk, clock and certificate, why services are not running, and the last backup. */
+import { forEachLimited } from '#libs/concurrency';
 import {
   nodeHealth,
   memoized,
@@ -13,6 +14,7 @@ import {
 import { targetBackupHealth } from '#libs/restic';
 import { X509Certificate } from 'node:crypto';
 import type { ApiDependencies } from '../../api/edge/providers.js';
+import { callNode } from '../../api/engine/ask-node.js';
 import type { EngineClient } from '../../api/engine/engine-client.js';
 import { requireCluster } from '../../objects/swarm/swarm.presenter.js';
 import { jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
@@ -49,11 +51,11 @@ export async function gatherNodes(
 ): Promise<GatheredHealth[]> {
   const notYetValid = new Set<string>();
   /** Returns undefined if the node is down or does not respond. */
-  async function ask(node: Readonly<Node>, isCheck = false): Promise<GatheredHealth['health']> {
+  async function ask(node: GatheredHealth, isCheck = false): Promise<GatheredHealth['health']> {
     const path = isCheck ? `${nodeHealth}?check=1` : nodeHealth;
     const askedAtMs = clock.nowMs();
-    const signal = AbortSignal.timeout(isCheck ? checkWaitMs : answerWaitMs);
-    const answer = await client.call(node.id, 'GET', path, undefined, signal).catch((error: Error) => {
+    const waitMs = isCheck ? checkWaitMs : answerWaitMs;
+    const answer = await callNode(client, node.id, path, waitMs).catch((error: Error) => {
       if ((error.cause as NodeJS.ErrnoException | undefined)?.code === 'CERT_NOT_YET_VALID')
         notYetValid.add(node.id);
     });
@@ -63,15 +65,15 @@ export async function gatherNodes(
   }
 
   const view = store.view();
-  const all = [...view.nodes.all()];
+  const nodes = Array.from(view.nodes.all(), (node) => storedHealth(view, node));
   // All nodes send their probes first. Only then does each node know which probes have reached it.
-  if (probesLinks) await inTurn(all, (node) => ask(node, true));
-  const nodes = await inTurn(all, async (node): Promise<GatheredHealth> => {
+  if (probesLinks) await forEachLimited(nodes, askedAtOnce, async (node) => void (await ask(node, true)));
+  await forEachLimited(nodes, askedAtOnce, async (node) => {
     const health = await ask(node);
-    return { ...storedHealth(view, node), ...(health && { health }) };
+    if (health) node.health = health;
   });
   const silent = nodes.filter(({ health }) => health === undefined);
-  await inTurn(silent.slice(0, askedAtOnce), async (node) => {
+  await forEachLimited(silent.slice(0, askedAtOnce), askedAtOnce, async (node) => {
     const silence = notYetValid.has(node.id) ? 'clock' : await probeSilentNode(view.nodes.get(node.id)!);
     if (silence !== undefined) node.silence = silence;
   });
@@ -100,16 +102,6 @@ export const clusterSettings = memoized(
     encryption: trafficEncryptionOf(cluster),
   }),
 );
-
-async function inTurn<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<R[]> {
-  const answers: R[] = [];
-  const next = items.entries();
-  const askNext = async (): Promise<void> => {
-    for (const [place, item] of next) answers[place] = await ask(item);
-  };
-  await Promise.all(Array.from({ length: askedAtOnce }, askNext));
-  return answers;
-}
 
 /** Returns how far a time is before (negative) or after (positive) an interval, or 0 if it is inside. */
 function outside(timeMs: number, fromMs: number, toMs: number): number {

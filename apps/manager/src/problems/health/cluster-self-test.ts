@@ -15,6 +15,8 @@ import {
 } from '#libs/model';
 import { randomInt } from 'node:crypto';
 import type { EngineClient } from '../../api/engine/engine-client.js';
+import { callNode } from '../../api/engine/ask-node.js';
+import { byHostname } from '../../objects/nodes/node.presenter.js';
 
 const testedNodesMax = 32;
 /** A node that is merely slow must not count as broken. */
@@ -35,9 +37,7 @@ export async function testCluster(
   const ready = nodes.filter(({ status }) => status.state === 'ready');
   const sample = [...ready];
   while (sample.length > testedNodesMax) sample.splice(randomInt(sample.length), 1);
-  sample.sort((a, b) =>
-    a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true }),
-  );
+  sample.sort(byHostname);
   const started = await Promise.all(sample.map((node) => start(node, client)));
   const ring = started.filter(({ kept }) => kept !== undefined);
   if (ring.length > 1) await Promise.all(ring.map((to, index) => reach(ring.at(index - 1)!, to, client)));
@@ -75,14 +75,7 @@ async function reach(from: Started, to: Started, client: Client): Promise<void> 
 }
 
 async function post<T>(client: Client, node: Readonly<Node>, path: string, body: object): Promise<T> {
-  const answer = await client.call(
-    node.id,
-    'POST',
-    path,
-    body,
-    AbortSignal.timeout(answerWaitMs),
-    answerWaitMs,
-  );
+  const answer = await callNode(client, node.id, path, answerWaitMs, body);
   if (answer.status === 200) return answer.body as T;
   const { message = `status ${answer.status}` } = (answer.body ?? {}) as { message?: string };
   throw new Error(message);

@@ -26,6 +26,7 @@ import {
 } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 import { aftermathMs } from '#libs/status';
+import { byHostname } from '../../objects/nodes/node.presenter.js';
 import { isUndoneJob } from '../../releases/deployments/deployment-table.js';
 import { scheduleNotes } from '../../scheduling/cron/schedule-health.js';
 
@@ -116,20 +117,15 @@ function isGlobal({ spec }: Readonly<Service>): boolean {
 }
 
 function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
-  const slots = new Map<string | number | undefined, Slot>();
   const run = lastRunOf(view, service.id)?.number;
-  for (const task of view.tasksOfService(service.id)) {
-    if (task.run !== run) continue;
+  const tasks = view.tasksOfService(service.id).filter((task) => {
+    if (task.run !== run || task.desiredState === 'remove') return false;
     // Each run of a job has its own revision, and only the current run counts.
-    if (task.desiredState === 'remove' || (isJob(service.spec) && task.revisionId !== service.revisionId))
-      continue;
-    // The tasks that a halt has stopped would hide the failure that led to it.
-    if (task.isHalted && !hasExited(task)) continue;
-    const key = isGlobal(service) ? task.nodeId : task.slot;
-    const slot = slots.get(key);
-    if (slot === undefined) slots.set(key, [task]);
-    else slot.push(task);
-  }
+    if (isJob(service.spec) && task.revisionId !== service.revisionId) return false;
+    // Skip the tasks that a halt has stopped, because they would hide the failure that led to it.
+    return !task.isHalted || hasExited(task);
+  });
+  const slots = Map.groupBy(tasks, (task) => (isGlobal(service) ? task.nodeId : task.slot));
   return [...slots.values()].map((slot) => slot.sort((a, b) => a.createdAtMs - b.createdAtMs));
 }
 
@@ -265,9 +261,7 @@ function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): 
 function firstNodes(view: ClusterView): Readonly<Node>[] {
   const nodes = [];
   for (const node of view.nodes.all()) if (nodes.push(node) === nodesExplainedMax) break;
-  return nodes.sort((a, b) =>
-    a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true }),
-  );
+  return nodes.sort(byHostname);
 }
 
 export function troubleOf(

@@ -9,6 +9,7 @@ import {
 } from '#libs/model';
 import { whyNodeRefuses } from '#libs/scheduler';
 import { shellWord } from '#libs/status';
+import { byHostname } from '../../objects/nodes/node.presenter.js';
 import { suggest } from './cause.js';
 import type { CauseDto, SuggestionDto } from './why.dto.js';
 
@@ -137,8 +138,4 @@ function constraintFixes(service: string, { node, reference, placement }: Refuse
       : [suggest('Add the missing label to a node', `docker node update ${labels.join(' ')} ${reference}`)]),
     suggest('Remove the constraint', `docker service update ${removals.join(' ')} ${service}`),
   ];
-}
-
-function byHostname(a: Readonly<Node>, b: Readonly<Node>): number {
-  return a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true });
 }

@@ -3,6 +3,7 @@ import { findService } from '#libs/docker-api';
 import { nodeHealth, type ClusterStore, type ClusterView, type NodeHealth, type Service } from '#libs/model';
 import { Controller, Get, Inject, Param } from '@nestjs/common';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
+import { askNode } from '../../api/engine/ask-node.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
 import { Caller, Operation, Permission, requireInScope, type Access } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
@@ -69,10 +70,8 @@ export class WhyController {
       .filter(({ status }) => status.state === 'ready')
       .slice(0, nodesAskedMax);
     const found = nodes.map(async ({ id, description }) => {
-      const answer = await this.client
-        .call(id, 'GET', nodeHealth, undefined, AbortSignal.timeout(answerWaitMs))
-        .catch(() => undefined);
-      const { portConflicts = [] } = answer?.status === 200 ? (answer.body as NodeHealth) : {};
+      const { portConflicts = [] } =
+        (await askNode<NodeHealth>(this.client, id, nodeHealth, answerWaitMs)) ?? {};
       return portConflicts
         .filter((conflict) => conflict.service === service.spec.Name)
         .map((conflict) => ({ ...conflict, node: description.hostname }));

@@ -1,6 +1,6 @@
 /** Decides when a name's certificate is ordered, retried and renewed, and with which challenge. Pure. */
 import type { RenewalWindow } from '#libs/acme';
-import type { ClusterView } from '#libs/model';
+import { backoffMs, type ClusterView } from '#libs/model';
 import {
   certificateTable,
   orderTable,
@@ -85,7 +85,7 @@ export function moveCheckDelayMs(failedAddresses: readonly string[]): number {
  * CA and the user may be waiting.
  */
 export function lookupDelayMs(failures: number): number {
-  return Math.min(5_000 * 2 ** (failures - 1), 30_000);
+  return backoffMs({ first: 5_000, max: 30_000 }, failures);
 }
 
 /**

@@ -18,24 +18,27 @@ export function sitesIn(view: ClusterView): Site[] | undefined {
   const ownOf = ({ service }: Routed): Site['own'] =>
     ownCertificateOf(view, view.services.get(service.id)!.spec);
   const named = [...table.all()].flatMap((routed) =>
-    routed.routes.flatMap(({ certificateNames }) => certificateNames.map((name) => [name, routed] as const)),
+    routed.routes.flatMap(({ certificateNames }) => certificateNames.map((name) => ({ name, routed }))),
   );
-  const deciders = [...grouped(named.filter(([name]) => name !== dashboard))].map(([name, sharing]) => {
-    if (sharing.length === 1) return [sharing[0]!, name] as const;
+  const byName = Map.groupBy(named, ({ name }) => name);
+  const deciderOf = (name: string): Routed => {
+    const sharing = byName.get(name)!.map(({ routed }) => routed);
+    if (sharing.length === 1) return sharing[0]!;
     // A service of another stack that adds a path to the host must not replace its certificate.
     const [first] = sharing.sort(
       (a, b) => sinceMs(a, name) - sinceMs(b, name) || (a.service.id < b.service.id ? -1 : 1),
     );
-    return [
-      sharing.find((each) => each.service.stack === first!.service.stack && ownOf(each)) ?? first!,
-      name,
-    ] as const;
-  });
-  const sites = Array.from(grouped(deciders), ([routed, names]) => ({ names, own: ownOf(routed) }));
+    return sharing.find((each) => each.service.stack === first!.service.stack && ownOf(each)) ?? first!;
+  };
+  const hosts = [...byName.keys()].filter((name) => name !== dashboard);
+  const sites = Array.from(Map.groupBy(hosts, deciderOf), ([routed, names]) => ({
+    names,
+    own: ownOf(routed),
+  }));
   // One wildcard for all previews of a project keeps them out of the CA's rate limits and public logs.
   const wildcards = (acmeSettingsOf(view)?.dns ? [...previewPolicies.rows(view).all()] : [])
     .map(({ terms }) => `*.${terms.domain}`)
-    .filter((name) => !named.some(([routed]) => routed === name));
+    .filter((name) => !byName.has(name));
   return [...sites, ...wildcards.concat(dashboard ?? []).map((name) => ({ names: [name], own: undefined }))];
 }
 
@@ -48,10 +51,4 @@ function sinceMs({ service, routes }: Routed, name: string): number {
     rules.filter(({ match }) => hostsOf(match).includes(name)).flatMap((rule) => ruleClaims(rule, schemes)),
   );
   return Math.min(Number.MAX_SAFE_INTEGER, ...claims.map((claim) => claimedAtMs(service, claim)));
-}
-
-function grouped<Key, Value>(pairs: readonly (readonly [Key, Value])[]): Map<Key, Value[]> {
-  const groups = new Map<Key, Value[]>();
-  for (const [key, value] of pairs) (groups.get(key) ?? groups.set(key, []).get(key)!).push(value);
-  return groups;
 }

@@ -1,6 +1,6 @@
 /** Probes the gateways, and gives the healthy ones to the provider. */
 import type { Log } from '#libs/log';
-import { describeError, type ClusterStore, type ClusterView } from '#libs/model';
+import { backoffMs, describeError, type ClusterStore, type ClusterView } from '#libs/model';
 import { Inject, Injectable } from '@nestjs/common';
 import { isDeepStrictEqual } from 'node:util';
 import { clockToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
@@ -171,6 +171,6 @@ export function afterFailure(
       ? error
       : new ProviderError('the provider has failed', describeError(error));
   const count = (last?.failure?.count ?? 0) + 1;
-  const waitMs = retryAfterMs ?? Math.min(retryMs.first * 2 ** (count - 1), retryMs.max);
+  const waitMs = retryAfterMs ?? backoffMs(retryMs, count);
   return { failure: { reason: message, detail, count, retryAtMs: nowMs + waitMs } };
 }

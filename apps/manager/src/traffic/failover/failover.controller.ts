@@ -12,6 +12,7 @@ import { listed } from '#libs/status';
 import { Body, Controller, Delete, Get, HttpCode, Inject, Post, Put } from '@nestjs/common';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clockToken, storeToken } from '../../api/edge/providers.js';
+import { askNode } from '../../api/engine/ask-node.js';
 import { EngineClient } from '../../api/engine/engine-client.js';
 import { LeaderClient } from '../../api/engine/leader-client.js';
 import { Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
@@ -163,24 +164,12 @@ export class FailoverController {
 
   #checkManagers({ names, ttlSeconds, command, cloudflareToken }: Provider): Promise<ManagerCheckDto[]> {
     const body = { names, ttlSeconds, command, cloudflareToken };
-    const checks = this.store
-      .view()
-      .managers()
-      .map(async ({ id, description: { hostname: node } }) => {
-        const answer = await this.client
-          .call(
-            id,
-            'POST',
-            `${managerOfNode}${path}/check`,
-            body,
-            AbortSignal.timeout(checkMsMax),
-            checkMsMax,
-          )
-          .catch(() => undefined);
-        return answer?.status === 200
-          ? { ...(answer.body as ManagerCheckDto), node }
-          : { node, hasAnswered: false, gatewayFaults: [] };
-      });
+    const managers = this.store.view().managers();
+    const checks = managers.map(async ({ id, description: { hostname: node } }) => {
+      const target = `${managerOfNode}${path}/check`;
+      const answer = await askNode<ManagerCheckDto>(this.client, id, target, checkMsMax, body);
+      return { ...(answer ?? { hasAnswered: false, gatewayFaults: [] }), node };
+    });
     return Promise.all(checks);
   }
 

@@ -10,14 +10,8 @@ import {
   type Task,
 } from '#libs/model';
 import { portSpecOf, specOfRevision, TemplateComparison } from '#libs/orchestrator';
-import { isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
+import { isServing, isUnconfined, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import { readingOf } from './cluster-routes.js';
-
-export function isServing(task: Readonly<Task> | undefined): boolean {
-  return (
-    task?.status.state === 'running' && (task.desiredState === 'running' || task.desiredState === 'complete')
-  );
-}
 
 /** The tasks in `kept` are endpoints whatever their state, as for the load balancers. */
 export function gatewayEndpoints(

@@ -5,7 +5,7 @@
 import { RouteTable, type EndpointsItem, type GatewayItem, type RoutesItem } from '#libs/gateway';
 import { settingsOf, type AppliedChange, type ClusterView, type ServiceId } from '#libs/model';
 import { heldServices, promotions, volumeLocks, volumeMoves } from '#libs/orchestrator';
-import { mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
+import { isServing, mayBalanceTo } from '../../cluster/sessions/assignment-items.js';
 import type { ItemKind } from '../../cluster/sessions/index.js';
 import {
   deployments,
@@ -13,7 +13,7 @@ import {
   type Deployment,
 } from '../../releases/deployments/deployment-table.js';
 import { newRouteTable, readingOf, settle } from './cluster-routes.js';
-import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
+import { gatewayEndpoints } from './gateway-endpoints.js';
 import { gatewayAudience } from './gateway-nodes.js';
 import { gatewaySettings, settingsId, settingsTable, traefikTable } from './gateway-settings.js';
 import { isBeingReplaced, oldTaskGraceMs } from './replacement.js';

@@ -8,9 +8,10 @@ import {
   type Target,
 } from '#libs/gateway';
 import { memoized, serviceLabels, type ClusterView, type Service } from '#libs/model';
+import { isServing } from '../../cluster/sessions/assignment-items.js';
 import { certificateStatus } from '../certificates/certificate-status.js';
 import { routesIn } from './cluster-routes.js';
-import { gatewayEndpoints, isServing } from './gateway-endpoints.js';
+import { gatewayEndpoints } from './gateway-endpoints.js';
 import { gatewayNodeLabel, gatewayNodes } from './gateway-nodes.js';
 import { withheldSitesOf } from '../../releases/deployments/deployment-table.js';
 import { gatewaySettings } from './gateway-settings.js';

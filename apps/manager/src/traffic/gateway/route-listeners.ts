@@ -10,6 +10,7 @@ import {
   type Service,
   type Task,
 } from '#libs/model';
+import { callNode } from '../../api/engine/ask-node.js';
 import type { EngineClient } from '../../api/engine/engine-client.js';
 import { routedPortOf, routedTargets } from '../entry-ports.js';
 import { routesIn } from './cluster-routes.js';
@@ -26,13 +27,7 @@ export async function askListeners(
 ): Promise<ListeningPort[] | undefined> {
   if (nodeId === undefined || container === undefined) return [];
   const path = `${nodeHealth}?listeners=${encodeURIComponent(container.id)}&brief=1`;
-  const { status, body } = await client.call(
-    nodeId,
-    'GET',
-    path,
-    undefined,
-    AbortSignal.timeout(answerWaitMs),
-  );
+  const { status, body } = await callNode(client, nodeId, path, answerWaitMs);
   if (status >= 400)
     throw new EnxameError('unavailable', `node ${nodeId} cannot list the ports of task ${id}`);
   const { listeners } = (body ?? {}) as Partial<NodeHealth>;

@@ -15,10 +15,11 @@ import {
 import {
   clusterHealth,
   describeError,
+  EnxameError,
+  invalidArgument,
   managerLoops,
   nodeHealth,
   stackDeployPath,
-  EnxameError,
   type ClusterHealth,
   type ClusterStore,
   type NodeConfig,
@@ -164,7 +165,7 @@ export class NodeRoutes {
     // The agent treats its socket's clients as root, so only routes that end in a container may upgrade to a raw
     // connection.
     if (exchange.upgrade && handling !== 'enterContainer' && handling !== 'useExec')
-      throw new EnxameError('invalid-argument', `${method} ${path} does not support the HTTP Upgrade header`);
+      throw invalidArgument(`${method} ${path} does not support the HTTP Upgrade header`);
     await this.#handlers[handling]({ exchange, access, reference: Object.values(found.params)[0] ?? '' });
     return true;
   }

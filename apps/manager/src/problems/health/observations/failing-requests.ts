@@ -100,7 +100,7 @@ export class FailingRequests {
    * succeed, and those whose requests pile up, which may only be long polls.
    */
   findings(view: ClusterView, nowMs: number, { withUnconfirmed = false } = {}): Promise<Identified[]> {
-    const found: Promise<Identified>[] = [];
+    const found: (Identified | Promise<Identified>)[] = [];
     for (const [id, watched] of this.#services) {
       const service = view.services.get(id);
       const isStopped =
@@ -121,21 +121,14 @@ export class FailingRequests {
       const logs = `enxame logs ${name} --tail 20`;
       if (isSuspect && judged.length === 0) {
         const what = `Requests to service ${name} were failing, and none has shown since that it works again.`;
-        found.push(
-          Promise.resolve(
-            aboutService(
-              'requests',
-              name,
-              problem(what, `enxame routes ${name}   # shows the addresses to try`, logs),
-            ),
-          ),
-        );
+        const routes = `enxame routes ${name}   # shows the addresses to try`;
+        found.push(aboutService('requests', name, problem(what, routes, logs)));
       }
       const { count = 0, sinceMs = 0, atMs = 0 } = watched.stuck ?? {};
       const hangs = count >= hang.countMin && nowMs - sinceMs >= hang.spanMsMin && nowMs - atMs < hang.lifeMs;
       if (worst === undefined && withUnconfirmed && hangs) {
         const what = `Requests to service ${name} hang: the last ${count} have got no answer.`;
-        found.push(Promise.resolve(aboutService('requests', name, problem(what, logs))));
+        found.push(aboutService('requests', name, problem(what, logs)));
       }
       if (worst === undefined) continue;
       if (watched.port === undefined || nowMs - watched.port.askedAtMs > answerLifeMs)

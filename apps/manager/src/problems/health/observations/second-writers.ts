@@ -23,12 +23,8 @@ export function secondWriters(view: ClusterView): Identified[] {
     .flatMap(({ id, spec }) =>
       writersByVolume(view, spec).flatMap(({ volume, writers, isRemote }) => {
         if (!isExclusiveData(spec, volume)) return [];
-        const byPlace = new Map<unknown, Readonly<Task>[]>();
-        for (const task of writers.filter((each) => contests(view, spec, each, volume))) {
-          const place = isRemote || task.nodeId;
-          if (!byPlace.has(place)) byPlace.set(place, []);
-          byPlace.get(place)!.push(task);
-        }
+        const contesting = writers.filter((each) => contests(view, spec, each, volume));
+        const byPlace = Map.groupBy(contesting, ({ nodeId }) => isRemote || nodeId);
         const tasks = [...byPlace.values()].find(
           (all) => all.length > 1 && all.some(({ serviceId }) => serviceId === id),
         );
