@@ -1,4 +1,7 @@
-/** The next deployment undoes a `docker service update`, so advice for a stack's service also gives the line for its Compose file. Pure. */
+/**
+ * Adds the matching change of the Compose file to advice about a stack's service, because the next deployment undoes a
+ * `docker service update`. Pure.
+ */
 import { shellWord, type Found } from './findings/finding.js';
 
 const setLabel = (name: string, value: string): string =>

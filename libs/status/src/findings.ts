@@ -75,8 +75,8 @@ export function clusterFindings(facts: ClusterFacts): Identified[] {
 }
 
 /**
- * An unfinished `enxame restore --from` keeps its node paused and its volumes empty. The usual advice about that would
- * start services without their images or data.
+ * False for the findings to hide during an unfinished `enxame restore --from`, which keeps its node paused and its
+ * volumes empty. Following their advice would start services without their images or data.
  */
 function isBesideRestore({ what, details = [], commands }: Identified): boolean {
   return ![what, ...details, ...commands].some(

@@ -2,7 +2,10 @@
 export interface Clock {
   /** Milliseconds since the epoch. */
   nowMs(): number;
-  /** How often the clock has been set. Times from before a step say nothing about how long a wait has lasted. */
+  /**
+   * Counts how often the clock has been set. Callers restart their waits then, because earlier times are no longer
+   * comparable.
+   */
   countSteps?(): number;
 }
 

@@ -21,7 +21,7 @@ const textLengthMax = 4_096;
 
 type Client = Pick<EngineClient, 'call'>;
 
-/** False for a task on a node of 0.9.0. */
+/** False for a task on a node of the previous release. */
 export function canBeChecked(view: ClusterView, { nodeId }: Readonly<Task>): boolean {
   return view.nodes.get(nodeId ?? '')?.description.features?.includes('rollout-checks') === true;
 }

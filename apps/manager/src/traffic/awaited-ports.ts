@@ -20,7 +20,7 @@ import { keyOf, portsLike, routedTargets, type Model } from './entry-ports.js';
 
 /** The tasks that start together share one answer from the running task's node. */
 const answerLifeMs = 1_000;
-/** As `failsAfterMs`. The rollout ends the wait, so the node never does. */
+/** A value for `failsAfterMs` that the node never reaches, because the rollout decides when the wait ends. */
 const untilJudgedMs = 2 ** 31 - 1;
 
 type Ports = Pick<AwaitedPorts, 'requiredPorts' | 'otherPorts' | 'failsAfterMs'>;
@@ -81,7 +81,8 @@ function portsOf(
   { model, isEarlier, exposedPort }: { model: Model | undefined; isEarlier: boolean; exposedPort: number },
 ): Ports {
   const { id, stage, servedPorts = {}, awaitsAnyPort } = latestRollout(service);
-  // Nothing holds the requests to a back end, so it waits for the ports that its predecessors had when they stopped.
+  // A service without a route or a published port waits for the ports that its old tasks had, because no gateway holds
+  // its requests.
   const isReplacement = task.rolloutId === id && (stage === 'replacing' || awaitsAnyPort);
   if (model === undefined && isReplacement && !takesRequests(view, service)) {
     const known = Object.keys(servedPorts).map(Number).filter(Boolean);
@@ -94,7 +95,8 @@ function portsOf(
     model && portsLike(view, service, model, { exposedPort, side: isEarlier ? 'before' : 'after' });
   const { routed = [], published = [], others = [] } = like ?? {};
   const entries = [...routed, ...published];
-  // A back end has no entry port, and would take connections at once while its peer's agent restarts.
+  // If the peer's ports are unknown, as while its agent restarts, a task without entry ports waits for any port. It
+  // would otherwise take connections at once.
   const isUnknown = task.cause === 'update' && model && model.open === undefined && task.networks.length > 0;
   const otherPorts = isUnknown && entries.length === 0 ? [anyPort] : others;
   // A rollback adopts a starting task that differs only in its constraints.
@@ -105,13 +107,13 @@ function portsOf(
   for (const target of [...routedTargets(view, service), ...publishedTargetsOf(service.spec)]) {
     const port = typeof target === 'number' ? target : (target.port ?? exposedPort);
     const servedBy = servedPorts[keyOf(target)];
-    // With `some`, only an elected replica listens.
+    // Do not wait for a port that only some tasks served, because only an elected replica listens on it.
     if (port === 0 || servedBy === 'some') continue;
-    // A rescue must arrive, also if one of its routes never worked.
+    // A rescue waits only for ports that were served before, so that a route that never worked cannot block it.
     if (servedBy || (typeof target !== 'number' && !isRescue(service))) requiredPorts.push(port);
     else if (entries.includes(port)) otherPorts.push(port);
   }
-  // A version that has failed may have opened ports that the one before it never had.
+  // After a failed version, do not wait for its other ports, because the version before it may never have had them.
   const followsFailure = isRescue(service) && requiredPorts.length > 0;
   return { requiredPorts, otherPorts: followsFailure ? [] : otherPorts, failsAfterMs: untilJudgedMs };
 }

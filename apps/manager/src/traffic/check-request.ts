@@ -43,7 +43,10 @@ export function checkRequestOf(
   return { port, path: target!.path, protocol, host, statuses: [...statuses] };
 }
 
-/** True if the task takes connections without its check. An automatic rollback must arrive, whatever else is down. */
+/**
+ * True if the task takes connections without its check. That includes the tasks of an automatic rollback, which must
+ * complete even if the check fails for another reason.
+ */
 export function skipsCheck(service: Readonly<Service>, task: Readonly<Task>): boolean {
   const { id, kind, author, state, allowsErrors } = latestRollout(service);
   const goesBack = kind === 'rollback' && author === 'enxame';

@@ -24,7 +24,10 @@ export function routedTargets(view: ClusterView, { id }: Readonly<Service>): Tar
   return [...new Set(targets)];
 }
 
-/** Traefik demands a port even for a router that only redirects, so people make one up. */
+/**
+ * True for a route that only redirects. Its port is ignored, because Traefik demands one even then, and people make one
+ * up.
+ */
 function redirects({ middlewares, schemes }: Route): boolean {
   return middlewares.some(
     (each) =>
@@ -76,7 +79,10 @@ export function movedTargetsOf(view: ClusterView, service: Readonly<Service>): (
   ];
 }
 
-/** For an update that replaces the stable version: what that served when it succeeded, as in `Rollout.servedPorts`. */
+/**
+ * If the update replaces the stable version, returns that version's `Rollout.servedPorts`. Otherwise the result is
+ * empty.
+ */
 export function provenPortsOf(view: ClusterView, service: Readonly<Service>): Record<string, ServedBy> {
   const { rollouts, revisionId, previousRevisionId, stableRevisionId } = service;
   if (previousRevisionId === revisionId || previousRevisionId !== stableRevisionId || keepsTasks(service))
@@ -112,7 +118,7 @@ export interface Model {
   task: Readonly<Task>;
   /** If they are unknown, the task is assumed to serve all routes and published ports. */
   open: readonly number[] | undefined;
-  /** It stands for the service as it was before the last change. */
+  /** True if the task represents the service as it was before the last change. */
   isEarlier: boolean;
 }
 

@@ -48,7 +48,7 @@ import {
   type Model,
 } from './entry-ports.js';
 
-/** The limit on open questions about one service. It is also how many old tasks stand for their version. */
+/** The most concurrent requests to nodes about one service. It is also the number of old tasks that are sampled. */
 const questionsMax = 16;
 /** The pause before a closed port is asked about again grows with the time for which it has been closed. */
 const pauseMs = { min: 100, check: 1_000, rolloutMax: 2_000, afterwardsMax: 15_000 };
@@ -129,7 +129,8 @@ export class PortWatch {
       if (task.status.isChecked && !isNew) return { is: 'open', isChecked: true };
       const found = this.#portFinding(watch, task, port);
       if (!isSettled(found) || wait !== undefined || !canBeChecked(view, task)) return found;
-      // The task has started without this check. If neither is new, the answer is only evidence and fails nothing.
+      // The task has started without this check. If neither the check nor the version is new, a failure does not fail
+      // the rollout.
       const mustPass = isNew || service.stableRevisionId !== service.revisionId;
       const result = this.#answerOn(watch, `${task.id} check`, {
         question: JSON.stringify(request),
@@ -173,7 +174,7 @@ export class PortWatch {
     for (const { id } of old) watch.asked.add(id);
     const answers = await Promise.all(old.map((task) => this.#listenersOf(task)));
     watch.asked.clear();
-    // The nodes may be reconnecting, as just after a change of leader.
+    // If no node answers, retry for a while, because the nodes may be reconnecting after a change of leader.
     const isEarly = this.#options.nowMs() - watch.sinceMs < limits.confirmMs;
     if (isEarly && answers.every((answer) => answer === 'unanswered'))
       return this.#options.replan(service.id, pauseMs.min);
@@ -193,7 +194,7 @@ export class PortWatch {
   #portFinding(watch: Watch, task: Readonly<Task>, port: number | undefined): PortFinding | undefined {
     if (port === undefined) return { is: 'portless' };
     const listeners = this.#answerOn(watch, `${task.id} ${port}`, {
-      // A task that has outlived its monitor time has a new status, so an earlier answer cannot prove it.
+      // Include the status, so that the node is asked again once the task has outlived its monitor time.
       question: `${task.status.state} ${task.status.upMs}`,
       ask: () => this.#listenersOf(task),
       isFinal: (answer) => isSettled(findingIn(answer, port)),
@@ -245,7 +246,10 @@ export class PortWatch {
   }
 }
 
-/** The ports on which all old tasks listen. A stop-first update leaves no task that its successor could be compared with. */
+/**
+ * Returns the ports on which all old tasks listen, for the rollout to record. After a stop-first update, no task is
+ * left to ask.
+ */
 function innerEntrances(view: ClusterView, service: Readonly<Service>, old: readonly Model[]): Entrance[] {
   const [first = [], ...others] = old.map((model) => portsLike(view, service, model).others);
   return first
@@ -263,11 +267,13 @@ function innerEntrances(view: ClusterView, service: Readonly<Service>, old: read
 function servedByOld(view: ClusterView, service: Readonly<Service>, old: readonly Model[]) {
   const { servedPorts: recorded = {} } = latestRollout(service);
   const proven = provenPortsOf(view, service);
-  // If the service sleeps or its nodes are away, no task can be asked. Its version was proven with the earlier ports.
+  // If the service sleeps or its nodes are away, no task can be asked. Then assume that the moved targets were served,
+  // because the version was proven with the earlier ports.
   const moved = old.length === 0 && keepsTasks(service) ? movedTargetsOf(view, service) : [];
   return (target: Target | number): ServedBy | undefined => {
     const before = proven[formerKeyOf(view, service, target)];
-    // A task that has just restarted listens nowhere, and must not be taken for one that has lost an election.
+    // Prefer the records, because a task that has just restarted listens nowhere, and would look like one that has lost
+    // an election.
     const known = recorded[keyOf(target)] ?? (before === 'every' ? before : undefined);
     if (known !== undefined) return known;
     const { length: count } = old.filter((model) =>

@@ -44,12 +44,13 @@ export function revive(node: NodeFacts): string | RemoteCommand {
     : onNode(node, 'systemctl restart enxame');
 }
 
-/** In the finding of an automatic failover that is under way. */
+/** These words mark the finding of an automatic failover that is under way. */
 export const takingOver = 'is taking over';
 
 export function nodeStates({ nodes, leaderFault, observed = [] }: ClusterFacts): Identified[] {
   const isFailingOver = observed.some(({ check, what }) => check === 'standby' && what.includes(takingOver));
-  // A failover needs three managers, and may begin when a disconnected node counts as down.
+  // Do not suggest removing one of three managers while a failover runs or may soon begin, because a failover needs
+  // three managers.
   const isNeeded = ({ role, state }: NodeFacts): boolean =>
     role !== 'worker' &&
     nodes.filter((each) => each.role !== 'worker').length === 3 &&
@@ -132,7 +133,7 @@ export function diskAndCertificate(node: {
   const { bytes, freeBytes, path, fullInMs } = health.disk;
   const found: Identified[] = [];
   const free = `${formatBytes(freeBytes)} of ${formatBytes(bytes)} free in ${path}`;
-  // Images are on another disk then.
+  // If the volumes have a disk of their own, pruning images frees no space on it.
   const cures = path.endsWith('/volumes')
     ? [
         'enxame volume ls   # see what uses the space',
@@ -199,7 +200,10 @@ export const missingDisks = ofEachNode('volumes-disk', (node) => {
   return problem(`On ${node.name}, ${fault}`, onNode(node, 'findmnt --verify'));
 });
 
-/** The clocks were compared with that of one manager, which is the wrong one if most nodes agree on another time. */
+/**
+ * The clocks were compared with one manager's. If most nodes agree on another time, that manager is wrong, and this
+ * returns their offset.
+ */
 function usualAheadMs(nodes: ClusterFacts['nodes']): number {
   const all = nodes.flatMap(({ health }) => health?.clockAheadMs ?? []).sort((a, b) => a - b);
   const median = all[Math.floor(all.length / 2)] ?? 0;

@@ -145,19 +145,24 @@ function commandsFor(service: ServiceFacts): string[] {
   const { name, health } = service;
   const canRollBack = service.updateState === 'paused';
   const hasLogs = health?.tasks.some(({ containerId }) => containerId !== undefined);
-  // Running a paused rollback's tasks again may stop the last one that serves. Only the manager knows if it would.
+  // For a paused rollback, suggest `enxame why` instead of a retry. Only the manager knows whether a retry would stop
+  // the last task that serves.
   const isRollbackPaused = service.updateState === 'rollback_paused';
   return [
     health?.noNode || isRollbackPaused ? `enxame why ${name}` : `docker service ps --no-trunc ${name}`,
     ...(hasLogs ? [`enxame logs ${name} --tail 20`] : []),
-    // A rollback may run an earlier migration again. Only the manager knows if it would.
+    // Suggest `enxame why` instead of a rollback, because only the manager knows whether that would run an earlier
+    // migration again.
     ...(canRollBack && !health?.noNode && service.mayRunOnce ? [`enxame why ${name}`] : []),
     ...(canRollBack && !service.mayRunOnce ? [`docker service rollback ${name}`] : []),
     ...(health?.abandoned && !isRollbackPaused ? [retryOf(service)] : []),
   ];
 }
 
-/** Running a hook alone would migrate the data and leave its service at the old version. */
+/**
+ * Returns the command that retries failed tasks. For a hook that is a deployment, because the hook alone would migrate
+ * the data and leave its service at the old version.
+ */
 function retryOf({ name, stack, isJob, health }: ServiceFacts): string {
   if (stack !== undefined && isJob && hookName.test(name))
     return `enxame deploy -p ${stack}   # with the stack's Compose file, to run it again`;

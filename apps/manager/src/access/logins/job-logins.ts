@@ -23,7 +23,7 @@ const refusal = (reason: string): EnxameError =>
 
 @Injectable()
 export class JobLogins {
-  /** By rule, so that strangers' requests do not each become one to the issuer. */
+  /** The issuers' keys, cached by rule, so that unauthenticated requests do not each cause a request to the issuer. */
   readonly #keys = new WeakMap<object, Promise<JWTVerifyGetKey>>();
 
   constructor(

@@ -91,7 +91,7 @@ export class LoginGate implements OnModuleInit {
         'not-found',
         'this cluster has no provider for logins: see "enxame sso enable --help"',
       );
-    // The cookie must be for the host to which the provider returns.
+    // Redirect to the host to which the provider returns, because the login's cookie must be set for that host.
     if (request.headers.host !== provider.host)
       return void response
         .writeHead(302, { Location: `https://${provider.host}${encodeURI(path)}?${query}` })

@@ -55,7 +55,7 @@ export async function discover(settings: Issuer & Partial<ProviderSettings>): Pr
     if (clientSecret === undefined) return client.None()(server, own, body, headers);
     if (server.token_endpoint_auth_methods_supported?.includes('client_secret_basic') === false)
       return client.ClientSecretPost(clientSecret)(server, own, body, headers);
-    // The library would also escape `-`, `_` and `.`, and some providers decode nothing.
+    // Build the header here, because the library also escapes `-`, `_` and `.`, and some providers do not decode them.
     headers.set('authorization', `Basic ${btoa([clientId, clientSecret].map(encodeURIComponent).join(':'))}`);
   };
   return client

@@ -1,6 +1,6 @@
 /**
- * A person's way through the provider, for the dashboard, a laptop or a site. All that a login needs on its way back is in
- * an encrypted cookie, so any manager can finish it, and a stranger's request stores nothing.
+ * Logs a person in through the provider, for the dashboard, a laptop or a site. The state of a login in progress is in
+ * an encrypted cookie, so any manager can finish it, and an unauthenticated request stores nothing.
  */
 import { principalsOf, ticketAlgorithm, ticketParameter, type TicketClaims } from '#libs/gateway';
 import { EnxameError, invalidArgument, settingsOf, type ClusterStore, type ClusterView } from '#libs/model';

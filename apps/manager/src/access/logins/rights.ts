@@ -22,7 +22,8 @@ export function rightsFrom(
 
 export function personOf(claims: Claims, groupsClaim: string): Person {
   const { sub, email, email_verified: isVerified, [groupsClaim]: groups = [] } = claims;
-  // Outside ASCII, two addresses can have the same lower case. Some providers send the flag as text.
+  // Accept only ASCII, because two other addresses can have the same lower case. Compare the flag as text, which some
+  // providers send.
   const hasMail =
     typeof email === 'string' &&
     /^(?!id:)[!-~]{1,100}@[!-~]{1,100}$/i.test(email) &&
@@ -37,7 +38,10 @@ export function personOf(claims: Claims, groupsClaim: string): Person {
 
 const identifyingClaims = ['repository_id', 'project_id', 'repository', 'project_path', 'sub'];
 const refClaims = ['ref', 'ref_path'];
-/** By the claim that names the event. Others, such as `pull_request_target`, run on the main branch for a stranger. */
+/**
+ * The allowed events, by the claim that names them. Other events are refused, because some, such as
+ * `pull_request_target`, let a stranger run a job on the main branch.
+ */
 const events: Readonly<Record<string, { production: string[]; pullRequest: string }>> = {
   event_name: {
     production: ['push', 'release', 'schedule', 'workflow_dispatch'],

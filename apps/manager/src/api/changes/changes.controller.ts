@@ -7,7 +7,7 @@ import { inScope, Operation, parseQuery, Permission, Raw, type Access } from '..
 import { ChangeHistory, type KeptChange } from './change-history.js';
 import { ChangeBatchDto, ChangesQueryDto } from './changes.dto.js';
 
-/** Keep-alives also keep a filtered stream's position recent enough to resume from. */
+/** A keep-alive carries the current position, so that a client whose filter matches nothing can still resume. */
 const keepAliveMs = 15_000;
 
 @Controller('enxame/v1/changes')

@@ -11,7 +11,7 @@ import {
 } from '#libs/model';
 import type { IncomingMessage } from 'node:http';
 
-/** Each role may do all that the ones before it may. */
+/** In ascending order: each role includes the rights of the roles before it. */
 export const roles = ['viewer', 'operator', 'deployer', 'admin'] as const;
 export type Role = (typeof roles)[number];
 
@@ -31,7 +31,7 @@ export interface Access {
   readonly role: Role;
   /** If absent, the caller has access to the whole cluster. */
   readonly stacks?: readonly string[];
-  /** Absent: any valid spec is accepted. */
+  /** If absent, any valid spec is accepted. */
   readonly policy?: WritePolicy;
   /** Filled in while the request is handled: its object ("service web"), and the reason if it was refused. */
   readonly audit: {
@@ -72,7 +72,10 @@ export function rootAccess(): Access {
   return { role: 'admin', audit: {} };
 }
 
-/** The token of a login is named after its person or trust rule, with this and a random ending. No other token's name has it. */
+/**
+ * A login's token is named `OWNER#RANDOM`, where the owner is a person or a trust rule. No other token's name contains
+ * this character.
+ */
 export const loginMark = '#';
 
 /** The caller's name in histories and events. */

@@ -70,7 +70,7 @@ export class ApiRouter {
   }
 }
 
-/** The private routes are called by the node's agent, which is not an author. */
+/** A request on a private route has no author unless a header passes one on, because the node's agent sends it. */
 function authorOfRequest({ request }: Exchange, access: Access, route: DeclaredRoute): string | undefined {
   const passedOn = access.token === undefined && request.headers[authorHeader];
   if (typeof passedOn === 'string') return unescape(passedOn);

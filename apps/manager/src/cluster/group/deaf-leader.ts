@@ -1,6 +1,6 @@
 /**
- * The Raft connections that a leader has opened itself can keep it in office behind a firewall that lets nothing in. It
- * would then declare every other node down. Pure.
+ * Detects a leader behind a firewall that blocks all incoming connections. Its own outgoing Raft connections keep it
+ * the leader, and it would declare every other node down. Pure.
  */
 import type { NodeId } from '#libs/model';
 
@@ -25,6 +25,6 @@ export function isDeaf({ periodMs, ledMs, silences }: Hearing, self: NodeId | un
     else if (ms < 2 * unitMs) return false;
     else hasHeardOthers = true;
   }
-  // Agents take a while to find a new leader.
+  // If no other node has connected yet, wait longer, because agents take a while to find a new leader.
   return hearsItself && (hasHeardOthers || ledMs > 5 * unitMs);
 }

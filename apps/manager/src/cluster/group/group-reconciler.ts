@@ -16,7 +16,7 @@ export interface GroupReconcilerDependencies {
 }
 
 const lookIntervalMs = 250;
-/** If the cause is elsewhere, the managers must not pass the leadership round all the time. */
+/** The pause between two handovers, so that leadership does not circulate if a handover does not fix the problem. */
 const handOverRestMs = 60_000;
 const retryMs = { first: 1_000, max: 1_000 };
 
@@ -62,12 +62,13 @@ export class GroupReconciler extends LeaderLoop {
       .view()
       .managers()
       .find(({ manager }) => manager?.raftId === id);
-    // With two managers, the other one's silence says nothing about this one.
+    // Never hand over with two managers, because either of them could be the cause of the silence.
     if (voters.length < 3) return undefined;
     const able = peers.filter((peer) => peer.id !== id && peer.reachable && voters.includes(peer.id));
     const heard = hearing();
     if (isDeaf(heard, self?.id)) return able[0]?.id;
-    // A relay carries only the session. As the leader, it would reach both ends of the broken link in every way.
+    // Hand over to a manager that relays another one's session. A relay carries only sessions, but as the leader it
+    // would reach both nodes directly.
     const relays = heard.relayIds?.map((nodeId) => store.view().nodes.get(nodeId)?.manager?.raftId);
     return able.find((peer) => relays?.includes(peer.id))?.id;
   }

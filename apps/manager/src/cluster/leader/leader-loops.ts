@@ -111,7 +111,8 @@ export class LeaderLoops {
   /** Plans the service again after `delayMs`, because something outside the store has changed or will have. */
   replan(serviceId: ServiceId, delayMs: number): void {
     const atMs = this.#options.clock.nowMs() + delayMs;
-    // A pass may call this, and afterwards it drops the timers of the services that it has planned.
+    // Defer this, because the caller may be a pass, which afterwards drops the timers of the services that it has
+    // planned.
     queueMicrotask(() => {
       this.#agenda?.wake(serviceId, atMs);
       this.#setWakeTimer(this.#agenda?.wakeAtMs);
@@ -126,7 +127,7 @@ export class LeaderLoops {
     const startedAtMs = clock.nowMs();
     const view = store.view();
     const steps = clock.countSteps?.() ?? 0;
-    // A clock that was set is like another leader's, so all waits begin again.
+    // If the clock was set, restart all waits as a new leader does, because the stored times are no longer comparable.
     if (steps !== this.#clockSteps) {
       this.#clockSteps = steps;
       this.#term = beginTerm(view, startedAtMs);

@@ -106,7 +106,10 @@ export function requireOwnAddresses(
   }
 }
 
-/** WireGuard tells peers apart by their keys: a second node with the same key would get the first one's traffic. */
+/**
+ * True if another live node has this key. WireGuard tells peers apart by their keys, so the two would get each other's
+ * traffic.
+ */
 export function isLinkKeyTaken(
   view: Pick<ClusterView, 'nodes'>,
   { nodeId, remote }: Claimant,

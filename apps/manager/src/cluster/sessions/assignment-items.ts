@@ -78,7 +78,7 @@ export function isServing(task: Readonly<Task> | undefined): boolean {
   );
 }
 
-/** Whether a node's tasks may take connections. */
+/** True if the node's tasks may take connections. */
 export function mayBalanceTo(node: Readonly<Node> | undefined): boolean {
   return node !== undefined && node.status.state !== 'down';
 }

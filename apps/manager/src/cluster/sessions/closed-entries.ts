@@ -1,6 +1,6 @@
 /**
- * Every node has a path to the tasks of a service with a route or a published port. When the service loses those, or is
- * removed, that path has to stay for the requests that are under way, and until each gateway has applied the change.
+ * Keeps every node's network path to a service's tasks for a while after the service has lost its routes and published
+ * ports, or was removed. Requests in flight need that path, and so do gateways that have not applied the change yet.
  */
 import { publishedPortsOf, type BalanceItem, type NetworkId, type ServiceId, type TaskId } from '#libs/model';
 

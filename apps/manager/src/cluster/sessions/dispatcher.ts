@@ -62,7 +62,10 @@ export function firstGeneration(term: number): number {
 /** The session's handle to a connected node's feed. */
 export type Feed = Pick<NodeFeed, 'nodeId' | 'acknowledged' | 'generationOffset'>;
 
-/** True if the version that a rollback replaces is not known to fail, so that nobody gains from cutting off a node's clients. */
+/**
+ * True if the version that a rollback replaces has succeeded. The rollback is then not urgent, and can wait for an
+ * absent node.
+ */
 function leavesWorkingVersion(view: ClusterView, id: ServiceId): boolean {
   const service = view.services.get(id)!;
   return service.rollouts?.at(-2)?.state === 'succeeded';

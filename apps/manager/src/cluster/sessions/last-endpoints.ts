@@ -41,7 +41,7 @@ interface Candidate {
   isInherited: boolean;
 }
 
-/** A standby also covers the volumes of services that have no label themselves. */
+/** True if one of the task's volumes has a standby or a lease, which may come from another service's label. */
 const sharesStandby = (view: ClusterView, task: Readonly<Task>): boolean =>
   dataMountsOf(view, task).some(({ localVolume }) => localVolume && hasStandbyOrLease(view, localVolume));
 

@@ -186,7 +186,8 @@ function observedStatus(
         )
       : status('down', heartbeatFailure);
   }
-  // Only an earlier leader has heard the announcement, as always when the leader's own daemon restarts.
+  // Read the announcement of a restart from the store, because an earlier leader may have received it. That is always
+  // so when the leader's own daemon restarts.
   const isRestarting = node.status.state === 'disconnected' && node.status.message === restartingMessage;
   const graceMs = Math.max(
     graceMissedPeriodsMax * times.heartbeatPeriodMs,

@@ -20,7 +20,7 @@ export function servedPorts(
   endpoint: ServiceEndpoint,
 ): ReturnType<typeof splitPorts> {
   const [{ spec }, shared] = [service, sharedSpecOf(view, service)];
-  // The endpoint lags behind the spec, so just after a rollback it still has the mistake.
+  // Take the targets from the spec, because just after a rollback the endpoint still has those of the failed version.
   const ports = splitPorts(service, { ...endpoint, ports: retargeted(endpoint.ports, spec) });
   if (shared === spec) return ports;
   return {
@@ -50,7 +50,10 @@ export function ownTargetPorts(
   return moved.length > 0 && hasSameClients(spec, own) ? Object.fromEntries(moved) : undefined;
 }
 
-/** An earlier target must not be opened to the clients of the new one. */
+/**
+ * True if both specs admit the same clients. Only then is an earlier target kept, so that it is not opened to new
+ * clients.
+ */
 function hasSameClients(a: ServiceSpec, b: ServiceSpec): boolean {
   const { allow, bindings } = serviceLabels.ports;
   return [allow, bindings].every(({ name }) => a.Labels?.[name] === b.Labels?.[name]);

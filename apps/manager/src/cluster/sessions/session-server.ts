@@ -112,7 +112,7 @@ export class SessionServer {
   #timer: NodeJS.Timeout | undefined;
   #unsubscribe: (() => void)[] = [];
   #startedAtMs = 0;
-  /** It outlasts a node's session, until the next term. */
+  /** When each node was last heard. An entry outlasts the node's session, until the next term. */
   readonly #heardAtMs = new Map<NodeId, number>();
   #answer: { periodMs: number; message: ReadyMessage } | undefined;
 

@@ -62,7 +62,10 @@ export function acceptReports(view: ClusterView, reports: Iterable<ReportedStatu
   return accepted;
 }
 
-/** A node kills a task when its lease ends, or when it hears that the standby has taken over. That is no crash. */
+/**
+ * Records a kill by the task's own node as a lost container, and not as a crash. A node kills a task when its lease
+ * ends, or when the standby has taken over.
+ */
 function withoutBlame(view: ClusterView, task: Readonly<Task>, status: TaskStatus): TaskStatus {
   const { failure } = status;
   if (failure?.kind !== 'exit' || failure.exitCode !== 137) return status;

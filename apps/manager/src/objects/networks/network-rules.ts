@@ -108,7 +108,7 @@ function checkConfig(config: AddressConfig): void {
   const { Subnet: subnet = '', Gateway, IPRange } = config;
   if (subnet === '' && (Gateway || IPRange))
     throw invalidArgument('invalid IPAM.Config: "Gateway" and "IPRange" require "Subnet"');
-  // Normalize the subnet first: one that has host bits set has always been accepted here.
+  // Normalize the subnet first, so that one with host bits set is accepted.
   const prefix = parsePrefix(subnet);
   if (subnet !== '')
     checkAddresses({ ...config, Subnet: prefix === undefined ? subnet : formatPrefix(prefix) });

@@ -46,7 +46,7 @@ export class NetworksController {
   list(@Caller() access: Access, @Query('filters') text: string | undefined): unknown {
     const filters = parseFilters(text, filterNames);
     const view = this.store.view();
-    // `docker network prune` removes the dangling networks, so one that a rollback needs does not count.
+    // A network that a rollback needs does not count as dangling, because `docker network prune` would remove it.
     const templates = filters.has('dangling') ? neededTemplates(view, 'all') : [];
     const needed = new Set(
       templates.flatMap(({ template }) => template.Networks ?? []).map(({ Target }) => Target),

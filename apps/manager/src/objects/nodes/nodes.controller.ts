@@ -103,7 +103,8 @@ export class NodesController {
     const find = () => findNode(this.store.view(), id, this.self.idIn(this.store.view()));
     let node = find();
     access.audit.object = `node ${node.description.hostname}`;
-    // `docker node demote` returns before the node has left Raft, and is often followed at once by `docker node rm`.
+    // Wait for a demotion to finish: `docker node demote` returns before the node has left Raft, and is often followed
+    // at once by `docker node rm`.
     for (let looks = 0; node.manager && node.spec.Role === 'worker' && looks < demotion.looks; looks++) {
       await sleep(demotion.everyMs);
       node = find();

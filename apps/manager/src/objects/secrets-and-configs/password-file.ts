@@ -22,7 +22,10 @@ export function requireUsableByAll(view: ClusterView, access: Access, secret: Pa
     for (const refusal of refusalsOf(spec, secret, inScope(access, spec))) throw refusal;
 }
 
-/** A new service has no visitors to lose, so it only gets the route's warning. */
+/**
+ * Refuses an update with a malformed password file. A new service has no visitors to lose, so it only gets the route's
+ * warning.
+ */
 export function* passwordRule({ view, spec, before }: RuleInput): Objections {
   const secret = view.secretByName(settingsOf(spec).http.auth ?? '')?.spec;
   // In a dry run, a secret that is still to be created has no content.

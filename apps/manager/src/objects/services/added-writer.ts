@@ -16,7 +16,8 @@ export function addedWriterError(
   const runsAtTimes = (each: ServiceSpec): boolean => isJob(each) || isScheduled(view, { spec: each });
   for (const other of others) {
     const [volume] = other.Name === spec.Name ? [] : newlyShared(view, spec, other);
-    // Jobs and scheduled runs take turns, and a job without a schedule is judged when it is started.
+    // Skip two jobs or scheduled services, because they take turns. Also skip a job without a schedule, which is
+    // checked when it is started.
     if (
       volume === undefined ||
       (runsAtTimes(other) && (runsAtTimes(spec) || !isScheduled(view, { spec: other })))

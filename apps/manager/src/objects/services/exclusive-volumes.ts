@@ -38,7 +38,10 @@ import {
 } from '#libs/orchestrator';
 import { addedWriterError, newlyShared } from './added-writer.js';
 
-/** Host paths and remote volumes count as volumes here. A job works beside its database on purpose. */
+/**
+ * Host paths and remote volumes count as volumes here. Always false for a job, which may be meant to work beside its
+ * database.
+ */
 export const writes = (spec: ServiceSpec | undefined, volume: string): boolean =>
   spec !== undefined && !isJob(spec) && writesData(spec, volume);
 
@@ -120,11 +123,14 @@ export const secondWriterError = (rival: Rival): EnxameError =>
     `service ${rival.service.spec.Name} now writes to volume ${rival.volume}${rival.isExclusive ? ', which is exclusive' : ''}. Stop that service or take it back first`,
   );
 
-/** The specs do not show such a writer, so the usual warning of a second one misses it. */
+/**
+ * Objects if another service's old task still writes to a volume that `spec` adds. The usual check for a second writer
+ * reads only specs, and misses that task.
+ */
 export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
   for (const { service, volume, isExclusive: isRefused } of rivalsOf(view, spec)) {
-    // A plan has only just written the giver, and orders the handover itself. If the giver goes back, a task of the
-    // stable version may have stayed through its failed update.
+    // Object only once the other service's update has started a task. Before that, this is a deployment's plan, which
+    // orders the handover itself. A task of the stable version that outlived a failed update does not count as started.
     const hasStayed = (task: Readonly<Task>): boolean =>
       task.revisionId === service.stableRevisionId && task.rolloutId !== latestRollout(service).id;
     const hasBegun = view
@@ -147,7 +153,10 @@ export function* lingeringWriterRule({ view, spec }: RuleInput): Objections {
   }
 }
 
-/** Replicas that are not pinned each get a directory on a node of their own, which the scheduler sees to. */
+/**
+ * Refuses a second replica that would write to the same exclusive data. Unpinned replicas pass, because the scheduler
+ * gives each its own node and directory.
+ */
 export function* secondReplicaRule({ view, spec, before }: RuleInput): Objections {
   const sharedBy = (each: ServiceSpec, isPinned = pinsVolumes(each)): string[] => {
     if (replicasMaxOf(each) <= 1 || isJob(each) || isScheduled(view, { spec: each })) return [];
@@ -160,7 +169,8 @@ export function* secondReplicaRule({ view, spec, before }: RuleInput): Objection
   };
   // A deployment drops the label from a service with a host path when it gets a second replica.
   const staysPinned = before !== undefined && pinsVolumes(before.spec) && keepsEarlierPins(spec);
-  // A stop in between does not make a second replica safe.
+  // If the service is stopped, compare with the spec before the stop, because a stop does not make a second replica
+  // safe.
   const earlier = before && replicasMaxOf(before.spec) === 0 ? before.previousSpec : before?.spec;
   for (const volume of sharedBy(spec, pinsVolumes(spec) || staysPinned))
     if (!(earlier && sharedBy(earlier, pinsVolumes(earlier) || keepsEarlierPins(earlier)).includes(volume)))
@@ -199,8 +209,8 @@ export function* repairRule({ view, spec, before }: RuleInput): Objections {
 }
 
 /**
- * For a job that is started by hand. One that has worked beside the owner before gets a warning, unless a deployment
- * would stop the owner for it.
+ * Objects to starting a job by hand that writes to a running service's exclusive volume. If the job shared the volume
+ * before, that is only a warning, unless a deployment would stop the service for it.
  */
 export function* jobWriterObjections(view: ClusterView, job: ServiceSpec): Objections {
   if (!isJob(job)) return;

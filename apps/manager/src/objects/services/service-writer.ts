@@ -154,7 +154,10 @@ function planRestoreByHand(context: WriteContext, service: Readonly<Service>, to
   return { ...write, warnings: [...write.warnings, ...restoredDataWarnings(context.view, service)] };
 }
 
-/** Not admission rules, because a deployment is judged as a whole: it may stop the owner, or create both services. */
+/**
+ * Adds the objections to a second writer of an exclusive volume. They are not admission rules, because a deployment is
+ * checked as a whole: it may stop the volume's owner, or create both services.
+ */
 function besideOwners(view: ClusterView, write: ServiceWrite): ServiceWrite {
   if (write.refusals.length > 0) return write;
   const objections = isJob(write.spec)

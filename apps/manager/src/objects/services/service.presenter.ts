@@ -113,7 +113,10 @@ function presentUpdateStatus(status: NonNullable<Service['updateStatus']>): Reco
   };
 }
 
-/** Deploying a scheduled service starts no task. Without a completed update, the docker CLI would wait for one. */
+/**
+ * Shows a scheduled service's update as completed. Deploying it starts no task, and the docker CLI would otherwise wait
+ * for one.
+ */
 function presentScheduled(view: ClusterView, service: Readonly<Service>): Record<string, unknown> {
   const atMs = service.updatedAtMs;
   const message = hasLostSchedule(view, service)

@@ -86,7 +86,9 @@ export function queueOf(view: ClusterView, destinationId: string): readonly Read
 export const everything = '*';
 
 export interface Mute extends ObjectMeta {
-  /** `KIND:NAME`, a problem's key, or `everything`. A bare name, as version 0.9 stores it, covers every kind. */
+  /**
+   * `KIND:NAME`, a problem's key, or `everything`. A bare name, which the previous release stores, covers every kind.
+   */
   id: string;
   untilMs: number;
   author: string;
@@ -125,7 +127,10 @@ export function destinationMutedUntilMs(view: ClusterView, name: string | undefi
   return latestEndMs(view, idsOf('destination', name));
 }
 
-/** Returns when the subject's last mute ends, or 0 if none applies. The quiet time of a cluster restore counts too. */
+/**
+ * Returns when the subject's last mute ends, or 0 if none applies. A restore of the cluster also mutes alerts for a
+ * while.
+ */
 export function mutedUntilMs(view: ClusterView, subject: Subject, destination?: string): number {
   if (isSilentPreview(view, subject.stack)) return Number.MAX_SAFE_INTEGER;
   return Math.max(

@@ -37,7 +37,7 @@ import { QuorumAlarm } from './quorum-alarm.js';
 
 const destinationsMax = 50;
 
-/** What a passed test shows about the destinations that do not confirm that a message has reached its readers. */
+/** The note after a successful test, for the kinds of destination that cannot confirm that anybody got the message. */
 const acceptances: Partial<Record<Destination['kind'], string>> = {
   webhook: 'it answered with a 2xx status, which does not show what it did with the message',
   heartbeat: 'it answered with a 2xx status. Look in the monitor to see that it counted the request',

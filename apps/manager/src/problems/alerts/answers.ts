@@ -1,9 +1,12 @@
-/** Judges a 2xx answer to an alert. A sign-in page, a wrong path and some real services answer 200 and post nothing. Pure. */
+/**
+ * Decides whether a 2xx answer means that the alert was posted. A sign-in page, a wrong path and some real services
+ * answer 200 and post nothing. Pure.
+ */
 import type { DestinationKind } from './alert-tables.js';
 
 export interface Doubt {
   reason: string;
-  /** The server may have posted the message, so sending it again could repeat it forever. */
+  /** The server may have posted the message. It is not sent again, because that could repeat it forever. */
   mayBePosted?: true;
 }
 
@@ -27,7 +30,7 @@ const confirmations: Partial<Record<DestinationKind, (text: string, fields: Fiel
 
 /** `text` is undefined if the body was too long or did not end. Returns undefined if the message counts as sent. */
 export function doubtAbout(kind: DestinationKind, text: string | undefined, type = ''): Doubt | undefined {
-  // Healthchecks.io, also when it is self-hosted.
+  // Healthchecks.io, including self-hosted copies, reports these two errors with status 200.
   if (text === 'OK (not found)') return { reason: 'the monitor does not know this check' };
   if (text === 'OK (rate limited)')
     return { reason: 'the monitor ignored the request because it gets too many' };
@@ -38,7 +41,7 @@ export function doubtAbout(kind: DestinationKind, text: string | undefined, type
     return { reason: 'it answered with a web page, so its address is probably wrong' };
   const fields = fieldsOf(text ?? '');
   if (fields['ok'] === false || fields['success'] === false) return { reason: 'its answer reports an error' };
-  // The retired Office 365 connectors.
+  // The retired Office 365 connectors report errors with status 200.
   if (kind === 'teams' && /delivery failed|returned HTTP error/i.test(text ?? ''))
     return { reason: 'Teams did not post the message' };
   return confirmations[kind]?.(text ?? '', fields) === false

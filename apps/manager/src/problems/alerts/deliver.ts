@@ -61,7 +61,7 @@ export async function deliver(
   } catch (error) {
     const { code = '', responseCode = 0 } = error as { code?: string; responseCode?: number };
     const detail = shortened(describeError(error), 300);
-    // SMTP's 4xx replies are temporary. Greylisting, for example, lasts minutes.
+    // Keep retrying after an SMTP 4xx reply, because it is temporary. Greylisting, for example, lasts minutes.
     if (responseCode >= 400 && responseCode < 500 && code !== 'ETLS')
       return { reason: 'the mail server asked to try again later', detail, isRejected: false };
     const [, reason = 'the connection failed'] =
@@ -94,7 +94,8 @@ async function call(
     reason: `it answered with status ${status}`,
     detail: status < 400 ? 'redirects are not followed' : detail,
     retryAfterMs: waitMs > 0 ? Math.min(waitMs, retryAfterMsMax) : undefined,
-    // Telegram also answers 400 if the chat is gone, which is no fault of the message.
+    // Telegram also answers 400 if the chat is gone. Do not count that as a rejection, because the message is not at
+    // fault.
     isRejected:
       [400, 413, 422].includes(status) && !(kind === 'telegram' && /chat|thread|topic|rights/i.test(answer)),
   };

@@ -31,7 +31,7 @@ import type { Notice } from './notice.js';
 
 const heartbeatIntervalMs = 60_000;
 const retryMs = { first: 2_000, max: 60_000 };
-/** A message that the server keeps rejecting must not block those behind it. */
+/** A message is dropped after this many rejections, so that it does not block those behind it. */
 const rejectionsMax = 5;
 
 interface Lane {
@@ -108,7 +108,8 @@ export class DeliveryLoop extends LeaderLoop {
   /** Returns the pause before the lane's next delivery. */
   async #sendNext(destination: Readonly<Destination>, lane: Lane): Promise<number> {
     const { store, leadership } = this;
-    // A partitioned leader must not duplicate its successor's messages, or send a heartbeat that says that all is well.
+    // Confirm the quorum first. A partitioned leader must not duplicate its successor's messages, or send a heartbeat
+    // that says that all is well.
     await leadership.current();
     const [message] = queueOf(store.view(), destination.id);
     if (!this.reconciler.isOn || (!message && destination.kind !== 'heartbeat')) return 0;
@@ -118,7 +119,7 @@ export class DeliveryLoop extends LeaderLoop {
     if (isSent) lane.deliveredId = message?.id;
     lane.failures = isSent ? 0 : lane.failures + 1;
     lane.rejections = failure?.isRejected ? lane.rejections + 1 : 0;
-    // A repeated deletion has no outcome of its own, and must not clear the doubt about the delivery.
+    // If only the deletion is being retried, nothing was sent, so keep the record that the delivery was unconfirmed.
     const changes =
       isDelivered && destination.failure === unconfirmed
         ? []

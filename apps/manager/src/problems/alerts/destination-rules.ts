@@ -31,7 +31,7 @@ export function parseAddress({
   }
   const login = decodeURIComponent(url.username);
   const recipient = to?.trim() ?? '';
-  // Most providers accept only the account's own address as the sender.
+  // The sender defaults to the login, because most providers accept only the account's own address.
   const mail = { to: recipient, from: from?.trim() ?? (mailAddress.test(login) ? login : recipient) };
   for (const address of [mail.to, mail.from])
     if (!mailAddress.test(address))
@@ -57,11 +57,12 @@ function parseUrl(text: string, scheme: 'http' | 'smtp'): URL {
   try {
     const url = new URL(text);
     decodeURIComponent(`${url.username}:${url.password}`);
-    // A bare "/", "?" or "#" in a password turns the user's name into the host.
+    // Refuse an SMTP URL with a path, query or fragment: an unescaped "/", "?" or "#" in a password makes the user name
+    // the host.
     const rest = scheme === 'smtp' ? `${url.pathname.slice(1)}${url.search}${url.hash}` : '';
     if (rest === '' && !/[\r\n]/.test(text)) return url;
   } catch {
-    // Node's error would contain the URL.
+    // Discard Node's error, because it contains the URL.
   }
   throw invalidArgument(
     'invalid URL: check the host and port. In a password, write %, /, ? and # as %25, %2F, %3F and %23',

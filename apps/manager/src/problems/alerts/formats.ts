@@ -131,7 +131,7 @@ export function postOf(
   return { url, ...signedJson(secret ?? '', notice, origin) };
 }
 
-/** In Slack, every mention and link starts with `<`. */
+/** Escaping `<` is enough to disable Slack's mentions and links, because they all start with it. */
 const slackEscaped = (text: string): string =>
   text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 

@@ -21,7 +21,9 @@ const exists = {
   destination: (view, name) => (destinations.find(view, 'name', name)?.kind ?? 'heartbeat') !== 'heartbeat',
 } satisfies Record<MuteKind, (view: ClusterView, name: string) => boolean>;
 
-/** The ID under which a mute of the target is stored. A mute in force can be renewed although its object is gone. */
+/**
+ * Returns the ID under which to store a mute of the target. An active mute can be renewed even if its object is gone.
+ */
 export function muteToSet(view: ClusterView, target: string, nowMs: number): string {
   if (target === everything || isInForce(view, target, nowMs) || openAlerts.rows(view).get(target))
     return target;

@@ -53,7 +53,7 @@ export class AlertPlanner {
 
     pass.sendIncidents();
     for (const [key, group] of causes) pass.raise(group, this.#seenAtMs.get(key)!, this.#trends.get(key)!);
-    // During a restore nothing runs yet, so a problem's absence says nothing.
+    // Resolve no alerts during a restore: nothing runs yet, so a problem may only seem to be gone.
     const isRestoring = restoreQuietUntilMs(view) > nowMs;
     if (!isRestoring) for (const alert of gone) pass.resolve(alert);
     for (const alert of others) {
@@ -163,7 +163,7 @@ class Pass {
       trend.note(rankOf(worst), nowMs);
       const [lastMs, rank] = [sentAtMs[id], trend.lowestSince(nowMs - afterMs)];
       if (lastMs !== undefined) {
-        // An alert in format 5 has no rank.
+        // An alert stored in format 5 has no rank. Assume that the current rank was sent if the message is unchanged.
         const sent = sentRanks[id] ?? (stored?.subject.message === subject.message ? rankOf(worst) : 0);
         // A rank counts as sent if the problem had reached it by the last message, and has held it since. The sent rank
         // drops once the problem has improved, so that a relapse is reported again.
@@ -175,12 +175,12 @@ class Pass {
       const isWorse = hasNewOutage || (lastMs !== undefined && rank > sentRanks[id]!);
       const isDue =
         lastMs === undefined ? nowMs - sinceMs >= afterMs : !cause.isEvent && nowMs - lastMs >= reminderMs;
-      // Someone who mutes a dead node after its alert knows only of the outages that it listed.
+      // A new outage is sent despite a mute, because whoever muted the node knew only of the outages in its alert.
       const isMuted = !hasNewOutage && mutedUntilMs(view, subject, name) > nowMs;
       if (!(isDue || isWorse) || !this.#hasRoom(destination) || isMuted) continue;
       const changed = hasNewOutage ? outages.slice(0, 10) : isWorse && worst !== cause ? [worst] : [];
       const news = changed.map((each) => subjectOf(each).message);
-      // A dead node's own advice does not bring its databases back.
+      // Add the advice about standbys, because the advice for a dead node does not bring its databases back.
       const standbys = affected
         .filter(({ key }) => key.startsWith('standby/'))
         .slice(0, 5)
@@ -253,7 +253,7 @@ class Pass {
   /** Ignores mutes: every destination that was notified of a problem is notified of its end, unless it was an event. */
   resolve(alert: Readonly<OpenAlert>): void {
     if (this.changes.length >= changesMax) return;
-    // The previous leader's clock may have been ahead.
+    // Limit the time to now, because the previous leader's clock may have been ahead.
     const goneAtMs = Math.min(alert.goneAtMs ?? Infinity, this.#input.nowMs);
     const { subject, sinceMs } = alert;
     const sentAtMs: Record<string, number> = {};

@@ -163,7 +163,8 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
   async #noteLoss(atMs: number): Promise<void> {
     const found = (await this.watch.withoutLeader()).find(({ check }) => check === 'quorum');
     if (found === undefined) return;
-    // The other managers may still have a quorum, and their history gets this event too.
+    // Say whose view this is, because the other managers may still have a quorum, and their history gets this event
+    // too.
     const message = `${found.message} This is the view of ${this.config.nodeName}, which may be cut off from the others.`;
     const problem = { ...found, message };
     if (this.#outage && this.#outage.endedAtMs === undefined) {
@@ -229,7 +230,7 @@ export class QuorumAlarm implements OnModuleInit, OnModuleDestroy {
     await this.#noteSent(outage, {
       destinationId: id,
       isResolved: type === 'resolved',
-      // The previous message may be from a manager with a faster clock.
+      // Keep the times increasing, because the previous message may be from a manager with a faster clock.
       atMs: Math.max(atMs, this.#lastSentAtMs(outage, id) + 1),
     });
   }

@@ -119,7 +119,7 @@ function* ofService(
   const isNewRollout = isNewState || status?.startedAtMs !== before.updateStatus?.startedAtMs;
   const automatic = describeRollback(view, before, after);
   if (automatic) return yield automatic;
-  // A rollback that has no task to replace is complete in the entry that starts it.
+  // Match every rollback state, because a rollback with no task to replace completes in the entry that starts it.
   if (hasNewSpec && isNewRollout && status?.state.startsWith('rollback'))
     return yield info(`Service ${name} was rolled back${by}.`);
   const [from, to] = [wantedReplicas(before), wantedReplicas(after)];
@@ -230,7 +230,7 @@ function ofRun({ before, after: run }: RowChange<CronRun>, view: ClusterView, by
     return [{ ...subject, ...info(`A run of ${name} ${verbs[state]}${because(reason)}`) }];
   }
   if (run.isCancelled) return [{ ...subject, ...info(`A run of ${name} was ${reason}.`) }];
-  // From the second failure on, the job is a lasting problem, which has its own alert.
+  // Alert only for the first failure in a row. After that the job is a lasting problem, which has its own alert.
   const isRepeat =
     failuresInRow(runsOf(view, run.serviceId).filter(({ number }) => number < run.number)).length > 0;
   const commands = [`enxame cron history ${name}`, `enxame logs ${name} --tail 50`];

@@ -26,10 +26,10 @@ const titles: Record<string, string> = {
   'volume-homes/home': 'The home of volume NAME',
 };
 
-/** The store's own fields, and the outcome of a destination's test. */
+/** Fields whose change is no event: the store's own, and the outcome of a destination's test. */
 const bookkeeping = new Set(['version', 'specVersion', 'createdAtMs', 'updatedAtMs', 'failure']);
 
-/** Describes nothing that the cluster changes by itself. */
+/** Returns nothing for a change without an author, which the cluster has made by itself. */
 export function describeSetting(change: AppliedChange, atMs: number): Described[] {
   const { table, id, author } = change;
   if (author === undefined) return [];
@@ -54,7 +54,7 @@ export function describeSetting(change: AppliedChange, atMs: number): Described[
   const row = (after ?? before)!;
   const title = titles[table];
   const isChanged = changedKeys(before, after).some((key) => !bookkeeping.has(key));
-  // A login is not a change of the cluster.
+  // Skip the tokens of sessions, because logging in does not change the cluster.
   if (title === undefined || !isChanged || row['isSession']) return [];
   const name = String(row['name'] ?? id);
   const verb = before ? (after ? 'changed' : 'removed') : 'added';

@@ -42,7 +42,7 @@ export function describeVolumeWork(change: AppliedChange, view: ClusterView): Vo
   ].map((work) => ({ ...work, service: work.service ?? serviceWith(view, work.volume) }));
 }
 
-/** The leader does the work later, so only the request has an author. */
+/** Describes who requested or cancelled work. The leader does the work later, so its other events have no author. */
 function* ofRequest(change: AppliedChange, author: string): Generator<VolumeWork> {
   const changes = [change];
   const work = (volume: string, subject: string, verb = 'requested'): VolumeWork => ({
@@ -122,7 +122,7 @@ function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>)
   return [{ volume, message, alert }];
 }
 
-/** A scheduled operation is deleted when it ends, so only the volume's record shows its outcome. */
+/** Describes backups and drills from the volume's record, because a scheduled operation is deleted when it ends. */
 function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<VolumeWork> {
   if (after === undefined) return;
   const { id: volume, lastBackup, failure, lastDrill } = withDrillsOfDetail(after);

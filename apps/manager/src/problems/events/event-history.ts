@@ -18,7 +18,7 @@ export interface Incident extends EventRecord, EventAlert {
   index: number;
 }
 
-/** The Raft log shares the disk, so the history is synced rarely. */
+/** The history is written in batches, so that its syncs do not slow the Raft log on the same disk. */
 const batchIntervalMs = 5_000;
 /** While the disk is full, the oldest unwritten records are dropped. */
 const pendingMax = 20_000;
@@ -57,7 +57,8 @@ export class EventHistory {
           if (this.incidents.length > incidentsMax) this.incidents.shift();
         }
       } catch (error) {
-        // Otherwise an entry that cannot be described would crash every manager, and crash it again at each replay.
+        // Only log the error. Otherwise an entry that cannot be described would crash every manager, and crash it again
+        // at each replay.
         this.#warn(error);
       }
     });

@@ -21,7 +21,7 @@ export class EventsController {
   @Permission('viewer')
   async stream(request: ApiRequest, response: ApiResponse): Promise<void> {
     const leader = this.leadership.leading ? undefined : this.leadership.leaderNode();
-    // Only the leader is sure to have every event: Redis may be down or full.
+    // Forward to the leader, because only it is sure to have every event. Redis may be down or full.
     if (leader !== undefined) {
       const query = request.query.toString();
       const path = `${managerOfNode}/events${query === '' ? '' : `?${query}`}`;

@@ -36,7 +36,10 @@ export class EventFolder {
     return true;
   }
 
-  /** Problems and scheduled runs repeat. So does a volume's backup, if nothing else happened to the volume in between. */
+  /**
+   * Only problems, scheduled runs and a volume's backups are folded, the latter if nothing else happened to the volume
+   * in between.
+   */
   #mayRepeat({ author, level, kind, name }: EventRecord, text: string): boolean {
     if (author !== undefined) return false;
     return level !== 'info' || kind === 'job' || (kind === 'volume' && this.#byVolume.get(name) === text);

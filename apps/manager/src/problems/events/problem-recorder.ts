@@ -55,7 +55,7 @@ export class ProblemRecorder extends LeaderLoop {
     if (this.watch.current() === undefined) return;
     if (this.#open === undefined) this.#recordTerm();
     const open = (this.#open ??= await this.#readOpen());
-    // Rollbacks, failed runs and reboots are already recorded as events.
+    // Skip rollbacks, failed runs and reboots, which are already recorded as events.
     const problems = this.watch
       .current()
       ?.filter(({ isEvent, isPlanned, key }) => open.has(key) || !(isEvent || isPlanned));
@@ -125,7 +125,7 @@ export function endOf({ details: _details, ...began }: EventRecord, atMs: number
   return {
     ...began,
     id: `${began.id}-resolved`,
-    // The manager that saw the beginning may have a faster clock.
+    // Keep the end after the beginning, which a manager with a faster clock may have recorded.
     atMs: Math.max(atMs, began.atMs + 1),
     level: 'resolved',
     message: `Resolved: ${began.message}`,

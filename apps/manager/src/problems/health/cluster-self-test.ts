@@ -19,7 +19,7 @@ import { callNode } from '../../api/engine/ask-node.js';
 import { byHostname } from '../../objects/nodes/node.presenter.js';
 
 const testedNodesMax = 32;
-/** A node that is merely slow must not count as broken. */
+/** Generous, so that a node that is merely slow does not count as broken. */
 const answerWaitMs = 400_000;
 
 type Client = Pick<EngineClient, 'call'>;

@@ -56,7 +56,7 @@ export class NodePoll {
     // Nodes test their links only occasionally, so probe again: a blocked port may have been opened since.
     if (blockedPaths(nodes.filter(({ id }) => wasUp(id))).length > 0)
       nodes = await gatherNodes(this.#deps, this.#client, true);
-    // The ports of a node that was down must not count as blocked once it is back.
+    // Drop the faults of links to nodes that were down, so that their ports do not count as blocked once they are back.
     for (const { health } of nodes)
       if (health?.links) health.links.faults = health.links.faults.filter(({ to }) => wasUp(to));
     this.answers = new Map(nodes.map((node) => [node.id, node]));

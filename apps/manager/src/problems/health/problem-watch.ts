@@ -66,7 +66,7 @@ import { backupGauges } from '../../data/volume-backups/backup-findings.js';
 import { gatewayGauges, problemGauges, serviceGauges } from './gauges.js';
 
 const passMs = 10_000;
-/** A new leader has more urgent work, and the nodes have not reported to it yet. */
+/** A new leader delays its first pass, because it has more urgent work and the nodes have not reported to it yet. */
 const firstPassAfterMs = 5_000;
 /** `own` checks depend on the health report of the affected node, and `all` checks on the reports of all nodes. */
 const nodeChecks = {
@@ -159,7 +159,7 @@ export class ProblemWatch extends LeaderLoop {
     const [check = '', type, name = ''] = key.split('/');
     const service = type === 'service' ? view.serviceByName(name) : undefined;
     if (type === 'service' && service === undefined) return false;
-    // The next attempt may fail too.
+    // Keep a failed deployment's problem open while the next one runs, because that may fail too.
     if (check === 'deployment') return historyOf(view, name).at(-1)?.state === 'running';
     if (service && check === 'requests') return term.requests.isUnsure(service.id, nowMs);
     if (service && check === 'autoscaling') return term.scaling.isUnsure(service, nowMs - term.startedAtMs);
@@ -245,7 +245,7 @@ export class ProblemWatch extends LeaderLoop {
 
   async #inherit(term: Term): Promise<void> {
     const { store, history } = this;
-    // A restored cluster has its alerts, but no history.
+    // Read the open alerts too, because a restored cluster has its alerts, but no history.
     const alerts = Array.from(
       openAlerts.rows(store.view()).all(),
       ({ id, sinceMs, subject }) => [id, { atMs: sinceMs, service: subject.service }] as const,
@@ -268,7 +268,7 @@ export class ProblemWatch extends LeaderLoop {
         term.crashes.note(store.view(), after, clock.nowMs());
       if (after?.status.state !== 'running' || before?.status.state === 'running') return;
       const facts = term.services.facts.get(after.serviceId);
-      // The errors so far were caused by the service having no running task.
+      // Discard the errors so far, because they came from the service having no running task.
       if (facts?.running === 0 && facts.wanted > 0) term.requests.reset(after.serviceId, clock.nowMs());
     } else if (change.table === 'services') {
       const { id, before, after } = change;

@@ -52,7 +52,7 @@ export function assessService(
   const slots = slotsOf(view, service);
   const live = slots.flatMap((slot) => slot.filter(isLive));
   const finished = slots.filter((slot) => !willRun(slot));
-  // A slot's newest task may belong to an update that was rolled back.
+  // Prefer the current revision, because a slot's newest task may belong to an update that was rolled back.
   const lastOf = (slot: Slot) =>
     slot.findLast((task) => task.revisionId === service.revisionId) ?? slot.at(-1)!;
   const abandoned = finished.filter((slot) => isAbandoned(view, service, lastOf(slot)));
@@ -179,7 +179,10 @@ function mayHaveServed({ status }: Readonly<Task>): boolean {
   return status.upMs !== undefined || status.state === 'running' || status.state === 'orphaned';
 }
 
-/** A task that was given up while it ran, as on a lost node, has no end on record. Earlier exits explain nothing. */
+/**
+ * Drops the tasks up to the last one that was given up while it ran, as on a lost node. Exits before that do not
+ * explain why the slot is down now.
+ */
 function sinceLastRun(slot: Slot): Slot {
   return slot.slice(slot.findLastIndex((task) => !isWanted(task) && task.status.state === 'running') + 1);
 }
@@ -222,7 +225,10 @@ function lostNodeOf(
   });
 }
 
-/** A global service without a node has no task and wants none, so its count of 0/0 looks healthy. */
+/**
+ * Explains why no node accepts a global service. It then has no task and wants none, so its count of 0/0 would look
+ * healthy.
+ */
 function whyNoNode(view: ClusterView, service: Readonly<Service>): ServiceHealth['noNode'] {
   if (service.spec.Mode?.Global === undefined || isHalted(service) || !takesRequests(view, service))
     return undefined;
@@ -249,7 +255,7 @@ function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): 
     return undefined;
   if (first.run !== undefined || placementRules(view, service.spec).packs) return undefined;
   if (!live.every((task) => isUp(task) && task.nodeId === first.nodeId)) return undefined;
-  // Moving a replica would separate it from its data.
+  // Do not suggest spreading replicas with volumes, because a move would separate them from their data.
   if (first.status.container?.hasAnonymousVolumes) return undefined;
   if (service.spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type }) => Type === 'volume'))
     return undefined;

@@ -16,7 +16,7 @@ export function stackStatus(
   { findings, restarts }: ObservationsDto,
   nowMs: number,
 ): StatusDto {
-  // Only the leader knows of failing requests, so a list without them would look too good.
+  // Fail without the leader: only it knows of failing requests, and the status would look healthy without them.
   if (findings.some(({ check }) => check === 'leader'))
     throw new EnxameError('unavailable', 'cannot read the status: the leader is not responding');
   const services = [...view.services.all()].filter(({ spec }) => inScope(access, spec));
@@ -40,7 +40,10 @@ export function stackStatus(
   };
 }
 
-/** Details and fixes name nodes, so the one command leads to an explanation that keeps to the token's scope. */
+/**
+ * Drops the details and fixes, because they name nodes. Suggests one command instead, whose output keeps to the token's
+ * scope.
+ */
 function withoutCluster({ key, check, object, service, stack, severity, message }: Problem): FindingDto {
   const { type, name } = object;
   return {

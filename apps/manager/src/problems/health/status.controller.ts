@@ -22,7 +22,10 @@ import { ObservationsDto, StatusDto } from './status.dto.js';
 import { ProblemWatch } from './problem-watch.js';
 
 const answerWaitMs = 30_000;
-/** Testing the paths between all nodes takes seconds, and an open dashboard polls continuously. */
+/**
+ * The paths between all nodes are tested at most this often, because that takes seconds and an open dashboard polls
+ * continuously.
+ */
 const checkIntervalMs = 60_000;
 
 @Controller('enxame/v1/status')

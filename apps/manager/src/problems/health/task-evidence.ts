@@ -36,7 +36,8 @@ export async function readEvidence(client: Client, { node, containerId }: TaskTr
     if (status !== 200) return evidence;
     const { Config, State } = body as Inspected;
     const checks = State.Health?.Log ?? [];
-    // A check that ran while the container was being stopped was killed or never started, and hides the cause.
+    // Prefer a check that exited by itself. One that ran while the container stopped was killed or never started, and
+    // would hide the cause.
     const failing = checks.slice(checks.findLastIndex(({ ExitCode }) => ExitCode === 0) + 1);
     const check = failing.findLast(({ ExitCode }) => ExitCode > 0 && ExitCode < 128) ?? failing[0];
     if (check !== undefined)

@@ -239,7 +239,10 @@ function scheduleCauses(
   );
 }
 
-/** The services that `enxame.near` and `enxame.apart` name may have moved since the task was placed. */
+/**
+ * Finds a task that breaks `enxame.near` or `enxame.apart`, because the services that they name have moved since it was
+ * placed.
+ */
 function placementCauses(view: ClusterView, { id, spec }: Readonly<Service>): CauseDto[] {
   const running = view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
   for (const task of new Map(running.map((each) => [each.nodeId, each])).values()) {

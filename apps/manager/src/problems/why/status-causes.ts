@@ -46,7 +46,7 @@ export function statusCauses(
     nodes: storedMachineFacts(view).nodes,
     services: [{ name, running: 0, wanted: 0 }],
   };
-  // A gateway's error may name other stacks, or programs on the node.
+  // Hide a gateway's error from limited tokens, because it may name other stacks or programs on the node.
   if (!seesCluster && facts.routes.problems.length > 0)
     facts.routes.problems = [{ message: 'ask an admin to run "enxame status".', nodes: [] }];
   const hosts = facts.routes.items.flatMap((route) => route.hosts);

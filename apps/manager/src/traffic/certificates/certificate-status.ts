@@ -20,7 +20,7 @@ const certificatesByName = memoized((rows: TableView<Certificate>) => {
 export function certificateStatus(view: ClusterView, name: string): CertificateStatus | undefined {
   const certificate = certificatesByName(certificateTable.rows(view)).get(name);
   if (certificate === undefined) return undefined;
-  // A failed order is remembered for its back-off, also after the user has supplied a certificate.
+  // Ignore a failed order once the user has supplied a certificate. It is then kept only for its back-off.
   const orders = certificate.issuer === 'secret' ? undefined : orderTable.rows(view);
   const order = orders?.get(name) ?? orders?.get(certificate.acme?.name ?? name);
   const error = problemTable.rows(view).get(name)?.error ?? order?.error;

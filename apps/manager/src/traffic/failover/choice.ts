@@ -64,7 +64,7 @@ export function publicAddressesOf({ spec, status }: Readonly<Node>): string[] {
   return addresses.every((address) => isIP(address) !== 0) ? addresses.map(canonical) : [];
 }
 
-/** An IPv6 address has many spellings. */
+/** Normalizes an address, because an IPv6 address can be written in many ways. */
 export const canonical = (address: string): string =>
   new SocketAddress({ address, family: isIP(address) === 6 ? 'ipv6' : 'ipv4' }).address;
 

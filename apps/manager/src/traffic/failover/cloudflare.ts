@@ -51,7 +51,8 @@ export class Cloudflare {
   /** Adds records before it deletes any, so that a name is never without one. */
   publish(addresses: readonly string[]): Promise<void> {
     return this.#eachName(async (name, path, records) => {
-      // A record without the proxy would reveal the servers that the others hide.
+      // If any record is proxied, proxy the new ones too. A record without the proxy would reveal the servers that the
+      // others hide.
       const proxied = records.some((record) => record.proxied);
       const ttl = proxied ? automaticTtl : this.#provider.ttlSeconds;
       for (const content of addresses) {

@@ -35,7 +35,8 @@ export async function runCommand(
     ENXAME_NAMES: names.join(' '),
     ENXAME_TTL: String(ttlSeconds),
   };
-  // `timeout` ends the program's children too. It is ended with this manager, or it could undo the next leader's work.
+  // `timeout` also kills the program's children. `setpriv` stops it when this manager dies, so that it cannot undo the
+  // next leader's work.
   const args = ['--pdeathsig', 'TERM', 'timeout', '--signal=KILL', String(seconds), command];
   const startedAtMs = performance.now();
   const child = spawn('setpriv', args, { env, cwd: '/', signal, stdio: ['ignore', 'pipe', 'pipe'] });

@@ -24,7 +24,7 @@ import { probeGateway } from './probe.js';
 import { ProviderError } from './provider-error.js';
 
 const probeEveryMs = 2_000;
-/** Repeating a publication undoes changes by hand, and finds an expired token before it is needed. */
+/** The same set is published again this often, to undo manual changes and to notice an expired token early. */
 const repeatAfterMs = 300_000;
 const retryMs = { first: 2_000, max: 30_000 };
 

@@ -7,7 +7,7 @@ export const probeMsMax = 1_900;
 
 /** Resolves with the reason if the gateway is not healthy. Never rejects. */
 export async function probeGateway({ status, description }: Readonly<Node>): Promise<string | undefined> {
-  // HAProxy outlives its agent, but then no longer learns where tasks run.
+  // Fail a node that is down without probing it. Its HAProxy may still answer, but no longer learns where tasks run.
   if (status.state === 'down') return 'the node is down';
   const port = [443, 80].find((each) => description.gateway?.ports.includes(each));
   if (port === undefined) return 'it does not listen';
@@ -17,7 +17,7 @@ export async function probeGateway({ status, description }: Readonly<Node>): Pro
       host: status.address,
       port,
       path: healthPath,
-      // No certificate names a node's address, and nothing secret is sent.
+      // Skip verification: no certificate names a node's address, and nothing secret is sent.
       rejectUnauthorized: false,
       timeoutMs: probeMsMax,
     });

@@ -118,7 +118,7 @@ export class HttpsListener implements OnModuleInit, OnModuleDestroy {
     const tls = await tlsSettings(config, cluster, issuedAtMs, loginHost);
     port?.server.setSecureContext(tls);
     this.#port = { ...(port ?? (await this.#listen(tls))), issuedFor, issuedAtMs };
-    // A certificate from the settings is not one that gateways trust.
+    // Issue a separate certificate for the gateways, because they do not trust one from the settings.
     if (loginHost !== undefined)
       this.#forGateways = createSecureContext(
         await tlsSettings({ ...config, publicApi: {} }, cluster, issuedAtMs, managerName),

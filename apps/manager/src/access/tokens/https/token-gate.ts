@@ -97,7 +97,7 @@ function needsBuildkit({ path, query }: Exchange): boolean {
   return path === '/grpc' || path === '/session' || (query.get('fromImage') ?? '').endsWith('moby/buildkit');
 }
 
-/** A gateway names the client last in `X-Forwarded-For`. */
+/** Returns the client's address. For a request through a gateway, that is the last entry of `X-Forwarded-For`. */
 function clientAddressOf(view: ClusterView, { socket, headers }: IncomingMessage): string {
   const peer = (socket.remoteAddress ?? '').replace(/^::ffff:/, '');
   const isGateway =

@@ -46,7 +46,7 @@ export function confinedBuildQuery(
   if (tags.length > 0) access.audit.object = `image ${tags.join(', ')}`;
   const ownership = new Ownership(view, access);
   for (const tag of tags) ownership.requireOwnImage(tag);
-  // Each job of a pipeline has a new token, and should still find the layers of the last.
+  // Drop the random ending of a login's token, so that the jobs of a pipeline share their cached layers.
   const name = access.token?.name ?? '';
   const confinement: BuildConfinement = {
     token: name.includes(loginMark) ? authorOf(access) + loginMark : name,

@@ -2,7 +2,10 @@
 import { hasRoute } from '#libs/compose/changes';
 import { heartbeatFailure, isWanted, type Node, type RuleInput } from '#libs/model';
 
-/** A node that announced its shutdown forwards nothing any more, and one that is drained has its user's attention. */
+/**
+ * Leaves out a node that announced its shutdown, which forwards nothing any more, and a drained one, which the user
+ * knows about.
+ */
 const isAbsent = ({ spec, status }: Readonly<Node>): boolean =>
   spec.Availability !== 'drain' &&
   (status.state === 'disconnected' || (status.state === 'down' && status.message === heartbeatFailure));

@@ -148,7 +148,7 @@ function isStoredFault(
   rule: ServiceRule,
   { message }: EnxameError,
 ): boolean {
-  // For these two rules, the scaling itself is the fault.
+  // These two rules always refuse, because scaling is what causes their fault.
   if (before === undefined || rule === repairRule || rule === secondReplicaRule) return false;
   if (isOnlyScaled(before.spec, spec)) return true;
   return [...rule({ view, spec: before.spec, before })].some(

@@ -61,7 +61,7 @@ export function* dryRun(
     if (spec === undefined || refusals.length > 0) continue;
     specs.add(spec);
     const taken = whyRouteIsTaken(context.view, spec, { isRecreated: remove.includes(name) });
-    // Whether a job may write beside a service depends on their order, which only the deployment has.
+    // Skip jobs: whether a job may write beside a service depends on their order, which only the deployment knows.
     const writerError = isJob(spec) ? undefined : addedWriterError(context.view, spec, activeSpecs(view));
     const refusal =
       taken ?? (inheritedGuardError(context.view, spec, [...remove, ...removeAfter]) ?? writerError)?.message;

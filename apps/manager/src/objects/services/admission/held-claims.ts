@@ -27,7 +27,8 @@ export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
   for (const other of view.services.all()) {
     const held = heldSpecOf(other);
     if (held === undefined || other.id === before?.id || isSameStack(spec, other.spec)) continue;
-    // If both reserve the same, either may go back to it, except that one who had released it in between comes second.
+    // If both services reserve the same port or route, either may take it back. A service that had released it in
+    // between gives way to the other.
     const comesSecond = before !== undefined && isHeldAgain(before) && !isHeldAgain(other);
     const own = [before?.spec ?? [], (before && !comesSecond && heldSpecOf(before)) || []].flat();
     const ports = portsOf([spec]).filter((one) => !portsOf(own).some((two) => collide(one, two)));
@@ -47,7 +48,10 @@ export function* heldClaimRule({ view, spec, before }: RuleInput): Objections {
   }
 }
 
-/** A deployment needs its ports and routes for longer than its rollouts do: they may be between owners, or come back in an undo. */
+/**
+ * Reserves a stack's ports and routes until its deployment has ended. That outlasts the rollouts, because a port may be
+ * moving between services, or be needed again by an undo.
+ */
 export function* deploymentClaimRule({ view, spec, before }: RuleInput): Objections {
   const all = reservationsIn(view);
   const own = all.find(({ stack }) => stack === spec.Labels?.[stackLabel]);
@@ -96,8 +100,8 @@ export function claimChanges(
 }
 
 /**
- * For a deployment. A new claim ranks behind one from outside the stack, even if that has only waited so far. The other
- * service would then keep the route, or get it from the stack's former owner.
+ * Returns why a deployment would not get one of the routes that it adds. A new claim ranks behind that of a service
+ * outside the stack, even one that is still waiting for the route, so that service would keep or get it.
  */
 export function whyRouteIsTaken(
   view: ClusterView,

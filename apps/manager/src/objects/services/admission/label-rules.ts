@@ -15,7 +15,7 @@ const known = declaredLabels.map(({ name }) => name);
 /** Ignoring one of these would leave something unprotected that the user believes to be protected. */
 const protections: readonly Label[] = [...guards.map(({ label }) => label), serviceLabels.ports.allow];
 
-/** What people call them. */
+/** Other words that people use for these labels, to recognize a wrong name. */
 const otherWords = new Map([
   [serviceLabels.http.auth.name, /auth|passw/],
   [serviceLabels.http.login.name, /login|sso|oidc/],

@@ -8,7 +8,7 @@ import { wrongPort } from './wrong-port.js';
 
 /** The time that a program gets to open its port. */
 const startMs = 10_000;
-/** The limit on questions to nodes in one look. Open ports are remembered, so later looks reach the other routes. */
+/** The most routes that one call checks. Open ports are remembered, so later calls get to the other routes. */
 const questionsMax = 32;
 
 type Ask = (view: ClusterView, service: Readonly<Service>, route: string) => ReturnType<typeof findListeners>;

@@ -155,7 +155,9 @@ function withCrash(kind: FailureKind, { count = 0, outOfMemory = 0 }: Partial<Co
   return { count: count + 1, outOfMemory: outOfMemory + Number(kind === 'out-of-memory') };
 }
 
-/** The kernel may kill a worker process and leave the task running, which only the task's node sees. */
+/**
+ * Finds running tasks in which the kernel has killed a process for lack of memory. Only their nodes know about that.
+ */
 export function killedProcesses(view: ClusterView, nodes: Iterable<GatheredHealth>): Identified[] {
   const counts = new Map<Readonly<Service>, number>();
   for (const { id, health } of nodes)

@@ -1,4 +1,7 @@
-/** Finds the tasks that `docker pause` has frozen. They still count as running, and only their nodes know better. Pure. */
+/**
+ * Finds the tasks that `docker pause` has frozen. The store still shows them as running, so this reads the nodes'
+ * health reports. Pure.
+ */
 import { isWanted, type ClusterView, type GatheredHealth } from '#libs/model';
 import { aboutService, onNode, problem, type Identified } from '#libs/status';
 

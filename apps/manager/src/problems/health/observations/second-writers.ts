@@ -1,5 +1,6 @@
 /**
- * Finds the exclusive volumes that have several writers, which admission lets go on if they are stored so. Pure.
+ * Finds the exclusive volumes that have several writers. Admission refuses a new second writer, but tolerates existing
+ * ones. Pure.
  */
 import { contestedDataOf, isExclusiveData, sharableDataOf, writes } from '#libs/compose/changes';
 import {
@@ -82,7 +83,7 @@ function writersByVolume(view: ClusterView, spec: ServiceSpec): Writers[] {
   return [...local, ...outside];
 }
 
-/** A job works beside its database on purpose. */
+/** Returns the running writers. Leaves out jobs, because a job may be meant to work beside its database. */
 function tasksOf(
   view: ClusterView,
   services: readonly Readonly<Service>[],

@@ -43,7 +43,7 @@ export function wrongPort(
 /** Returns the `NAME=VALUE`, quoted for a shell, that sends the requests for one port to another. */
 function labelFor({ Name, Labels = {} }: Spec, from: number, to: number): string {
   const { sites, port } = serviceLabels.http;
-  // A port behind a host name overrides the other label.
+  // If a host name has a port, change that one, because it overrides the port label.
   const hosts = sites.textIn({ Labels }) ?? '';
   const moved = hosts.replace(new RegExp(`:${from}(?=[\\s,/]|$)`, 'g'), `:${to}`);
   if (moved !== hosts) return `'${sites.name}=${moved.replace(/[\s,]+/g, ',').replaceAll("'", "'\\''")}'`;
