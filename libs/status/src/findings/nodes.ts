@@ -44,12 +44,13 @@ export function revive(node: NodeFacts): string | RemoteCommand {
     : onNode(node, 'systemctl restart enxame');
 }
 
-/** In the finding of an automatic failover that is under way. */
+/** These words mark the finding of an automatic failover that is under way. */
 export const takingOver = 'is taking over';
 
 export function nodeStates({ nodes, leaderFault, observed = [] }: ClusterFacts): Identified[] {
   const isFailingOver = observed.some(({ check, what }) => check === 'standby' && what.includes(takingOver));
-  // A failover needs three managers, and may begin when a disconnected node counts as down.
+  // Do not suggest removing one of three managers while a failover runs or may soon begin, because a failover needs
+  // three managers.
   const isNeeded = ({ role, state }: NodeFacts): boolean =>
     role !== 'worker' &&
     nodes.filter((each) => each.role !== 'worker').length === 3 &&
@@ -132,7 +133,7 @@ export function diskAndCertificate(node: {
   const { bytes, freeBytes, path, fullInMs } = health.disk;
   const found: Identified[] = [];
   const free = `${formatBytes(freeBytes)} of ${formatBytes(bytes)} free in ${path}`;
-  // Images are on another disk then.
+  // If the volumes have a disk of their own, pruning images frees no space on it.
   const cures = path.endsWith('/volumes')
     ? [
         'enxame volume ls   # see what uses the space',
@@ -165,48 +166,44 @@ export function diskAndCertificate(node: {
 
 const crashesMin = 3;
 
-export function managerCrashes({ nodes }: ClusterFacts): Identified[] {
-  return nodes
-    .filter(({ health }) => (health?.managerCrashes ?? 0) >= crashesMin)
-    .map((node) =>
-      aboutNode('manager', node, {
-        ...problem(`The manager on ${node.name} keeps crashing.`, onNode(node, 'journalctl -u enxame')),
-        details: ['Each change of the leader delays deployments and automatic failovers.'],
-      }),
-    );
-}
+/** A check that makes at most one finding about each node. */
+const ofEachNode =
+  (check: string, find: (node: NodeFacts) => Found | undefined) =>
+  ({ nodes }: ClusterFacts): Identified[] =>
+    nodes.flatMap((node) => {
+      const found = find(node);
+      return found ? aboutNode(check, node, found) : [];
+    });
+
+export const managerCrashes = ofEachNode('manager', (node) => {
+  if ((node.health?.managerCrashes ?? 0) < crashesMin) return undefined;
+  return {
+    ...problem(`The manager on ${node.name} keeps crashing.`, onNode(node, 'journalctl -u enxame')),
+    details: ['Each change of the leader delays deployments and automatic failovers.'],
+  };
+});
 
 /** Managers that refuse the clients with API tokens, such as CI jobs and the dashboard. */
-export function apiPorts({ nodes }: ClusterFacts): Identified[] {
-  return nodes.flatMap((node) => {
-    const fault = node.health?.apiFault;
-    if (fault === undefined) return [];
-    const next = fault.includes('EADDRINUSE')
-      ? 'ss -ltnp   # shows which program has the port'
-      : 'journalctl -u enxame';
-    return aboutNode(
-      'api',
-      node,
-      problem(`The HTTPS API on ${node.name} has a problem${because(fault)}`, onNode(node, next)),
-    );
-  });
-}
+export const apiPorts = ofEachNode('api', (node) => {
+  const fault = node.health?.apiFault;
+  if (fault === undefined) return undefined;
+  const next = fault.includes('EADDRINUSE')
+    ? 'ss -ltnp   # shows which program has the port'
+    : 'journalctl -u enxame';
+  return problem(`The HTTPS API on ${node.name} has a problem${because(fault)}`, onNode(node, next));
+});
 
-/** Such a node writes new volumes to its root disk, where the returning disk would hide them. */
-export function missingDisks({ nodes }: ClusterFacts): Identified[] {
-  return nodes.flatMap((node) => {
-    const fault = node.health?.missingDisk;
-    return fault === undefined
-      ? []
-      : aboutNode(
-          'volumes-disk',
-          node,
-          problem(`On ${node.name}, ${fault}`, onNode(node, 'findmnt --verify')),
-        );
-  });
-}
+/** A node whose disk for volumes is missing writes new volumes to its root disk, where the returning disk would hide them. */
+export const missingDisks = ofEachNode('volumes-disk', (node) => {
+  const fault = node.health?.missingDisk;
+  if (fault === undefined) return undefined;
+  return problem(`On ${node.name}, ${fault}`, onNode(node, 'findmnt --verify'));
+});
 
-/** The clocks were compared with that of one manager, which is the wrong one if most nodes agree on another time. */
+/**
+ * The clocks were compared with one manager's. If most nodes agree on another time, that manager is wrong, and this
+ * returns their offset.
+ */
 function usualAheadMs(nodes: ClusterFacts['nodes']): number {
   const all = nodes.flatMap(({ health }) => health?.clockAheadMs ?? []).sort((a, b) => a - b);
   const median = all[Math.floor(all.length / 2)] ?? 0;
@@ -217,31 +214,19 @@ function usualAheadMs(nodes: ClusterFacts['nodes']): number {
 
 export function clocks({ nodes, nowMs }: ClusterFacts): Identified[] {
   const usualMs = usualAheadMs(nodes);
+  const setClock = (node: NodeFacts): RemoteCommand => onNode(node, 'timedatectl set-ntp true');
   return nodes.flatMap((node) => {
     if (node.silence === 'clock') {
       const text =
         `The certificate of ${node.name} is not valid yet: its start time is later than this manager's clock (${new Date(nowMs).toISOString()}). ` +
         "Either this manager's clock is behind, or the certificate was issued by a manager whose clock was ahead. The node renews the certificate once the clocks are correct.";
-      return aboutNode(
-        'clock',
-        node,
-        problem(
-          text,
-          ...nodes
-            .filter((each) => each !== node && each.role !== 'worker')
-            .map((each) => onNode(each, 'timedatectl set-ntp true')),
-          onNode(node, 'timedatectl set-ntp true'),
-        ),
-      );
+      const managers = nodes.filter((each) => each !== node && each.role !== 'worker');
+      return aboutNode('clock', node, problem(text, ...[...managers, node].map(setClock)));
     }
     const aheadMs = (node.health?.clockAheadMs ?? usualMs) - usualMs;
     if (Math.abs(aheadMs) <= clockSkewMsMax) return [];
     const skew = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
-    return aboutNode(
-      'clock',
-      node,
-      problem(`The clock of ${node.name} is ${skew}.`, onNode(node, 'timedatectl set-ntp true')),
-    );
+    return aboutNode('clock', node, problem(`The clock of ${node.name} is ${skew}.`, setClock(node)));
   });
 }
 

@@ -5,6 +5,7 @@
 import {
   canLink,
   EnxameError,
+  invalidArgument,
   isLinkEncrypted,
   isPublicAddress,
   trafficEncryptionOf,
@@ -47,7 +48,7 @@ export function checkLinkKey(key: string): void {
 export const mtuMin = 1_000;
 
 function invalid(field: string, rule: string): EnxameError {
-  return new EnxameError('invalid-argument', `${field}: ${rule}`);
+  return invalidArgument(`${field}: ${rule}`);
 }
 
 /** Normalizes an address, because an IPv6 address can be written in many ways. */
@@ -105,7 +106,10 @@ export function requireOwnAddresses(
   }
 }
 
-/** WireGuard tells peers apart by their keys: a second node with the same key would get the first one's traffic. */
+/**
+ * True if another live node has this key. WireGuard tells peers apart by their keys, so the two would get each other's
+ * traffic.
+ */
 export function isLinkKeyTaken(
   view: Pick<ClusterView, 'nodes'>,
   { nodeId, remote }: Claimant,

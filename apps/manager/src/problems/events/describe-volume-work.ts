@@ -42,7 +42,7 @@ export function describeVolumeWork(change: AppliedChange, view: ClusterView): Vo
   ].map((work) => ({ ...work, service: work.service ?? serviceWith(view, work.volume) }));
 }
 
-/** The leader does the work later, so only the request has an author. */
+/** Describes who requested or cancelled work. The leader does the work later, so its other events have no author. */
 function* ofRequest(change: AppliedChange, author: string): Generator<VolumeWork> {
   const changes = [change];
   const work = (volume: string, subject: string, verb = 'requested'): VolumeWork => ({
@@ -108,30 +108,21 @@ function ofPromotion(view: ClusterView, { before, after }: RowChange<Promotion>)
   const promoted = `${subject} has taken over from ${from.hostname}${cause ? ` by itself, because ${cause}` : ''}.`;
   const uncopied = usersOf(view, volumes).flatMap((service) => uncopiedDataOf(view, service, !loss));
   const rest = uncopied.length > 0 ? ` The standby did not include ${uncopied.join(' or ')}.` : '';
+  const alert = { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] };
   if (after.isReturn && loss === undefined) {
     const message = `${promoted} A service could not start on ${from.hostname}, so a failover to it would not work either.`;
     return [
-      {
-        volume,
-        message,
-        alert: { key: `promoted/volume/${volume}`, commands: [`docker node ps --no-trunc ${from.hostname}`] },
-      },
+      { volume, message, alert: { ...alert, commands: [`docker node ps --no-trunc ${from.hostname}`] } },
     ];
   }
   if (loss === undefined)
-    return [
-      {
-        volume,
-        message: `${promoted} Nothing was lost.${rest}`,
-        ...(diskFault && { alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }),
-      },
-    ];
+    return [{ volume, message: `${promoted} Nothing was lost.${rest}`, ...(diskFault && { alert }) }];
   const since = new Date(loss.sinceMs).toISOString().replace(/\.\d+/, '');
   const message = `${promoted} At most ${lostSecondsOf(loss)} seconds of writes were lost, those since ${since}.${after.doubt ? ` But ${after.doubt}.` : ''}${rest}`;
-  return [{ volume, message, alert: { key: `promoted/volume/${volume}`, commands: ['enxame volume ls'] } }];
+  return [{ volume, message, alert }];
 }
 
-/** A scheduled operation is deleted when it ends, so only the volume's record shows its outcome. */
+/** Describes backups and drills from the volume's record, because a scheduled operation is deleted when it ends. */
 function* ofRecord({ before, after }: RowChange<BackupRecord>): Generator<VolumeWork> {
   if (after === undefined) return;
   const { id: volume, lastBackup, failure, lastDrill } = withDrillsOfDetail(after);

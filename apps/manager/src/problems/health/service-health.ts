@@ -26,6 +26,7 @@ import {
 } from '#libs/orchestrator';
 import { placementRules, whyNodeRefuses } from '#libs/scheduler';
 import { aftermathMs } from '#libs/status';
+import { byHostname } from '../../objects/nodes/node.presenter.js';
 import { isUndoneJob } from '../../releases/deployments/deployment-table.js';
 import { scheduleNotes } from '../../scheduling/cron/schedule-health.js';
 
@@ -51,7 +52,7 @@ export function assessService(
   const slots = slotsOf(view, service);
   const live = slots.flatMap((slot) => slot.filter(isLive));
   const finished = slots.filter((slot) => !willRun(slot));
-  // A slot's newest task may belong to an update that was rolled back.
+  // Prefer the current revision, because a slot's newest task may belong to an update that was rolled back.
   const lastOf = (slot: Slot) =>
     slot.findLast((task) => task.revisionId === service.revisionId) ?? slot.at(-1)!;
   const abandoned = finished.filter((slot) => isAbandoned(view, service, lastOf(slot)));
@@ -116,20 +117,15 @@ function isGlobal({ spec }: Readonly<Service>): boolean {
 }
 
 function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
-  const slots = new Map<string | number | undefined, Slot>();
   const run = lastRunOf(view, service.id)?.number;
-  for (const task of view.tasksOfService(service.id)) {
-    if (task.run !== run) continue;
+  const tasks = view.tasksOfService(service.id).filter((task) => {
+    if (task.run !== run || task.desiredState === 'remove') return false;
     // Each run of a job has its own revision, and only the current run counts.
-    if (task.desiredState === 'remove' || (isJob(service.spec) && task.revisionId !== service.revisionId))
-      continue;
-    // The tasks that a halt has stopped would hide the failure that led to it.
-    if (task.isHalted && !hasExited(task)) continue;
-    const key = isGlobal(service) ? task.nodeId : task.slot;
-    const slot = slots.get(key);
-    if (slot === undefined) slots.set(key, [task]);
-    else slot.push(task);
-  }
+    if (isJob(service.spec) && task.revisionId !== service.revisionId) return false;
+    // Skip the tasks that a halt has stopped, because they would hide the failure that led to it.
+    return !task.isHalted || hasExited(task);
+  });
+  const slots = Map.groupBy(tasks, (task) => (isGlobal(service) ? task.nodeId : task.slot));
   return [...slots.values()].map((slot) => slot.sort((a, b) => a.createdAtMs - b.createdAtMs));
 }
 
@@ -183,7 +179,10 @@ function mayHaveServed({ status }: Readonly<Task>): boolean {
   return status.upMs !== undefined || status.state === 'running' || status.state === 'orphaned';
 }
 
-/** A task that was given up while it ran, as on a lost node, has no end on record. Earlier exits explain nothing. */
+/**
+ * Drops the tasks up to the last one that was given up while it ran, as on a lost node. Exits before that do not
+ * explain why the slot is down now.
+ */
 function sinceLastRun(slot: Slot): Slot {
   return slot.slice(slot.findLastIndex((task) => !isWanted(task) && task.status.state === 'running') + 1);
 }
@@ -226,7 +225,10 @@ function lostNodeOf(
   });
 }
 
-/** A global service without a node has no task and wants none, so its count of 0/0 looks healthy. */
+/**
+ * Explains why no node accepts a global service. It then has no task and wants none, so its count of 0/0 would look
+ * healthy.
+ */
 function whyNoNode(view: ClusterView, service: Readonly<Service>): ServiceHealth['noNode'] {
   if (service.spec.Mode?.Global === undefined || isHalted(service) || !takesRequests(view, service))
     return undefined;
@@ -253,7 +255,7 @@ function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): 
     return undefined;
   if (first.run !== undefined || placementRules(view, service.spec).packs) return undefined;
   if (!live.every((task) => isUp(task) && task.nodeId === first.nodeId)) return undefined;
-  // Moving a replica would separate it from its data.
+  // Do not suggest spreading replicas with volumes, because a move would separate them from their data.
   if (first.status.container?.hasAnonymousVolumes) return undefined;
   if (service.spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type }) => Type === 'volume'))
     return undefined;
@@ -265,9 +267,7 @@ function onlyNodeOf(view: ClusterView, service: Readonly<Service>, live: Slot): 
 function firstNodes(view: ClusterView): Readonly<Node>[] {
   const nodes = [];
   for (const node of view.nodes.all()) if (nodes.push(node) === nodesExplainedMax) break;
-  return nodes.sort((a, b) =>
-    a.description.hostname.localeCompare(b.description.hostname, 'en', { numeric: true }),
-  );
+  return nodes.sort(byHostname);
 }
 
 export function troubleOf(

@@ -1,5 +1,6 @@
 /**
- * Finds the exclusive volumes that have several writers, which admission lets go on if they are stored so. Pure.
+ * Finds the exclusive volumes that have several writers. Admission refuses a new second writer, but tolerates existing
+ * ones. Pure.
  */
 import { contestedDataOf, isExclusiveData, sharableDataOf, writes } from '#libs/compose/changes';
 import {
@@ -23,12 +24,8 @@ export function secondWriters(view: ClusterView): Identified[] {
     .flatMap(({ id, spec }) =>
       writersByVolume(view, spec).flatMap(({ volume, writers, isRemote }) => {
         if (!isExclusiveData(spec, volume)) return [];
-        const byPlace = new Map<unknown, Readonly<Task>[]>();
-        for (const task of writers.filter((each) => contests(view, spec, each, volume))) {
-          const place = isRemote || task.nodeId;
-          if (!byPlace.has(place)) byPlace.set(place, []);
-          byPlace.get(place)!.push(task);
-        }
+        const contesting = writers.filter((each) => contests(view, spec, each, volume));
+        const byPlace = Map.groupBy(contesting, ({ nodeId }) => isRemote || nodeId);
         const tasks = [...byPlace.values()].find(
           (all) => all.length > 1 && all.some(({ serviceId }) => serviceId === id),
         );
@@ -86,7 +83,7 @@ function writersByVolume(view: ClusterView, spec: ServiceSpec): Writers[] {
   return [...local, ...outside];
 }
 
-/** A job works beside its database on purpose. */
+/** Returns the running writers. Leaves out jobs, because a job may be meant to work beside its database. */
 function tasksOf(
   view: ClusterView,
   services: readonly Readonly<Service>[],
