@@ -1,6 +1,7 @@
 /** Wraps an exchange in the request and response objects that route handlers receive. */
+import { readBytes } from '#libs/http';
 import { EnxameError } from '#libs/model';
-import type { IncomingHttpHeaders } from 'node:http';
+import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
 import { Readable, type Duplex } from 'node:stream';
 import type { Exchange } from './exchange.js';
 import { whyNotJson } from './json-syntax.js';
@@ -71,7 +72,7 @@ export function refuseOtherTypes(headers: IncomingHttpHeaders): void {
  * JSON.
  */
 export async function readJson(body: Readable, contentLength: string | undefined): Promise<unknown> {
-  return parseJson(await readBytes(body, contentLength));
+  return parseJson(await readBody(body, contentLength));
 }
 
 /**
@@ -85,7 +86,7 @@ export function peekJson(request: ApiRequest): Promise<{ body: unknown; exchange
 /** Like `peekJson`, for use before the request is routed. */
 export async function peekJsonOf(exchange: Exchange): Promise<{ body: unknown; exchange: Exchange }> {
   requireJson(exchange.request.headers);
-  const bytes = await readBytes(exchange.body, exchange.request.headers['content-length']);
+  const bytes = await readBody(exchange.body, exchange.request.headers['content-length']);
   return { body: parseJson(bytes), exchange: { ...exchange, body: Readable.from([bytes]) } };
 }
 
@@ -94,16 +95,11 @@ export function requireJsonSize(contentLength: string | undefined): void {
   if (Number(contentLength ?? 0) > jsonBodyBytesMax) throw tooLarge();
 }
 
-async function readBytes(body: Readable, contentLength: string | undefined): Promise<Buffer> {
+async function readBody(body: Readable, contentLength: string | undefined): Promise<Buffer> {
   requireJsonSize(contentLength);
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of body as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > jsonBodyBytesMax) throw tooLarge();
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const bytes = await readBytes(body, jsonBodyBytesMax);
+  if (bytes === undefined) throw tooLarge();
+  return bytes;
 }
 
 function parseJson(bytes: Buffer): unknown {
@@ -123,18 +119,25 @@ function tooLarge(): EnxameError {
   );
 }
 
+export function sendJson(
+  response: ServerResponse,
+  status: number,
+  body: unknown,
+  headers?: Record<string, string>,
+): void {
+  const text = Buffer.from(`${JSON.stringify(body)}\n`);
+  response.writeHead(status, {
+    'Content-Type': 'application/json',
+    'Content-Length': text.length,
+    ...headers,
+  });
+  response.end(text);
+}
+
 export function responseOf(exchange: Exchange): ApiResponse {
   const { response } = exchange;
   return {
-    json(status, body, headers) {
-      const text = Buffer.from(`${JSON.stringify(body)}\n`);
-      response.writeHead(status, {
-        'Content-Type': 'application/json',
-        'Content-Length': text.length,
-        ...headers,
-      });
-      response.end(text);
-    },
+    json: (status, body, headers) => sendJson(response, status, body, headers),
     empty(status, headers) {
       const mayCarryBody = status !== 204 && status !== 304;
       response.writeHead(status, { ...(mayCarryBody ? { 'Content-Length': '0' } : {}), ...headers });

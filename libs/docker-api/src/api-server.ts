@@ -10,7 +10,7 @@ import {
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Server as TlsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
-import { requestOf, responseOf } from './api-exchange.js';
+import { requestOf, responseOf, sendJson } from './api-exchange.js';
 import { splitVersion } from './api-version.js';
 import {
   type Caller,
@@ -214,10 +214,4 @@ function restOfBody(request: IncomingMessage): Promise<void> {
     request.on('data', count);
     request.resume();
   });
-}
-
-function sendJson(response: ServerResponse, status: number, body: unknown): void {
-  const text = Buffer.from(`${JSON.stringify(body)}\n`);
-  response.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': text.length });
-  response.end(text);
 }

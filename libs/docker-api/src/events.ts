@@ -3,24 +3,6 @@ import { EnxameError, type ClusterEvent } from '#libs/model';
 import { anyValue, labelsMatch, parseFilters } from './filters.js';
 import type { Filters } from './contract.js';
 
-export const eventFilterNames = [
-  'config',
-  'container',
-  'daemon',
-  'event',
-  'image',
-  'label',
-  'network',
-  'node',
-  'plugin',
-  'scope',
-  'secret',
-  'service',
-  'task',
-  'type',
-  'volume',
-] as const;
-
 /** Filters that name an object of their type, by id or name. */
 const objectFilters = [
   'config',
@@ -34,6 +16,7 @@ const objectFilters = [
   'task',
   'volume',
 ] as const;
+const eventFilterNames = [...objectFilters, 'event', 'image', 'label', 'scope', 'type'];
 
 export interface EventQuery {
   sinceNano?: bigint;
@@ -57,12 +40,7 @@ export function parseEventQuery(query: URLSearchParams, nowMs: number): EventQue
   }
   const follow = untilNano === undefined || untilNano > BigInt(nowMs) * 1_000_000n;
   const filters = parseFilters(query.get('filters'), eventFilterNames);
-  return {
-    ...(sinceNano === undefined ? {} : { sinceNano }),
-    ...(untilNano === undefined ? {} : { untilNano }),
-    follow,
-    filters,
-  };
+  return { sinceNano, untilNano, follow, filters };
 }
 
 /**

@@ -33,12 +33,7 @@ const upgradeBodyBytesMax = 1024 * 1024;
 const upgradeBodyWaitMs = 30_000;
 const firstChunkWaitMs = 200;
 
-export interface RequestTarget {
-  version: readonly [number, number];
-  path: string;
-  query: URLSearchParams;
-  caller: Caller;
-}
+export type RequestTarget = Pick<Exchange, 'version' | 'path' | 'query' | 'caller'>;
 
 /** Owner of the abort signal, and of connections that are taken over. */
 export interface ExchangeOwner {
@@ -123,10 +118,8 @@ export async function readUpgradeBody(
   socket: Duplex,
   head: Buffer,
 ): Promise<Buffer> {
-  if (request.headers['transfer-encoding'] !== undefined) {
-    if (head.length > 0) socket.unshift(head);
-    return readChunked(socket);
-  }
+  if (head.length > 0) socket.unshift(head);
+  if (request.headers['transfer-encoding'] !== undefined) return readChunked(socket);
   const length = Number(request.headers['content-length'] ?? 0);
   if (!Number.isSafeInteger(length) || length < 0 || length > upgradeBodyBytesMax) {
     throw new EnxameError(
@@ -134,7 +127,6 @@ export async function readUpgradeBody(
       `the body of a request with an Upgrade header must not exceed ${upgradeBodyBytesMax} bytes`,
     );
   }
-  if (head.length > 0) socket.unshift(head);
   if (length === 0) return Buffer.alloc(0);
   return readExactly(socket, length);
 }

@@ -56,6 +56,16 @@ export function anyValue(filters: Filters, name: string, accepts: (value: string
   return values === undefined || values.some(accepts);
 }
 
+/** As in Docker, the pattern is a regular expression. An invalid one is matched literally. */
+export function patternMatches(text: string, pattern: string): boolean {
+  if (pattern.length > 200) return false;
+  try {
+    return new RegExp(pattern).test(text);
+  } catch {
+    return text.includes(pattern);
+  }
+}
+
 /** Docker's label filter: every `key` must be present, and every `key=value` must match. */
 export function labelsMatch(
   filters: Filters,

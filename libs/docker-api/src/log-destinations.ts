@@ -52,7 +52,7 @@ const facilities = [
   ...Array.from({ length: 8 }, (_, i) => `local${i}`),
 ];
 
-/** Drivers that do not forward logs. A name that is not a built-in driver is assumed to be a plugin. */
+/** Drivers that do not forward logs. Any other unknown name is taken for a plugin. */
 const ownDrivers = ['', 'json-file', 'local', 'none'];
 
 /** Returns undefined if the driver does not forward logs. Throws `invalid-argument` for an invalid option. */
@@ -76,7 +76,11 @@ export function logDestinationOf(driver: string, options: Options): LogDestinati
 function syslogOf(options: Options): Omit<Extract<LogDestination, { driver: 'syslog' }>, 'driver' | 'tag'> {
   const address = options['syslog-address'] || `unixgram://${syslogSocket}`;
   const endpoint = endpointOf(address, 'syslog-address', {
-    kinds: { udp: 514, tcp: 514, 'tcp+tls': 6514, unix: 0, unixgram: 0 },
+    udp: 514,
+    tcp: 514,
+    'tcp+tls': 6514,
+    unix: 0,
+    unixgram: 0,
   });
   const wanted = options['syslog-facility'] ?? 'daemon';
   const facility = /^\d{1,2}$/.test(wanted) ? Number(wanted) : facilities.indexOf(wanted);
@@ -100,28 +104,23 @@ function syslogOf(options: Options): Omit<Extract<LogDestination, { driver: 'sys
   };
 }
 
+const duration = { pattern: /^(0|(\d+(\.\d+)?(ns|us|\u00b5s|ms|s|m|h))+)$/, words: 'a duration such as 1s' };
+const count = { pattern: /^\d+$/, words: 'a whole number' };
+
 /**
  * Options for the retries and buffers of Docker's drivers. They have no effect in Enxame, where lines stay on the node
  * until they are sent. Values that Docker rejects are still rejected.
  */
 const retryOptions: Readonly<Record<string, { pattern: RegExp; words: string }>> = {
-  'fluentd-async-reconnect-interval': duration(),
+  'fluentd-async-reconnect-interval': duration,
   'fluentd-buffer-limit': { pattern: /^\d+(\.\d+)? ?([kmgtp]i?)?b?$/i, words: 'a size such as 1MB' },
-  'fluentd-max-retries': count(),
-  'fluentd-read-timeout': duration(),
-  'fluentd-retry-wait': duration(),
-  'fluentd-write-timeout': duration(),
-  'gelf-tcp-max-reconnect': count(),
-  'gelf-tcp-reconnect-delay': count(),
+  'fluentd-max-retries': count,
+  'fluentd-read-timeout': duration,
+  'fluentd-retry-wait': duration,
+  'fluentd-write-timeout': duration,
+  'gelf-tcp-max-reconnect': count,
+  'gelf-tcp-reconnect-delay': count,
 };
-
-function duration(): { pattern: RegExp; words: string } {
-  return { pattern: /^(0|(\d+(\.\d+)?(ns|us|\u00b5s|ms|s|m|h))+)$/, words: 'a duration such as 1s' };
-}
-
-function count(): { pattern: RegExp; words: string } {
-  return { pattern: /^\d+$/, words: 'a whole number' };
-}
 
 function checkRetryOptions(options: Options): void {
   for (const [name, { pattern, words }] of Object.entries(retryOptions)) {
@@ -134,7 +133,7 @@ function checkRetryOptions(options: Options): void {
 function gelfOf(options: Options): Omit<Extract<LogDestination, { driver: 'gelf' }>, 'driver' | 'tag'> {
   const address = options['gelf-address'] ?? '';
   if (address === '') throw invalidArgument('gelf-address is a required parameter');
-  const endpoint = endpointOf(address, 'gelf-address', { kinds: { udp: undefined, tcp: undefined } });
+  const endpoint = endpointOf(address, 'gelf-address', { udp: undefined, tcp: undefined });
   const asked = options['gelf-compression-type'] ?? 'gzip';
   const compression = (['gzip', 'zlib', 'none'] as const).find((each) => each === asked);
   if (compression === undefined)
@@ -151,7 +150,9 @@ function gelfOf(options: Options): Omit<Extract<LogDestination, { driver: 'gelf'
 function fluentdOf(options: Options): Omit<Extract<LogDestination, { driver: 'fluentd' }>, 'driver' | 'tag'> {
   const address = options['fluentd-address'] || '127.0.0.1:24224';
   const endpoint = endpointOf(address.includes('://') ? address : `tcp://${address}`, 'fluentd-address', {
-    kinds: { tcp: 24224, tls: 24224, unix: 0 },
+    tcp: 24224,
+    tls: 24224,
+    unix: 0,
   });
   checkRetryOptions(options);
   const hasFractions = /^(1|t|true)$/i.test(options['fluentd-sub-second-precision'] ?? '');
@@ -162,7 +163,7 @@ function fluentdOf(options: Options): Omit<Extract<LogDestination, { driver: 'fl
 function endpointOf(
   text: string,
   option: string,
-  { kinds }: { kinds: Readonly<Record<string, number | undefined>> },
+  kinds: Readonly<Record<string, number | undefined>>,
 ): LogEndpoint {
   const wrong = (why: string): EnxameError =>
     invalidArgument(`invalid ${option} ${JSON.stringify(text)}: ${why}`);

@@ -9,8 +9,6 @@ type Routed = Pick<Route, 'method' | 'path'>;
 
 export interface RouteTable<R extends Routed = Route> {
   find(method: string, path: string): { route: R; params: Record<string, string> } | undefined;
-  /** True if any method has a route for this path. */
-  knows(path: string): boolean;
 }
 
 interface CompiledRoute<R extends Routed = Routed> {
@@ -42,7 +40,7 @@ export function createRouteTable<R extends Routed>(routes: readonly R[]): RouteT
     // HEAD falls back to the GET route. The server omits the body.
     return method === 'HEAD' ? find('GET', path) : undefined;
   }
-  return { find, knows: (path) => compiled.some((entry) => entry.pattern.test(path)) };
+  return { find };
 }
 
 function compile<R extends Routed>(route: R): CompiledRoute<R> {

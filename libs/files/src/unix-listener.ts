@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { createConnection, type Server } from 'node:net';
 import { dirname } from 'node:path';
+import { once } from 'node:events';
 
 /** The kernel's limit for a socket address, without the terminating zero. */
 const socketPathBytesMax = 107;
@@ -37,19 +38,14 @@ export async function listenUnix(server: Server, path: string, { mode, group }: 
     }
     rmSync(path, { force: true });
   }
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    // The file exists as soon as it is bound, so the umask keeps other users out until its mode is set.
-    const mask = process.umask(0o177);
-    try {
-      server.listen(path, () => {
-        server.off('error', reject);
-        resolve();
-      });
-    } finally {
-      process.umask(mask);
-    }
-  });
+  // The file exists as soon as it is bound, so the umask keeps other users out until its mode is set.
+  const mask = process.umask(0o177);
+  try {
+    server.listen(path);
+  } finally {
+    process.umask(mask);
+  }
+  await once(server, 'listening');
   const groupId = group === undefined ? undefined : groupIdOf(group, readFileSync('/etc/group', 'utf8'));
   if (groupId !== undefined) chownSync(path, 0, groupId);
   chmodSync(path, mode);

@@ -91,7 +91,7 @@ export class ProxyRules {
 }
 
 function isLoopback(host: string): boolean {
-  return isIP(host) !== 0 && loopback.check(host, isIP(host) === 6 ? 'ipv6' : 'ipv4');
+  return isIP(host) !== 0 && loopback.check(host, familyOf(host));
 }
 
 const loopback = new BlockList();

@@ -68,10 +68,10 @@ export function send({ body, timeoutMs, headTimeoutMs, ...head }: HttpRequest): 
 
 /** Returns undefined, and closes the response, if it is larger than `bytesMax`. */
 export async function readBytes(
-  response: AsyncIterable<Buffer>,
+  response: AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): Promise<Buffer | undefined> {
-  const chunks: Buffer[] = [];
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of response) {
     bytes += chunk.length;

@@ -7,7 +7,18 @@ const nothing: object = new Proxy({}, { get: () => () => undefined });
 
 describe('the engine of a node', () => {
   it('registers each API route only once', () => {
-    const options = new Proxy({}, { get: (_, name) => (name === 'stateDir' ? '/nowhere' : nothing) });
+    const names = [
+      'node',
+      'runtime',
+      'plugins',
+      'images',
+      'volumes',
+      'network',
+      'networkDir',
+      'cluster',
+      'faults',
+    ];
+    const options = { ...Object.fromEntries(names.map((name) => [name, nothing])), stateDir: '/nowhere' };
     const engine = createEngine(options as unknown as EngineOptions);
     expect(() => createRouteTable(engine.routes)).to.not.throw();
   });

@@ -7,13 +7,7 @@ import type { Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
 import type { LeaseTerms } from '#libs/leases';
 import type { Log } from '#libs/log';
-import {
-  defaultBuildCacheLimits,
-  type ContainerId,
-  type FaultDomains,
-  type ImageId,
-  type NodeConfig,
-} from '#libs/model';
+import { defaultBuildCacheLimits, type FaultDomains, type ImageId, type NodeConfig } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
 import {
   BuildCgroup,
@@ -72,6 +66,7 @@ import { removalRoute } from './volumes/volume-routes.js';
 import { VolumeStaging } from './volumes/volume-staging.js';
 import { RunningBuilds } from './build/running-builds.js';
 import { previewRemovalRoute } from './preview-removal.js';
+import { logDriverOf } from './containers/request/log-attributes.js';
 
 export interface EngineOptions extends EnginePlaces {
   node: NodeDefaults &
@@ -126,74 +121,52 @@ export interface Engine {
 }
 
 export function createEngine(options: EngineOptions): Engine {
-  const { runtime, plugins, images, volumes, log } = options;
-  const nowMs = (): number => options.nowMs();
+  const { runtime, plugins, images, volumes, nowMs, log } = options;
   const networks = new LocalNetworks(options.networkDir);
   const configs = new NetworkConfigs(options.networkDir);
   const logWarning = (error: unknown, what: string): void => log('warn', what, { error });
   const clusterNetworks = new ClusterNetworks({
-    runtime,
-    network: options.network,
-    cluster: options.cluster,
+    ...options,
     inTurn: (id, change) => containerNetworks.inTurn(id, change),
     log: logWarning,
   });
   const maker = new NetworkMaker({
-    network: options.network,
+    ...options,
     networks,
     configs,
     driverOptions: options.node.network.own?.driverOptions,
-    runtime,
-    plugins,
     apply: () => containerNetworks.apply(),
-    notify: (notice) => options.notify(notice),
-    nowMs,
     log: logWarning,
   });
   const containerNetworks: ContainerNetworks = new ContainerNetworks({
-    predefined: options.predefined,
+    ...options,
     hasNoBridge: options.node.network.own?.hasNoBridge === true,
-    runtime,
-    network: options.network,
     networks,
-    plugins,
     cluster: clusterNetworks,
     maker,
     log: logWarning,
   });
   const logs = new LogForwarder(options);
-  const standbys = new StandbyStore({ stateDir: options.stateDir, volumes, runtime });
+  const standbys = new StandbyStore(options);
   const containers = createContainerEngine({
+    ...options,
     standbys,
     logSent: (id) => logs.sent(id),
-    runtime,
-    images,
-    volumes,
-    plugins,
     networks: containerNetworks,
-    cluster: options.cluster,
-    stateDir: options.stateDir,
-    node: options.node,
-    ...(options.api === undefined ? {} : { api: options.api }),
-    notify: (notice) => options.notify(notice),
-    nowMs,
     log: (error, what) => log('error', what, { error }),
   });
+  const removeContainer = containers.remove;
   const isLoggedBy = (name: string, config: ContainerConfig): boolean => {
     const driver = logDriverOf(config);
     return driver !== '' && plugins.managed.nameOf(driver) === name;
   };
   const managed = new Plugins({
-    runtime,
+    ...options,
     found: plugins.managed,
-    images,
-    stateDir: options.stateDir,
     isUsed: (name) =>
       volumes.list().some(({ driver }) => driver === name) ||
       networks.list().some(({ plugin }) => plugin?.driver === name || plugin?.pool?.driver === name) ||
       runtime.list().some(({ phase, config }) => phase === 'running' && isLoggedBy(name, config)),
-    notify: (notice) => options.notify(notice),
-    nowMs,
     log: logWarning,
   });
   const snapshots = new Snapshots({ runtime, volumes, nowMs, log });
@@ -211,12 +184,10 @@ export function createEngine(options: EngineOptions): Engine {
     return { container: user.config.id, running: user.phase === 'running', references };
   };
   const cacheLimits = new CacheLimits({
-    images,
+    ...options,
     inUse,
     caches,
-    cluster: options.cluster,
     limits: options.node.buildCache ?? defaultBuildCacheLimits,
-    nowMs,
     log: logWarning,
   });
   const threshold = options.node.imageCleanupThreshold ?? defaultThreshold;
@@ -229,41 +200,33 @@ export function createEngine(options: EngineOptions): Engine {
     log,
   });
   const oldBuilds = new OldBuilds({
-    images,
+    ...options,
     inUse,
-    cluster: options.cluster,
     removed: () => cacheLimits.start(),
     nowMs: () => performance.now(),
-    log,
   });
   const imageCleanup = new ImageCleanup({
-    images,
+    ...options,
     inUse,
-    cluster: options.cluster,
     threshold,
     removeOldBuilds: (disk) => oldBuilds.remove(disk),
     trimLogs: () => history.compressAndTrim(),
     usedPercent: () => usedPercentOf(options.node.stateDir),
-    log,
   });
   const building = {
-    images,
-    runtime,
+    ...options,
     cgroup: new BuildCgroup(options.node.cgroupParent),
     createContainer: (body: unknown, how: { withoutVolumes: boolean }) =>
       containers.create(body, { ...how, ...newStepContainer(), isBuildStep: true }),
-    removeContainer: (id: ContainerId) => containers.remove(id),
+    removeContainer,
     inUse,
-    cluster: options.cluster,
     caches,
-    faults: options.faults,
     hostGateway: () => options.network.nameservers()[0] ?? '',
     building: () => cacheLimits.building(),
     built: (hasFailed: boolean) => {
       cacheLimits.built();
       options.built(hasFailed);
     },
-    nowMs,
   };
   const staging = new VolumeStaging(volumes);
   const standbySource = new StandbySource({ volumes, runtime });
@@ -273,13 +236,11 @@ export function createEngine(options: EngineOptions): Engine {
     routes: [
       ...containers.routes,
       loginRoute(images),
-      dfRoute({ runtime, images, inUse, cluster: options.cluster, volumes, caches, nowMs }),
+      dfRoute({ ...options, inUse, caches }),
       ...imageRoutes({
-        images,
+        ...options,
         inUse,
         imagesOfContainers: () => runtime.list().map(({ config }) => config.image.id as ImageId),
-        cluster: options.cluster,
-        nowMs,
       }),
       ...buildRoutes(building, buildkit.build, builds),
       ...buildkit.routes,
@@ -287,52 +248,33 @@ export function createEngine(options: EngineOptions): Engine {
     ],
     peerRoutes: [
       logSearchRoute(history),
-      ...distributionRoutes({ images, cluster: options.cluster }),
+      ...distributionRoutes(options),
       ...liveMoveRoutes({ ...options, staging }),
       ...archiveRoutes({ ...options, staging, snapshots }),
       ...transferRoutes({ volumes, staging, runtime, log }),
       ...cloneRoutes({ volumes, staging, snapshots, nowMs }),
       ...replicaRoutes({ volumes, staging, runtime }),
       ...standbyRoutes({
+        ...options,
         source: standbySource,
         store: standbys,
         adoptLease: async (lease) => (await options.adoptLease?.(lease)) === true,
-        cluster: options.cluster,
         whyNotMounted: mountCheck(volumes),
         whyNothingStarts: startCheck(options.node.stateDir, () => runtime.probeStart()),
-        network: options.network,
       }),
       ...singleBackupRoutes(),
-      removalRoute({
-        volumes,
-        runtime,
-        notify: (notice) => options.notify(notice),
-        removeContainer: (id) => containers.remove(id),
-      }),
-      previewRemovalRoute({
-        runtime,
-        volumes,
-        staging,
-        images,
-        builds,
-        history,
-        inUse,
-        removeContainer: (id) => containers.remove(id),
-      }),
+      removalRoute({ ...options, removeContainer }),
+      previewRemovalRoute({ ...options, staging, builds, history, inUse, removeContainer }),
       ...undoRoutes({ volumes, staging, runtime, log }),
       ...backupRoutes({
+        ...options,
         lowerWeight: (pid) =>
           void joinBackupCgroup(options.node.cgroupParent, pid).catch((error: unknown) =>
             log('warn', 'cannot lower the CPU and I/O weight of a backup', { error }),
           ),
-        volumes,
         staging,
         snapshots,
         drills,
-        images,
-        runtime,
-        stateDir: options.stateDir,
-        nowMs,
       }),
     ],
     local: containers.local,
@@ -359,7 +301,7 @@ export function createEngine(options: EngineOptions): Engine {
       containers.start();
       snapshots.start();
       drills.start();
-      void removeInterruptedSteps({ runtime, remove: building.removeContainer, log: logWarning });
+      void removeInterruptedSteps({ runtime, remove: removeContainer, log: logWarning });
       imageCleanup.start();
       cacheLimits.start();
     },
@@ -393,11 +335,6 @@ export function createEngine(options: EngineOptions): Engine {
     },
     containers,
   };
-}
-
-function logDriverOf({ inspect }: ContainerConfig): string {
-  const { LogConfig } = (inspect?.hostConfig ?? {}) as { LogConfig?: { Type?: string } | null };
-  return LogConfig?.Type ?? '';
 }
 
 /** Returns the names by which a container refers to the image, for its root and for image mounts. */

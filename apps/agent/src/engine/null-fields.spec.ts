@@ -1,3 +1,4 @@
+import { atOnce } from '#libs/concurrency';
 import {
   createRouteTable,
   validateBody,
@@ -21,7 +22,7 @@ import { AuthConfigDto, loginRoute } from './images/login-route.js';
 import { attachmentRoutes, ConnectDto, DisconnectDto } from './networks/attachment-routes.js';
 import { isLocalRequest, LocalNetworkCreateDto } from './networks/network-create.dto.js';
 import { recordOf } from './networks/network-create.js';
-import { portsOf } from './networks/port-bindings.js';
+import { choosePorts } from './networks/port-bindings.js';
 import { PluginConfigDto, readPluginConfig } from './plugins/plugin-config.js';
 import { VolumeCreateDto } from './volumes/volume-routes.js';
 
@@ -294,7 +295,7 @@ const deps = {
     connect: async (_id: string, request: unknown) => ask(request),
     disconnect: async (_id: string, network: string) => ask(network),
     settled: () => undefined,
-    ports: { choose: async (_id: string, request: never) => portsOf(request, () => false) },
+    ports: { choose: async (_id: string, request: never) => atOnce(choosePorts(request, () => false)) },
   },
   execs,
   notify: () => undefined,

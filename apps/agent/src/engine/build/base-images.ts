@@ -37,17 +37,13 @@ export class BaseImages {
   /** Returns the client's named context with this name, if any. `platformWord` is the value of `FROM --platform`. */
   given(name: string, platformWord?: string): Promise<GivenContext | undefined> {
     const key = `${name} ${platformWord ?? ''}`;
-    const known = this.#named.get(key);
-    if (known !== undefined) return known;
-    const asked = this.#askClient(name, platformWord);
+    const asked = this.#named.get(key) ?? this.#askClient(name, platformWord);
     this.#named.set(key, asked);
     return asked;
   }
 
   #contextOf(name: string): ReturnType<BuildClient['namedContext']> {
-    const known = this.#contexts.get(name);
-    if (known !== undefined) return known;
-    const asked = this.#parts.client.namedContext(name);
+    const asked = this.#contexts.get(name) ?? this.#parts.client.namedContext(name);
     this.#contexts.set(name, asked);
     return asked;
   }

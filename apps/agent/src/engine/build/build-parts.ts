@@ -5,7 +5,7 @@ import type { BuildClient, BuildContext } from './build-client.js';
 import type { BuildOutput } from './build-output.js';
 import type { BuildRequest } from './build-request.js';
 import type { SourceStep } from './cache-sources.js';
-import type { FetchedSource } from './remote-context.js';
+import type { FetchedSource } from './repository.js';
 
 export interface BuildParts {
   request: BuildRequest;

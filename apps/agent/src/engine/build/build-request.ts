@@ -144,26 +144,14 @@ function numberOf(query: URLSearchParams, name: string): number {
 
 /** A build's resource limits are applied to the containers that it runs. */
 function hostConfigOf(query: URLSearchParams): Record<string, unknown> {
-  const numbers = {
-    Memory: 'memory',
-    MemorySwap: 'memswap',
-    CpuShares: 'cpushares',
-    CpuPeriod: 'cpuperiod',
-    CpuQuota: 'cpuquota',
-    ShmSize: 'shmsize',
-  };
   const host: Record<string, unknown> = {};
-  for (const [field, name] of Object.entries(numbers)) {
-    const value = numberOf(query, name);
+  for (const field of ['Memory', 'MemorySwap', 'CpuShares', 'CpuPeriod', 'CpuQuota', 'ShmSize']) {
+    const value = numberOf(query, field === 'MemorySwap' ? 'memswap' : field.toLowerCase());
     if (value !== 0) host[field] = value;
   }
-  for (const [field, name] of [
-    ['CpusetCpus', 'cpusetcpus'],
-    ['CpusetMems', 'cpusetmems'],
-    ['CgroupParent', 'cgroupparent'],
-  ] as const) {
-    const text = query.get(name) ?? '';
-    if (text !== '') host[field] = text;
+  for (const field of ['CpusetCpus', 'CpusetMems', 'CgroupParent']) {
+    const text = query.get(field.toLowerCase());
+    if (text) host[field] = text;
   }
   const mode = query.get('networkmode') ?? '';
   if (mode !== '' && mode !== 'default') host['NetworkMode'] = mode;

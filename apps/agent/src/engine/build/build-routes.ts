@@ -1,9 +1,9 @@
 /** `POST /build` and related routes. */
 import type { ApiRequest, ApiResponse, Route } from '#libs/docker-api';
-import type { ImageWork, Outbound, Progress, SourceTree } from '#libs/images';
+import type { Progress, SourceTree } from '#libs/images';
 import { describeError, EnxameError } from '#libs/model';
 import { Build } from './build.js';
-import { classicClient, type BuildClient } from './build-client.js';
+import { classicClient } from './build-client.js';
 import { ClassicOutput } from './build-output.js';
 import { planOfContext } from './build-plan.js';
 import { buildRequestOf, credentialsOf, type BuildRequest } from './build-request.js';
@@ -12,7 +12,8 @@ import { choiceOfQuery } from './prune-choice.js';
 import { pruneBuildCache } from './prune.js';
 import { fetchContext } from './remote-context.js';
 import { CommandFailure } from './run-step.js';
-import { type RunningBuilds } from './running-builds.js';
+import type { RunningBuilds } from './running-builds.js';
+import type { FetchParts } from './repository.js';
 
 /** Handles `POST /build` for a BuildKit client. The signal cancels the build. */
 export type BuildkitAnswer = (
@@ -36,7 +37,7 @@ export function buildRoutes(
           const signal = AbortSignal.any([cancelled, request.signal]);
           return query.get('version') === '2'
             ? byBuildkit(request, response, signal)
-            : build(deps, { signal, request, response });
+            : build(deps, request, response, signal);
         });
       },
     },
@@ -67,58 +68,44 @@ export function buildRoutes(
   ];
 }
 
-interface RunningBuild {
-  signal: AbortSignal;
-  request: ApiRequest;
-  response: ApiResponse;
-}
-
-async function build(deps: BuildDependencies, running: RunningBuild): Promise<void> {
-  const asked = buildRequestOf(running.request.query);
-  const client = classicClient(credentialsOf(running.request.headers));
+async function build(
+  deps: BuildDependencies,
+  request: ApiRequest,
+  response: ApiResponse,
+  signal: AbortSignal,
+): Promise<void> {
+  const asked = buildRequestOf(request.query);
+  const client = classicClient(credentialsOf(request.headers));
   const work = deps.images.work();
   try {
-    await buildFor({ asked, client, work }, deps, running);
+    const files = await readContext(asked, { work, outbound: deps.images.outbound, signal }, request);
+    // Plan before the first output, while a Dockerfile error can still be reported with an HTTP error status.
+    const plan = await planOfContext(files, asked);
+    const stream = response.stream(200, { 'Content-Type': 'application/json' });
+    const send = (line: Progress | object): void => void stream.write(`${JSON.stringify(line)}\r\n`);
+    const context = { holding: async () => files };
+    const output = new ClassicOutput(send, asked.quiet);
+    try {
+      const options = { request: asked, client, work, context, output, signal };
+      deps.images.announceBuilt(await new Build(deps, options).run(plan));
+    } catch (error) {
+      const message = describeError(error);
+      const code = error instanceof CommandFailure ? { code: error.exitCode } : {};
+      send({ errorDetail: { ...code, message }, error: message });
+    }
+    stream.end();
   } finally {
     await work.end();
   }
 }
 
-async function buildFor(
-  { asked, client, work }: { asked: BuildRequest; client: BuildClient; work: ImageWork },
-  deps: BuildDependencies,
-  { signal, request, response }: RunningBuild,
-): Promise<void> {
-  const files = await readContext(asked, { work, outbound: deps.images.outbound }, request, signal);
-  // Plan before the first output, while a Dockerfile error can still be reported with an HTTP error status.
-  const plan = await planOfContext(files, asked);
-  const stream = response.stream(200, { 'Content-Type': 'application/json' });
-  const send = (line: Progress | object): void => void stream.write(`${JSON.stringify(line)}\r\n`);
-  const context = { holding: async () => files };
-  const output = new ClassicOutput(send, asked.quiet);
-  try {
-    const options = { request: asked, client, work, context, output, signal };
-    deps.images.announceBuilt(await new Build(deps, options).run(plan));
-  } catch (error) {
-    const message = describeError(error);
-    const code = error instanceof CommandFailure ? { code: error.exitCode } : {};
-    send({ errorDetail: { ...code, message }, error: message });
-  }
-  stream.end();
-}
-
-async function readContext(
-  asked: BuildRequest,
-  place: { work: ImageWork; outbound: Outbound },
-  request: ApiRequest,
-  signal: AbortSignal,
-): Promise<SourceTree> {
+async function readContext(asked: BuildRequest, place: FetchParts, request: ApiRequest): Promise<SourceTree> {
   const { work } = place;
   if (asked.remote === '') {
     return work.sourceTree(work.unpacked(request.raw as AsyncIterable<Buffer>, 'the build context'));
   }
   request.raw.resume();
-  const { files, isDockerfile } = await fetchContext(place, asked.remote, signal);
+  const { files, isDockerfile } = await fetchContext(place, asked.remote);
   if (isDockerfile) asked.dockerfile = 'Dockerfile';
   return files;
 }

@@ -45,38 +45,23 @@ export interface BuildRules {
   workdirOfUser: boolean;
 }
 
-export const classicRules: BuildRules = {
-  argsFollowTheFile: false,
-  cacheFromAlone: true,
-  copiesFreely: false,
-  emptyIsAnImage: false,
-  emptyIsALine: false,
-  emptyRunIsTheImages: true,
-  groupOfUser: false,
-  knowsSystems: false,
-  basesFitTheNode: false,
-  knowsEpoch: false,
-  scriptsRunThemselves: false,
-  skipsUnusedStages: false,
-  strangersAreRoot: false,
-  mountsVolumes: true,
-  workdirOfUser: false,
-};
+const rulesOf = (isBuildkit: boolean): BuildRules => ({
+  argsFollowTheFile: isBuildkit,
+  cacheFromAlone: !isBuildkit,
+  copiesFreely: isBuildkit,
+  emptyIsAnImage: isBuildkit,
+  emptyIsALine: isBuildkit,
+  emptyRunIsTheImages: !isBuildkit,
+  groupOfUser: isBuildkit,
+  knowsSystems: isBuildkit,
+  basesFitTheNode: isBuildkit,
+  knowsEpoch: isBuildkit,
+  scriptsRunThemselves: isBuildkit,
+  skipsUnusedStages: isBuildkit,
+  strangersAreRoot: isBuildkit,
+  mountsVolumes: !isBuildkit,
+  workdirOfUser: isBuildkit,
+});
 
-export const buildkitRules: BuildRules = {
-  argsFollowTheFile: true,
-  cacheFromAlone: false,
-  copiesFreely: true,
-  emptyIsAnImage: true,
-  emptyIsALine: true,
-  emptyRunIsTheImages: false,
-  groupOfUser: true,
-  knowsSystems: true,
-  basesFitTheNode: true,
-  knowsEpoch: true,
-  scriptsRunThemselves: true,
-  skipsUnusedStages: true,
-  strangersAreRoot: true,
-  mountsVolumes: false,
-  workdirOfUser: true,
-};
+export const classicRules = rulesOf(false);
+export const buildkitRules = rulesOf(true);

@@ -28,6 +28,7 @@ import type { SourceStep } from './cache-sources.js';
 import { StepCache, stepKey } from './step-cache.js';
 import { StepPlans } from './step-plans.js';
 import type { BuildParts } from './build-parts.js';
+import type { FileStep } from './file-step.js';
 
 /** https://reproducible-builds.org/specs/source-date-epoch */
 function epochIn({ buildArgs }: BuildRequest): string | undefined {
@@ -125,12 +126,12 @@ export class Build {
     let last: ImageId | undefined;
     for (const stage of stages) {
       const name = stage.from.stageName;
-      const named = name === undefined ? {} : { name };
+
       this.#place = this.#built.length;
       const isLeft = needed?.has(stage) === false || (this.#plans !== undefined && stage !== stages.at(-1));
       const built: BuiltStage = isLeft
-        ? { ...named, imageId: undefined, left: stage }
-        : { ...named, ...(await this.#stage(stage)) };
+        ? { name, imageId: undefined, left: stage }
+        : { name, ...(await this.#stage(stage)) };
       last = built.imageId;
       this.#built.push(built);
       if (last !== undefined) output.progress({ aux: { ID: last } });
@@ -326,16 +327,7 @@ export class Build {
         });
       case 'COPY':
       case 'ADD': {
-        const imageFrom = (name: string): Promise<ImageId | undefined> => this.#imageFrom(name);
-        const copy = await prepareCopy(this.#deps, {
-          ...this.#parts,
-          rules,
-          instruction,
-          state,
-          escape,
-          imageFrom,
-          folderFrom: (name) => this.#folderFrom(name),
-        });
+        const copy = await prepareCopy(this.#deps, { ...this.#fileStep(state, escape), rules, instruction });
         return this.#commit(
           state,
           { createdBy: noOperation(state, copy.comment), told: copy.told },
@@ -346,6 +338,16 @@ export class Build {
       case 'RUN':
         return this.#runInstruction(state, instruction, escape);
     }
+  }
+
+  #fileStep(state: StageState, escape: string): BuildParts & FileStep {
+    return {
+      ...this.#parts,
+      state,
+      escape,
+      imageFrom: (name) => this.#imageFrom(name),
+      folderFrom: (name) => this.#folderFrom(name),
+    };
   }
 
   /** Returns the client directory that has this name, or that replaces the stage with this number. */
@@ -413,15 +415,7 @@ export class Build {
     instruction: Extract<StageInstruction, { kind: 'RUN' }>,
     escape: string,
   ): Promise<void> {
-    const imageFrom = (name: string): Promise<ImageId | undefined> => this.#imageFrom(name);
-    const run = await prepareRun(this.#deps, {
-      ...this.#parts,
-      instruction,
-      state,
-      escape,
-      imageFrom,
-      folderFrom: (name) => this.#folderFrom(name),
-    });
+    const run = await prepareRun(this.#deps, { ...this.#fileStep(state, escape), instruction });
     const layer = async (): Promise<StoredLayer> =>
       run.layer(state.imageId ?? (await this.#nothing(state.config)));
     const told = `${run.told} # buildkit`;

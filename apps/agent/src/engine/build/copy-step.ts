@@ -28,8 +28,8 @@ import type { BuildDependencies } from './dependencies.js';
 import { downloadFor, isUrl, shownUrl } from './download.js';
 import { filesOf, filesWithParents, type FileStep } from './file-step.js';
 import { ownerOf } from './ownership.js';
-import { sha256Of, type FetchedSource } from './remote-context.js';
-import { fetchRepository, gitPlaceOf, type RepositoryKeys } from './repository.js';
+import { sha256Of } from './remote-context.js';
+import { fetchRepository, gitPlaceOf, type FetchedSource, type RepositoryKeys } from './repository.js';
 import type { BuildRequest } from './build-request.js';
 
 export interface CopyStep extends FileStep {
@@ -78,12 +78,8 @@ export async function prepareCopy(deps: BuildDependencies, step: CopyStep): Prom
         instruction.link && rules.copiesFreely ? [] : layers,
         destination,
       );
-      const options = {
-        intoFolder: destination.endsWith('/'),
-        ...(owner === undefined ? {} : { owner }),
-        ...(mode === undefined ? {} : { mode }),
-        nowSeconds: Math.floor(deps.nowMs() / 1000),
-      };
+      const nowSeconds = Math.floor(deps.nowMs() / 1000);
+      const options = { intoFolder: destination.endsWith('/'), owner, mode, nowSeconds };
       return step.work.addLayer(copyLayer(items, target, options), `the files of ${kind}`);
     },
   };
@@ -143,11 +139,12 @@ async function itemsOf(
       'ADD from a URL needs the admin role: download the file in a RUN step instead',
     );
   if (place !== undefined) {
-    const { keepGitDir } = instruction;
-    const { outbound } = deps.images;
-    const onCommit = (sha1: string): void => step.onSource?.({ uri: path, digest: { sha1 } });
-    const options = { keepGitDir, commit: checksum, outbound, signal, onCommit, client: step.client };
-    const tree = await fetchRepository(work, place, options);
+    const parts = { ...step, outbound: deps.images.outbound };
+    const tree = await fetchRepository(parts, place, {
+      uri: path,
+      keepGitDir: instruction.keepGitDir,
+      commit: checksum,
+    });
     return [itemOf(tree, '', tree.get(''))];
   }
   if (kind === 'COPY' && isUrl(path))

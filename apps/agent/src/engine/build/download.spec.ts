@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { checkSum } from './copy-step.js';
 import { shownUrl } from './download.js';
-import { fetchContext, type FetchParts } from './remote-context.js';
+import { fetchContext } from './remote-context.js';
+import type { FetchParts } from './repository.js';
 
 describe('a URL in the errors of a build', () => {
   for (const [url, shown] of [
@@ -18,7 +19,7 @@ describe('a URL in the errors of a build', () => {
       'ftp://ana:secret@files.test/a.tar',
       'https://ana:secret@files.test/a.git?ref=a#b',
     ]) {
-      const error = await fetchContext({} as FetchParts, url, new AbortController().signal).catch(String);
+      const error = await fetchContext({} as FetchParts, url).catch(String);
       expect(error).to.include('files.test').and.not.include('secret');
     }
     expect(() => checkSum(Buffer.alloc(0), 'sha256:0', 'https://ana:secret@files.test/a?secret')).to.throw(

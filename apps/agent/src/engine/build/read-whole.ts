@@ -1,4 +1,5 @@
 /** Reads content that a user supplies into memory, up to a limit, so that it cannot exhaust the agent's memory. */
+import { readBytes } from '#libs/http';
 import { EnxameError } from '#libs/model';
 
 export interface WholeFile {
@@ -22,12 +23,7 @@ export async function readWhole(
     new EnxameError('invalid-argument', `${name} is larger than the limit of ${bytesMax / 1024 ** 2} MiB`);
   if (type !== 'file') throw new EnxameError('invalid-argument', `${name} is not a regular file`);
   if (sizeBytes > bytesMax) throw tooLarge();
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of open()) {
-    length += chunk.length;
-    if (length > bytesMax) throw tooLarge();
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const bytes = await readBytes(open(), bytesMax);
+  if (bytes === undefined) throw tooLarge();
+  return bytes;
 }

@@ -1,9 +1,9 @@
 /** Fetches a build context from a URL: a git repository, an archive or a Dockerfile. */
-import { digestOf, tarOfFile, type ImageWork, type Outbound, type SourceTree } from '#libs/images';
+import { digestOf, tarOfFile, type SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { Readable } from 'node:stream';
 import { downloadFor, isUrl, shownUrl } from './download.js';
-import { fetchRepository, gitPlaceOf, type RepositoryKeys } from './repository.js';
+import { fetchRepository, gitPlaceOf, type FetchParts } from './repository.js';
 
 export function sha256Of(bytes: Buffer): string {
   return digestOf(bytes).slice('sha256:'.length);
@@ -15,31 +15,11 @@ export interface RemoteContext {
   isDockerfile: boolean;
 }
 
-/** A source that a build fetched, other than an image from a registry. */
-export interface FetchedSource {
-  uri: string;
-  digest: Readonly<Record<string, string>>;
-}
-
-export interface FetchParts {
-  work: ImageWork;
-  outbound: Outbound;
-  onSource?(source: FetchedSource): void;
-  /** Provides the credentials for private repositories. */
-  client?: RepositoryKeys;
-}
-
-export async function fetchContext(
-  { work, outbound, onSource, client }: FetchParts,
-  remote: string,
-  signal: AbortSignal,
-): Promise<RemoteContext> {
+export async function fetchContext(parts: FetchParts, remote: string): Promise<RemoteContext> {
+  const { work, outbound, signal, onSource } = parts;
   const place = gitPlaceOf(remote);
-  if (place !== undefined) {
-    const onCommit = (sha1: string): void => onSource?.({ uri: remote, digest: { sha1 } });
-    const files = await fetchRepository(work, place, { outbound, signal, onCommit, client });
-    return { files, isDockerfile: false };
-  }
+  if (place !== undefined)
+    return { files: await fetchRepository(parts, place, { uri: remote }), isDockerfile: false };
   if (!isUrl(remote)) {
     throw new EnxameError('invalid-argument', `the remote context is not a valid URL: ${shownUrl(remote)}`);
   }

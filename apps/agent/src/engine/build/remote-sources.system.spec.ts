@@ -98,9 +98,8 @@ describe('a fetched repository', () => {
     git('-c', 'user.name=t', '-c', 'user.email=t@localhost', 'commit', '--quiet', '--message', 'one');
     git('update-server-info');
     const work = { imageTree: async () => 'fetched' } as unknown as ImageWork;
-    return fetchRepository(work, { url: urlOf('.git'), ref: 'HEAD', folder: '' }, { outbound, signal }).catch(
-      String,
-    );
+    const place = { url: urlOf('.git'), ref: 'HEAD', folder: '' };
+    return fetchRepository({ work, outbound, signal }, place, { uri: place.url }).catch(String);
   }
 
   for (const name of ['.gitconfig', '.config/git/config'])
@@ -189,8 +188,8 @@ describe('fetching build sources through a corporate proxy', () => {
       imageTree: async ([checkout]: readonly string[]) => readFileSync(join(checkout ?? '', 'hello'), 'utf8'),
     };
     const place = { url, ref: 'HEAD', folder: '' };
-    const options = { outbound, signal, client };
-    return String(await fetchRepository(work as unknown as ImageWork, place, options));
+    const parts = { work: work as unknown as ImageWork, outbound, signal, client };
+    return String(await fetchRepository(parts, place, { uri: url }));
   };
   const clientWith = (secrets: Record<string, string>): RepositoryKeys => ({
     secret: async (id) => (secrets[id] === undefined ? undefined : Buffer.from(secrets[id])),

@@ -1,6 +1,6 @@
 /** Files from git: a build context by `URL#REF:FOLDER`, and `ADD` of one. The node's own `git` fetches them. */
 import { proxyVariables } from '#libs/http';
-import { type ImageWork, type Outbound, type SourceTree } from '#libs/images';
+import type { ImageWork, Outbound, SourceTree } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -70,6 +70,21 @@ function placeInQuery(query: string): Partial<Pick<GitPlace, 'ref' | 'folder' | 
   return place.ref === undefined && place.commit !== undefined ? { ...place, ref: place.commit } : place;
 }
 
+/** A source that a build fetched, other than an image from a registry. */
+export interface FetchedSource {
+  uri: string;
+  digest: Readonly<Record<string, string>>;
+}
+
+export interface FetchParts {
+  work: ImageWork;
+  outbound: Outbound;
+  signal: AbortSignal;
+  onSource?(source: FetchedSource): void;
+  /** Provides the credentials for private repositories. */
+  client?: RepositoryKeys;
+}
+
 export type RepositoryKeys = Pick<BuildClient, 'secret' | 'sshAgent'>;
 
 /**
@@ -112,33 +127,29 @@ async function access(
 
 /** Fetches a single commit with its submodules. The `.git` directory is included only with `keepGitDir`. */
 export async function fetchRepository(
-  work: ImageWork,
+  { work, outbound, signal, onSource, client }: FetchParts,
   { url, ref, folder, commit: wanted }: GitPlace,
   options: {
+    /** The name under which `onSource` reports the repository. */
+    uri: string;
     keepGitDir?: boolean;
     /** The required commit, as a prefix of its hash. Empty allows any commit. */
     commit?: string;
-    outbound: Outbound;
-    signal: AbortSignal;
-    /** Called with the commit that was checked out. */
-    onCommit?(commit: string): void;
-    /** Provides the credentials for private repositories. */
-    client?: RepositoryKeys | undefined;
   },
 ): Promise<SourceTree> {
-  const { env, end } = await access(url, options.client);
+  const { env, end } = await access(url, client);
   const checkout = await mkdtemp(join(tmpdir(), 'enxame-git-')).catch((error: unknown) => {
     end();
     throw error;
   });
-  const git = (...args: string[]): Promise<string> => runGit(checkout, args, { ...options, env });
+  const git = (...args: string[]): Promise<string> => runGit(checkout, args, { outbound, signal, env });
   try {
     await git('init', '--quiet');
     await git('remote', 'add', 'origin', url);
     try {
       await git('fetch', '--quiet', '--depth', '1', 'origin', ref);
     } catch (error) {
-      if (options.signal.aborted || isWithoutGit(error)) throw error;
+      if (signal.aborted || isWithoutGit(error)) throw error;
       // Fall back to a full fetch: plain HTTP servers do not support shallow fetches, and few servers accept an
       // abbreviated commit hash.
       await git('fetch', '--quiet', '--tags', 'origin', '+refs/heads/*:refs/remotes/origin/*');
@@ -152,7 +163,7 @@ export async function fetchRepository(
         'invalid-argument',
         `expected checksum to match ${other}, got ${commit} for ${ref}`,
       );
-    options.onCommit?.(commit);
+    onSource?.({ uri: options.uri, digest: { sha1: commit } });
     if (existsSync(join(checkout, '.gitmodules')))
       await git('submodule', '--quiet', 'update', '--init', '--recursive', '--depth=1');
     if (options.keepGitDir !== true) await rm(join(checkout, '.git'), { recursive: true });
@@ -167,11 +178,7 @@ export async function fetchRepository(
 async function runGit(
   folder: string,
   args: readonly string[],
-  {
-    outbound,
-    signal,
-    env: further,
-  }: { outbound: Outbound; signal: AbortSignal; env: Record<string, string> },
+  { outbound, signal, env: further }: Pick<FetchParts, 'outbound' | 'signal'> & { env: object },
 ): Promise<string> {
   const env = {
     ...proxyVariables(outbound.proxies),

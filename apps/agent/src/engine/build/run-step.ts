@@ -9,7 +9,6 @@ import {
 } from '#libs/images';
 import { EnxameError, formatBytes, type ContainerId, type ImageId } from '#libs/model';
 import type { ContainerAttachment } from '#libs/runtime';
-import { StringDecoder } from 'node:string_decoder';
 import { shortId, type BuildOutput } from './build-output.js';
 import type { BuildRequest } from './build-request.js';
 import type { BuildDependencies } from './dependencies.js';
@@ -163,25 +162,9 @@ async function runToEnd(deps: BuildDependencies, id: ContainerId, step: LimitedS
 }
 
 async function relay(attachment: ContainerAttachment, output: BuildOutput): Promise<void> {
-  await Promise.all([
-    show(attachment, 'stdout', output),
-    show(attachment, 'stderr', output),
-    attachment.ended,
-  ]);
+  const show = async (stream: 'stdout' | 'stderr'): Promise<void> => {
+    for await (const text of attachment[stream].setEncoding('utf8')) output.written(text as string, stream);
+  };
+  await Promise.all([show('stdout'), show('stderr'), attachment.ended]);
   attachment.close();
-}
-
-/** Forwards output as it arrives, reassembling UTF-8 characters that are split across chunks. */
-async function show(
-  attachment: ContainerAttachment,
-  stream: 'stdout' | 'stderr',
-  output: BuildOutput,
-): Promise<void> {
-  const decoder = new StringDecoder('utf8');
-  for await (const chunk of attachment[stream] as AsyncIterable<Buffer>) {
-    const text = decoder.write(chunk);
-    if (text !== '') output.written(text, stream);
-  }
-  const rest = decoder.end();
-  if (rest !== '') output.written(rest, stream);
 }

@@ -1,22 +1,17 @@
 /** Looks for a step's result on this node, in the imported caches, and in the `--cache-from` images. */
-import { digestOf, type ImageWork } from '#libs/images';
+import { digestOf } from '#libs/images';
 import type { Digest, ImageId } from '#libs/model';
 import type { BaseImages } from './base-images.js';
-import type { BuildRequest } from './build-request.js';
 import { findInSources, isMadeOf, type SourceStep, type WantedStep } from './cache-sources.js';
 import type { BuildDependencies } from './dependencies.js';
-import type { GivenCaches } from './build-parts.js';
+import type { BuildParts, GivenCaches } from './build-parts.js';
 
 /** Computes the key of a stage's start (from its image ID), or of a step (from the previous key and the step). */
 export function stepKey(...parts: readonly string[]): Digest {
   return digestOf(parts.join('\n'));
 }
 
-export interface StepCacheParts {
-  request: Pick<BuildRequest, 'cacheFrom' | 'rules'>;
-  work: ImageWork;
-  caches?: GivenCaches;
-}
+type StepCacheParts = Pick<BuildParts, 'request' | 'work' | 'caches'>;
 
 export class StepCache {
   readonly #deps: BuildDependencies;

@@ -196,14 +196,13 @@ export function createBuilderServices(
       const exporterResponse = await build.run({
         session,
         entitlements,
-        ...(frontend === ''
-          ? {}
-          : {
-              frontend: {
+        frontend:
+          frontend === ''
+            ? undefined
+            : {
                 name: frontend,
                 input: { options, inputs: {}, cacheImports: cacheImportsOf(options, cache?.imports) },
               },
-            }),
         exporters: request.exporters.length > 0 ? request.exporters : older,
         cacheExports: cache?.exports ?? [],
         signal: signalOf(call),

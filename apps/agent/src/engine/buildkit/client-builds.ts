@@ -2,6 +2,7 @@
  * Tracks builds by their references. A client starts a build, follows its progress and drives it in separate calls,
  * which may arrive in any order.
  */
+import { Users } from '#libs/concurrency';
 import { EnxameError, describeError, type Digest } from '#libs/model';
 import {
   copyLayer,
@@ -85,7 +86,7 @@ export class ClientBuild {
   readonly #files = new Map<string, SourceTree>();
   readonly #steps: DoneStep[] = [];
   /** The solves in progress. The resources that they use must not be released before they finish. */
-  readonly #solving = new Set<Promise<unknown>>();
+  readonly #solving = new Users();
   #isAsked = false;
   readonly #begun = new Deferred<Begun>();
   readonly #verdict = new Deferred<Verdict>();
@@ -131,8 +132,14 @@ export class ClientBuild {
     try {
       for (const exporter of exporters) checkExporter(exporter);
       for (const entry of cacheExports) checkCacheExport(entry);
-      const begun = { session, work, signal, entitlements, keepsSteps: cacheExports.length > 0 };
-      this.#begun.resolve({ ...begun, ...(context === undefined ? {} : { context }) });
+      this.#begun.resolve({
+        session,
+        work,
+        signal,
+        entitlements,
+        context,
+        keepsSteps: cacheExports.length > 0,
+      });
       const cancel = (): void => this.#verdict.resolve({ error: signal.reason as Error });
       signal.addEventListener('abort', cancel, { once: true });
       if (signal.aborted) cancel();
@@ -162,7 +169,7 @@ export class ClientBuild {
       for (const entry of cacheExports) Object.assign(told, await exportCache(cached, entry));
       return told;
     } finally {
-      await Promise.allSettled(this.#solving);
+      await this.#solving.idle();
       this.#end();
       await work.end();
     }
@@ -170,7 +177,7 @@ export class ClientBuild {
 
   /** Runs a frontend. `finish` identifies the result by `referenceOf(result)`. */
   solve(frontend: string, input: FrontendInput): Promise<BuildResult> {
-    return this.#during(this.#solve(frontend, input));
+    return this.#solving.use(() => this.#solve(frontend, input));
   }
 
   /** Fetches the files that a graph describes. Returns a reference for `filesAt` and `finish`. */
@@ -179,7 +186,8 @@ export class ClientBuild {
     const client = await this.#sessions.find(session, signal);
     const reference = digestOf(graph);
     const { outbound } = this.#deps.images;
-    this.#files.set(reference, await this.#during(filesOfGraph({ work, outbound, signal, client }, graph)));
+    const files = await this.#solving.use(() => filesOfGraph({ work, outbound, signal, client }, graph));
+    this.#files.set(reference, files);
     return reference;
   }
 
@@ -191,15 +199,6 @@ export class ClientBuild {
         `the client requested files from an unknown build result: ${reference}`,
       );
     return files;
-  }
-
-  async #during<Solved>(solving: Promise<Solved>): Promise<Solved> {
-    this.#solving.add(solving);
-    try {
-      return await solving;
-    } finally {
-      this.#solving.delete(solving);
-    }
   }
 
   /** Returns the images' configs, under the metadata keys at which clients look for them. */

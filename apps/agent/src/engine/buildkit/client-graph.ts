@@ -17,8 +17,8 @@ import { buildkit } from '#libs/rpc';
 import { Readable } from 'node:stream';
 import { checkSum, extracted } from '../build/copy-step.js';
 import { downloadFor, isUrl, shownUrl } from '../build/download.js';
-import { sha256Of, type FetchParts } from '../build/remote-context.js';
-import { fetchRepository, gitPlaceOf } from '../build/repository.js';
+import { sha256Of } from '../build/remote-context.js';
+import { fetchRepository, gitPlaceOf, type FetchParts } from '../build/repository.js';
 
 const { Definition, Op } = buildkit.graph;
 type Op = buildkit.graph.Op;
@@ -48,10 +48,7 @@ export function noGraphs(): EnxameError {
 }
 
 /** Evaluates a graph and returns the resulting files. */
-export function filesOfGraph(
-  parts: FetchParts & { signal: AbortSignal },
-  graph: Buffer,
-): Promise<SourceTree> {
+export function filesOfGraph(parts: FetchParts, graph: Buffer): Promise<SourceTree> {
   const { def } = Definition.decode(graph);
   const operations = new Map<string, Op>(def.map((bytes) => [digestOf(bytes), Op.decode(bytes)]));
   const made = new Map<string, Promise<SourceTree>>();
@@ -81,17 +78,17 @@ export function filesOfGraph(
 }
 
 async function fetched(
-  { work, outbound, signal, onSource, client }: Parameters<typeof filesOfGraph>[0],
+  parts: FetchParts,
   { identifier, attrs }: buildkit.graph.SourceOp,
 ): Promise<SourceTree> {
+  const { work, outbound, signal, onSource } = parts;
   const place = identifier.startsWith('git://') ? gitPlaceOf(identifier) : undefined;
   if (place !== undefined) {
     const url = attrs['git.fullurl'] ?? place.url;
     if (!/^(?:(?:https?|git|ssh):\/\/|\w[\w.-]*@)/.test(url))
       throw new EnxameError('invalid-argument', `invalid repository URL: ${shownUrl(url)}`);
-    const onCommit = (sha1: string): void => onSource?.({ uri: url, digest: { sha1 } });
     const keepGitDir = attrs['git.keepgitdir'] === 'true';
-    return fetchRepository(work, { ...place, url }, { keepGitDir, outbound, signal, onCommit, client });
+    return fetchRepository(parts, { ...place, url }, { uri: url, keepGitDir });
   }
   if (!isUrl(identifier)) throw noGraphs();
   const { name, bytes } = await downloadFor('HTTP source', outbound, identifier, signal);

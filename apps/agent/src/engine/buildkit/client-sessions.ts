@@ -144,16 +144,13 @@ export class ClientSession {
     for await (const { data } of call) yield data;
   }
 
-  async credentials(host: string): Promise<RegistryAuth | undefined> {
+  /** Takes the domain of an image name. Clients know Docker Hub as `registry-1.docker.io`. */
+  async credentialsFor(domain: string): Promise<RegistryAuth | undefined> {
+    const host = domain === 'docker.io' ? 'registry-1.docker.io' : domain;
     if (!this.#serves(AuthService.credentials.path)) return undefined;
     const { username, secret } = await this.#calls.unary(AuthService.credentials, { host });
     if (secret === '') return undefined;
     return username === '' ? { identitytoken: secret } : { username, password: secret };
-  }
-
-  /** Like `credentials`, but takes the domain of an image name. Clients know Docker Hub as `registry-1.docker.io`. */
-  credentialsFor(domain: string): Promise<RegistryAuth | undefined> {
-    return this.credentials(domain === 'docker.io' ? 'registry-1.docker.io' : domain);
   }
 
   /** Returns a client directory that stores blobs by digest. */

@@ -1,16 +1,9 @@
 /** The inputs that all exporters share. */
-import type { ImageStore, ImageWork } from '#libs/images';
-import type { BuildProgress } from './build-progress.js';
-import type { ClientSession } from './client-sessions.js';
 import type { BuildResult } from './image-content.js';
+import type { CacheParts } from './cache-imports.js';
 
-export interface ExportParts {
-  images: ImageStore;
+export interface ExportParts extends CacheParts {
   result: BuildResult;
-  session: ClientSession;
-  work: ImageWork;
-  progress: BuildProgress;
-  signal: AbortSignal;
   nowMs(): number;
   /** The index of the output among those that the client requested. */
   output: number;

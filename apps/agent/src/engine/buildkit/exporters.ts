@@ -47,9 +47,8 @@ export function checkExporter({ type, attrs }: Exporter): void {
   compressionOf(attrs);
 }
 
-/** Returns the exporter response for the client. */
-export async function exportResult(parts: ExportParts, exporter: Exporter): Promise<Record<string, string>> {
-  checkExporter(exporter);
+/** Returns the exporter response for the client. The exporter must have passed `checkExporter`. */
+export function exportResult(parts: ExportParts, exporter: Exporter): Promise<Record<string, string>> {
   return (exporters[exporter.type] as Export)(parts, exporter);
 }
 

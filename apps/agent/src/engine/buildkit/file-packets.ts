@@ -27,7 +27,7 @@ const sentBytes = 32 * 1024;
 const nanosecondsPerSecond = 1_000_000_000n;
 
 /** Go's os.FileMode: the type in the upper bits, permissions in the lower nine. */
-const goMode = {
+export const goMode = {
   folder: 2 ** 31,
   symlink: 2 ** 27,
   device: 2 ** 26,

@@ -31,7 +31,9 @@ function withPrefix(options: FrontendOptions, prefix: string): [string, string][
 
 /** Throws `invalid-argument` or `not-implemented`, naming the invalid or unsupported option. */
 export function buildRequestFrom(options: FrontendOptions): BuildRequest {
-  refuseMissing(options);
+  // Clients match this exact message.
+  if (options['requestid'])
+    throw new EnxameError('not-implemented', `unsupported request ${options['requestid']}`);
   const hostConfig: Record<string, unknown> = {};
   const network = options['force-network-mode'] ?? '';
   if (!['', 'sandbox'].includes(network)) hostConfig['NetworkMode'] = network;
@@ -123,12 +125,6 @@ export function cacheImportsOf(
 /** Programs look for proxy variables in either upper or lower case. */
 function spellingsOf(name: string): string[] {
   return /^(?:https?|ftp|no|all)_proxy$/i.test(name) ? [name.toUpperCase(), name.toLowerCase()] : [name];
-}
-
-function refuseMissing(options: FrontendOptions): void {
-  const asked = options['requestid'] ?? '';
-  // Clients match this exact message.
-  if (asked !== '') throw new EnxameError('not-implemented', `unsupported request ${asked}`);
 }
 
 function listOf(text = ''): string[] {

@@ -20,7 +20,7 @@ import type { BuildClient, BuildContext } from '../build/build-client.js';
 import { findDockerfile, ignoreFile, planOf, textOf, type BuildPlan } from '../build/build-plan.js';
 import type { BuildRequest } from '../build/build-request.js';
 import type { BuildDependencies } from '../build/dependencies.js';
-import { fetchContext, type FetchedSource, type RemoteContext } from '../build/remote-context.js';
+import { fetchContext, type RemoteContext } from '../build/remote-context.js';
 import { CommandFailure } from '../build/run-step.js';
 import type { DoneStep } from '../build/build-parts.js';
 import type { BuildProgress } from './build-progress.js';
@@ -53,6 +53,7 @@ import { imagesIn } from './image-graph.js';
 import { BuildRecord, packageUrl, provenanceWishOf } from './provenance.js';
 import { stepNames } from './step-names.js';
 import { StepOutput } from './step-output.js';
+import type { FetchedSource } from '../build/repository.js';
 
 const nothing = Buffer.alloc(0);
 /** The pseudo-URL of a context that was uploaded with the build request. */
@@ -86,9 +87,8 @@ export async function buildDockerfile(
 ): Promise<BuildResult> {
   const wish = provenanceWishOf(options);
   const { requests, isIndex } = platformsOf(options);
-  const sources = sourcesOf(options, Object.keys(inputs));
-  const { outbound } = deps.images;
-  const given = new GivenFiles({ ...parts, caches: deps.caches, outbound, inputs }, sources);
+  const given = new GivenFiles(deps, parts, { options, inputs });
+  const { sources } = given;
   const [first] = requests as [BuildRequest];
   const { path, text } = await given.dockerfile(first.dockerfile);
   const plan = wholePlan(text, { ...first, dockerfile: path }, sources);
@@ -108,13 +108,7 @@ export async function buildDockerfile(
       target: plan.stages.at(-1)?.from.stageName ?? '',
       allowsInsecure: parts.entitlements?.includes('security.insecure') === true,
     };
-    const client = clientOf(given, parts.session, {
-      ...parts,
-      sources,
-      inputs,
-      images: deps.images,
-      request,
-    });
+    const client = clientOf(given, { ...parts, sources, inputs, images: deps.images, request });
     const record = new BuildRecord(options, { path, text }, deps.nowMs);
     const build = {
       ...parts,
@@ -132,9 +126,7 @@ export async function buildDockerfile(
     images.push({
       image,
       platform,
-      ...(wish === undefined
-        ? {}
-        : { provenance: { statement: record.statement(wish, given.fetched), inlineOnly: wish.inlineOnly } }),
+      provenance: wish && { statement: record.statement(wish, given.fetched), inlineOnly: wish.inlineOnly },
     });
   }
   return { images, isIndex };
@@ -182,10 +174,7 @@ export async function describedDockerfile(
   parts: FrontendParts,
   { options, inputs }: FrontendInput,
 ): Promise<Record<string, string>> {
-  const given = new GivenFiles(
-    { ...parts, caches: deps.caches, outbound: deps.images.outbound, inputs },
-    sourcesOf(options, Object.keys(inputs)),
-  );
+  const given = new GivenFiles(deps, parts, { options, inputs });
   const { path, text } = await given.dockerfile(options['filename'] || 'Dockerfile');
   const { requestid: question = '', ...order } = options;
   const { target, buildArgs } = buildRequestFrom(order);
@@ -219,7 +208,9 @@ function inBuildKitsWords(error: unknown): unknown {
   );
 }
 
-interface ClientParts extends Pick<FrontendInput, 'inputs'>, Pick<FrontendParts, 'work' | 'signal'> {
+interface ClientParts
+  extends Pick<FrontendInput, 'inputs'>,
+    Pick<FrontendParts, 'session' | 'work' | 'signal'> {
   sources: BuildSources;
   images: ImageStore;
   request: BuildRequest;
@@ -227,8 +218,7 @@ interface ClientParts extends Pick<FrontendInput, 'inputs'>, Pick<FrontendParts,
 
 function clientOf(
   files: GivenFiles,
-  session: ClientSession,
-  { sources: { named }, inputs, images, request, work, signal }: ClientParts,
+  { session, sources: { named }, inputs, images, request, work, signal }: ClientParts,
 ): BuildClient {
   return {
     credentials: (domain) => session.credentialsFor(domain),
@@ -276,7 +266,7 @@ type GivenParts = FrontendParts &
 /** The client's files, which are fetched when a step needs them. */
 class GivenFiles implements BuildContext {
   readonly #parts: GivenParts;
-  readonly #sources: BuildSources;
+  readonly sources: BuildSources;
   readonly #loader: LoadFolder = (...given) => this.#load(...given);
   #remote: Promise<RemoteContext> | undefined;
   /** The subdirectory of the remote source that is the context. */
@@ -287,9 +277,13 @@ class GivenFiles implements BuildContext {
   /** The first step, which loaded the Dockerfile. */
   #definitionStep: string | undefined;
 
-  constructor(parts: GivenParts, sources: BuildSources) {
-    this.#parts = parts;
-    this.#sources = sources;
+  constructor(
+    { caches, images }: BuildDependencies,
+    parts: FrontendParts,
+    { options, inputs }: FrontendInput,
+  ) {
+    this.#parts = { ...parts, caches, outbound: images.outbound, inputs };
+    this.sources = sourcesOf(options, Object.keys(inputs));
   }
 
   /** Reports the warnings of the Dockerfile checks to the client. */
@@ -300,7 +294,7 @@ class GivenFiles implements BuildContext {
   }
 
   async dockerfile(asked: string): Promise<{ path: string; text: string }> {
-    const { dockerfileFolder, context } = this.#sources;
+    const { dockerfileFolder, context } = this.sources;
     const isAlone =
       dockerfileFolder === undefined &&
       'address' in context &&
@@ -321,7 +315,7 @@ class GivenFiles implements BuildContext {
   }
 
   async holding(path: string): Promise<SourceTree> {
-    const { context } = this.#sources;
+    const { context } = this.sources;
     const subfolder = 'address' in context ? (context.subfolder ?? '') : '';
     const files = await this.#whole(path);
     if (subfolder === '') return files;
@@ -332,7 +326,7 @@ class GivenFiles implements BuildContext {
   }
 
   async #whole(path: string): Promise<SourceTree> {
-    const { context } = this.#sources;
+    const { context } = this.sources;
     if ('address' in context) return (await this.#remoteContext(context.address)).files;
     return this.#folder(context.folder).holding(path);
   }
@@ -363,23 +357,19 @@ class GivenFiles implements BuildContext {
     const { work, signal, session, progress, context, outbound, inputs } = this.#parts;
     const step = progress.step(`[internal] load remote build context`);
     this.#definitionStep ??= step.digest;
+    const unpacked = async (archive: AsyncIterable<Buffer>): Promise<RemoteContext> => ({
+      files: await work.sourceTree(work.unpacked(archive, 'the build context')),
+      isDockerfile: false,
+    });
     return step.during(async () => {
-      if (address === uploadedContext && context !== undefined)
-        return {
-          files: await work.sourceTree(work.unpacked(context, 'the build context')),
-          isDockerfile: false,
-        };
+      if (address === uploadedContext && context !== undefined) return unpacked(context);
       const place = { work, outbound, signal, onSource: this.onSource, client: session };
       if (address.startsWith(inputScheme)) {
         const files = await filesOfGraph(place, inputs[address.slice(inputScheme.length)] ?? nothing);
         return { files, isDockerfile: false };
       }
-      if (!address.startsWith('http://buildkit-session/')) return fetchContext(place, address, signal);
-      const archive = session.upload(new URL(address), signal);
-      return {
-        files: await work.sourceTree(work.unpacked(archive, 'the build context')),
-        isDockerfile: false,
-      };
+      if (!address.startsWith('http://buildkit-session/')) return fetchContext(place, address);
+      return unpacked(session.upload(new URL(address), signal));
     });
   }
 
@@ -421,12 +411,7 @@ class GivenFiles implements BuildContext {
       let bytes = 0;
       const onBytes = (more: number): void => void (bytes += more);
       const receive = (kept?: ReceiveOptions['kept']): Promise<SourceTree> =>
-        work.sourceTreeOf(
-          receiveFolder(session.folder(request, signal), {
-            onBytes,
-            ...(kept === undefined ? {} : { kept }),
-          }),
-        );
+        work.sourceTreeOf(receiveFolder(session.folder(request, signal), { onBytes, kept }));
       const tree = await this.#withKept(request, receive);
       step.status(what, { current: bytes, isDone: true });
       return tree;

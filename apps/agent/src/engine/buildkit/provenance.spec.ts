@@ -1,6 +1,5 @@
 import type { Image } from '#libs/images';
 import { expect } from 'chai';
-import type { FetchedSource } from '../build/remote-context.js';
 import {
   packageUrl,
   provenanceOf,
@@ -8,6 +7,7 @@ import {
   type BuildFacts,
   type ProvenanceWish,
 } from './provenance.js';
+import type { FetchedSource } from '../build/repository.js';
 
 const host = { os: 'linux', architecture: 'amd64' };
 const base = { ...host, repoDigests: [`r:5000/base@sha256:${'a'.repeat(64)}`], manifestDigest: 'sha256:b' };

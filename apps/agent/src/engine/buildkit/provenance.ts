@@ -15,8 +15,8 @@ import {
 } from '#libs/images';
 import { EnxameError } from '#libs/model';
 import { randomUUID } from 'node:crypto';
-import type { FetchedSource } from '../build/remote-context.js';
 import type { FrontendOptions } from './frontend-options.js';
+import type { FetchedSource } from '../build/repository.js';
 
 const buildType = 'https://mobyproject.org/buildkit@v1';
 const buildTypeOfSlsa1 = 'https://github.com/moby/buildkit/blob/master/docs/attestations/slsa-definitions.md';

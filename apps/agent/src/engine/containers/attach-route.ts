@@ -52,16 +52,9 @@ export function attachRoutes(deps: ContainerRouteDependencies): Route[] {
             'invalid-argument',
             'not a WebSocket request: the Sec-WebSocket-Key header is missing',
           );
-        await attach(
-          deps,
-          request,
-          config,
-          () => {
-            const exchange = exchangeOf(request);
-            return openWebSocket(exchange.request, exchange.takeConnection());
-          },
-          { raw: true },
-        );
+        const exchange = exchangeOf(request);
+        const take = (): Duplex => openWebSocket(exchange.request, exchange.takeConnection());
+        await attach(deps, request, config, take, { raw: true });
       },
     },
   ];

@@ -2,18 +2,15 @@
  * Removes containers created with `--rm` once they have exited, including those that exited while the agent was down.
  */
 import { isEnxameError, type ContainerId } from '#libs/model';
-import type { ContainerConfig, ContainerRuntime, VolumeStore } from '#libs/runtime';
+import type { ContainerConfig } from '#libs/runtime';
 
-import type { Notify } from '../events/notices.js';
+import type { ContainerRouteDependencies } from './dependencies.js';
+import { volumeNotice } from '../volumes/volume-events.js';
 
-export interface AutoRemoverOptions {
-  runtime: Pick<ContainerRuntime, 'watch' | 'list' | 'get' | 'remove'>;
-  volumes: Pick<VolumeStore, 'get' | 'remove'>;
-  notify: Notify;
-  /** Resolves when the log driver has received a container's last lines, or is not accepting them. */
-  logSent?(id: ContainerId): Promise<void>;
-  log(error: unknown, what: string): void;
-}
+type AutoRemoverOptions = Pick<
+  ContainerRouteDependencies,
+  'runtime' | 'volumes' | 'notify' | 'logSent' | 'log'
+>;
 
 export class AutoRemover {
   readonly #options: AutoRemoverOptions;
@@ -76,12 +73,7 @@ export class AutoRemover {
       if (volumes.get(mount.name)?.notes?.replica !== undefined) continue;
       try {
         await volumes.remove(mount.name);
-        this.#options.notify({
-          type: 'volume',
-          action: 'destroy',
-          id: mount.name,
-          attributes: { driver: mount.driver ?? 'local' },
-        });
+        this.#options.notify(volumeNotice('destroy', mount));
       } catch (error) {
         if (isEnxameError(error) && error.code === 'conflict') continue;
         log(error, `cannot remove volume ${mount.name} of container ${config.id}`);

@@ -3,9 +3,9 @@ import { parseFilters, prunableBy, pruneFilterNames, validateBody, type Route } 
 import { EnxameError, type ContainerId } from '#libs/model';
 import type { ContainerChange, ContainerConfig } from '#libs/runtime';
 import { availableParallelism } from 'node:os';
-import { existingContainer } from '../events/container-lookup.js';
+import { existingContainer, isUp } from '../events/container-lookup.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
-import { isUp } from './lifecycle-routes.js';
+
 import { restartOf } from './request/container-config.js';
 import { ContainerUpdateDto } from './request/create-body.dto.js';
 import { resourcesOf, warningsOf } from './request/resources.js';

@@ -1,8 +1,8 @@
 /** The filters of `docker ps`. */
-import { anyValue, labelsMatch, type Filters } from '#libs/docker-api';
+import { anyValue, labelsMatch, patternMatches, type Filters } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
-import { findContainer } from '../events/container-lookup.js';
+import { findContainer, isUp } from '../events/container-lookup.js';
 import type { UnnamedNetworks } from '../networks/container-networks.js';
 import { networkModeOf, networksOf } from './view/network-view.js';
 import { stateWord } from './view/state-view.js';
@@ -79,7 +79,7 @@ export function selectContainers(all: readonly ContainerState[], options: Select
   const before = edge('before');
   const since = edge('since');
   const chosen = all
-    .filter((state) => showAll || state.phase === 'running' || state.restarting === true)
+    .filter((state) => showAll || isUp(state))
     .filter((state) => before === undefined || state.config.createdAtMs < before)
     .filter((state) => since === undefined || state.config.createdAtMs > since)
     .filter((state) => matches(state, options))
@@ -92,7 +92,7 @@ function matches(state: ContainerState, options: SelectOptions): boolean {
   const { filters } = options;
   return (
     anyValue(filters, 'id', (value) => patternMatches(config.id, value)) &&
-    anyValue(filters, 'name', (value) => nameMatches(config.name, value)) &&
+    anyValue(filters, 'name', (value) => patternMatches(config.name, value.replace(/^(\^?)\//, '$1'))) &&
     anyValue(filters, 'status', (value) => stateWord(state) === value) &&
     anyValue(filters, 'health', (value) => state.health.status === value) &&
     anyValue(
@@ -149,20 +149,6 @@ function isPort(port: string, wanted: string): boolean {
 
 function trimmed(path: string): string {
   return path.length > 1 ? path.replace(/\/+$/, '') : path;
-}
-
-/** As in Docker, the pattern is a regular expression. An invalid one is matched literally. */
-function nameMatches(name: string, pattern: string): boolean {
-  return patternMatches(name, pattern.replace(/^(\^?)\//, '$1'));
-}
-
-function patternMatches(text: string, pattern: string): boolean {
-  if (pattern.length > 200) return false;
-  try {
-    return new RegExp(pattern).test(text);
-  } catch {
-    return text.includes(pattern);
-  }
 }
 
 function isOfImage(image: { id: string; reference: string }, wanted: string): boolean {

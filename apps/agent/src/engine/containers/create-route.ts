@@ -30,6 +30,7 @@ import { containerOf, namespacesOf } from './request/namespaces.js';
 import { forBuildSteps, hostAsSaid, withNodeDefaults } from './request/node-defaults.js';
 import { checkPlatform, platformIn, platformWarnings } from '../images/platform.js';
 import { warningsOf } from './request/resources.js';
+import { volumeNotice } from '../volumes/volume-events.js';
 
 const idBytes = 32;
 const nameAttemptsMax = 8;
@@ -201,13 +202,7 @@ export async function createContainer(
     deps.networks?.settled(id);
   }
   for (const mount of mounts) {
-    if (mount.type === 'volume' && !before.has(mount.name))
-      deps.notify({
-        type: 'volume',
-        action: 'create',
-        id: mount.name,
-        attributes: { driver: mount.driver ?? 'local' },
-      });
+    if (mount.type === 'volume' && !before.has(mount.name)) deps.notify(volumeNotice('create', mount));
   }
   const warnings = [
     ...platformWarnings(options.platform ?? '', image),
@@ -277,15 +272,8 @@ async function networkOf(
       ...links.map((link) => linkedHost(link)),
     ],
   };
-  if (isAlone) {
-    return {
-      mode: mode === 'host' ? 'host' : 'none',
-      interfaces: [],
-      nameservers: host.Dns ?? [],
-      ...names,
-    };
-  }
   const nameservers = host.Dns ?? [];
+  if (isAlone) return { mode: mode === 'host' ? 'host' : 'none', interfaces: [], nameservers, ...names };
   if (attached === undefined || networks === undefined)
     throw new EnxameError('invalid-argument', `network ${mode} not found`);
   if (places !== undefined) return { mode: 'routed', names: 'networks', ...attached, nameservers, ...names };

@@ -23,7 +23,7 @@ export interface ContainerRouteDependencies extends EnginePlaces {
   cluster?: Pick<ClusterAccess, 'runs' | 'neededVolumes' | 'isAlone'>;
   standbys?: { keepAll(): Promise<void> };
   notify: Notify;
-  /** See `AutoRemover`. */
+  /** Resolves when the log driver has received a container's last lines, or is not accepting them. */
   logSent?(id: ContainerId): Promise<void>;
   nowMs(): number;
   log(error: unknown, what: string): void;

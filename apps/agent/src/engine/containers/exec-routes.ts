@@ -1,7 +1,7 @@
 /** `docker exec`: routes that create, start, resize and inspect execs. */
 import { multiplexFrame, validateBody, type Route } from '#libs/docker-api';
 import { EnxameError } from '#libs/model';
-import { StartFailure, type ExecSession } from '#libs/runtime';
+import { StartFailure, type ContainerState, type ExecSession } from '#libs/runtime';
 import { existingContainer } from '../events/container-lookup.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
 import { parseDetachKeys } from './detach-keys.js';
@@ -19,15 +19,10 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
       path: '/containers/:id/exec',
       async handler(request, response) {
         const raw = await request.json();
-        const { config, phase, paused } = existingContainer(runtime, request.params['id']);
+        const state = existingContainer(runtime, request.params['id']);
+        const { config } = state;
         const body = validateBody(ExecCreateDto, raw ?? {});
-        if (paused) {
-          throw new EnxameError(
-            'conflict',
-            `Container ${request.params['id']} is paused, unpause the container before exec`,
-          );
-        }
-        if (phase !== 'running') throw new EnxameError('conflict', `container ${config.id} is not running`);
+        requireRunning(state, request.params['id']);
         const argv = body.Cmd ?? [];
         if (argv.length === 0) throw new EnxameError('invalid-argument', 'No exec command specified');
         parseDetachKeys(body.DetachKeys ?? '');
@@ -71,7 +66,8 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
         const framed = body.Tty !== true;
         const [rows, columns] = body.ConsoleSize ?? [0, 0];
         const options = !framed && rows > 0 && columns > 0 ? { size: { rows, columns } } : {};
-        requireRunning(deps, entry);
+        // Check now, because the HTTP status cannot change once the response head has been sent.
+        requireRunning(existingContainer(runtime, entry.containerId));
         const refusal = execs.claim(entry);
         if (body.Detach === true) {
           if (refusal !== undefined) throw new EnxameError('conflict', refusal);
@@ -94,14 +90,10 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
           connection.resume();
           return;
         }
+        const { stdin, stdout, stderr, exited: ended } = started;
         await bridge({
           connection,
-          process: {
-            stdin: started.stdin,
-            stdout: started.stdout,
-            stderr: started.stderr,
-            ended: started.exited,
-          },
+          process: { stdin, stdout, stderr, ended },
           framed,
           detachable: tty,
           stdin: entry.config.attachStdin,
@@ -138,18 +130,10 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
   ];
 }
 
-/** Checks early, because the HTTP status cannot change once the response head has been sent. */
-function requireRunning({ runtime }: ContainerRouteDependencies, entry: ExecEntry): void {
-  const state = runtime.get(entry.containerId);
-  if (state === undefined) throw new EnxameError('not-found', `No such container: ${entry.containerId}`);
-  if (state.phase !== 'running')
-    throw new EnxameError('conflict', `container ${entry.containerId} is not running`);
-  if (state.paused) {
-    throw new EnxameError(
-      'conflict',
-      `Container ${entry.containerId} is paused, unpause the container before exec`,
-    );
-  }
+function requireRunning({ config, phase, paused }: ContainerState, reference: string = config.id): void {
+  if (paused)
+    throw new EnxameError('conflict', `Container ${reference} is paused, unpause the container before exec`);
+  if (phase !== 'running') throw new EnxameError('conflict', `container ${config.id} is not running`);
 }
 
 /**

@@ -85,11 +85,7 @@ export class ExecTable {
   ): Promise<ExecSession> {
     entry.phase = 'running';
     try {
-      const session = await runtime.exec(entry.containerId, {
-        ...entry.config,
-        id: entry.id,
-        ...(options.size === undefined ? {} : { size: options.size }),
-      });
+      const session = await runtime.exec(entry.containerId, { ...entry.config, id: entry.id, ...options });
       entry.session = session;
       entry.pid = session.pid;
       for (const wake of entry.waiting.splice(0)) wake(session);

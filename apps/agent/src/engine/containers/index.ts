@@ -43,7 +43,7 @@ export function createContainerEngine(options: Omit<ContainerRouteDependencies, 
   const execs = new ExecTable();
   const deps: ContainerRouteDependencies = { ...options, execs };
   const remover = new AutoRemover(options);
-  let stopWatching: (() => void) | undefined;
+  let stops: (() => void)[] = [];
   return {
     routes: containerRoutes(deps, remover),
     check: async (body) => void (await checkedRequest(deps, body)),
@@ -65,20 +65,17 @@ export function createContainerEngine(options: Omit<ContainerRouteDependencies, 
       options.runtime
         .resume()
         .catch((error: unknown) => options.log(error, 'cannot restart containers after the agent started'));
-      const stops = [
+      stops = [
         options.runtime.watch((event) => {
           if (event.type === 'destroy') execs.forget(event.id);
           if (event.type === 'die') execs.dropUnstarted(event.id);
         }),
-        watchVolumeUse(options.runtime, (notice) => options.notify(notice)),
+        watchVolumeUse(options.runtime, options.notify),
       ];
-      stopWatching = () => {
-        for (const stop of stops) stop();
-      };
     },
     stop() {
       remover.stop();
-      stopWatching?.();
+      for (const stop of stops) stop();
     },
   };
 }

@@ -1,6 +1,6 @@
 /** Starting, stopping, waiting for and removing a container. */
 import { queryFlag, type Route } from '#libs/docker-api';
-import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
+import { EnxameError, invalidArgument, isEnxameError, type ContainerId } from '#libs/model';
 import {
   volumesReachedBy,
   type ContainerConfig,
@@ -9,7 +9,7 @@ import {
   type ContainerState,
 } from '#libs/runtime';
 import type { AutoRemover } from './auto-remover.js';
-import { existingContainer } from '../events/container-lookup.js';
+import { existingContainer, isUp } from '../events/container-lookup.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
 import { settleNetworkOwner } from './network-owner.js';
@@ -274,11 +274,6 @@ async function endByForce(runtime: ContainerRuntime, id: ContainerId): Promise<v
   }
 }
 
-/** Also true while the container waits to be restarted by its restart policy. */
-export function isUp({ phase, restarting }: Pick<ContainerState, 'phase' | 'restarting'>): boolean {
-  return phase === 'running' || restarting === true;
-}
-
 function stopOptionsOf(query: URLSearchParams): { signal?: string; graceMs?: number } {
   const signal = query.get('signal');
   const graceMs = secondsOf(query.get('t'));
@@ -286,17 +281,9 @@ function stopOptionsOf(query: URLSearchParams): { signal?: string; graceMs?: num
 }
 
 function conditionOf(text: string | null): Condition {
-  switch (text) {
-    case null:
-    case '':
-    case 'not-running':
-      return 'not-running';
-    case 'next-exit':
-    case 'removed':
-      return text;
-    default:
-      throw new EnxameError('invalid-argument', `invalid condition: ${JSON.stringify(text)}`);
-  }
+  if (!text) return 'not-running';
+  if (text === 'not-running' || text === 'next-exit' || text === 'removed') return text;
+  throw invalidArgument(`invalid condition: ${JSON.stringify(text)}`);
 }
 
 /**

@@ -1,5 +1,5 @@
 /** `docker ps` and `docker inspect`. */
-import { parseFilters, queryFlag, type Route } from '#libs/docker-api';
+import { parseFilters, queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { EnxameError, type ImageId } from '#libs/model';
 import type { ContainerPort, ContainerState } from '#libs/runtime';
 import { containerFilterNames, selectContainers } from './container-filters.js';
@@ -19,14 +19,16 @@ export function listRoutes(deps: ContainerRouteDependencies): Route[] {
     written: await runtime.writtenBytes(state.config.id),
     image: images.find(state.config.image.id)?.sizeBytes ?? 0,
   });
-  const inspect = async (state: ContainerState, withSizes: boolean): Promise<object> =>
-    presentContainer(state, {
+  const inspect = async (state: ContainerState, { query, version }: ApiRequest): Promise<object> => {
+    const shown = presentContainer(state, {
       execIds: execs.ofContainer(state.config.id),
       exposed: exposedBy(state),
       ports: portsOf(state),
       unnamed: unnamed(),
-      ...(withSizes ? { sizes: await sizesOf(state) } : {}),
+      sizes: queryFlag(query, 'size') ? await sizesOf(state) : undefined,
     });
+    return forOlderClient(shown, version);
+  };
   return [
     {
       method: 'GET',
@@ -78,8 +80,7 @@ export function listRoutes(deps: ContainerRouteDependencies): Route[] {
       path: '/containers/:id/json',
       async handler(request, response) {
         const state = existingContainer(runtime, request.params['id']);
-        const shown = await inspect(state, queryFlag(request.query, 'size'));
-        response.json(200, forOlderClient(shown, request.version));
+        response.json(200, await inspect(state, request));
       },
     },
     {
@@ -88,8 +89,7 @@ export function listRoutes(deps: ContainerRouteDependencies): Route[] {
       async handler(request, response) {
         const { owner = '', alias = '' } = request.params;
         const state = linkedContainer(runtime, owner, alias);
-        const shown = await inspect(state, queryFlag(request.query, 'size'));
-        response.json(200, forOlderClient(shown, request.version));
+        response.json(200, await inspect(state, request));
       },
     },
   ];
@@ -120,10 +120,6 @@ function linkedNamesOf(all: readonly ContainerState[]): Map<string, string[]> {
  */
 function imageShown({ images }: ContainerRouteDependencies, { config }: ContainerState): string {
   const { id, reference } = config.image;
-  const found = images.find(reference);
-  return found === undefined || found.id !== id
-    ? images.find(id) === undefined
-      ? reference
-      : id
-    : reference;
+  const hasMoved = images.find(reference)?.id !== id && images.find(id) !== undefined;
+  return hasMoved ? id : reference;
 }

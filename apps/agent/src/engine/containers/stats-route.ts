@@ -29,7 +29,8 @@ export function statsRoute({ runtime }: ContainerRouteDependencies): Route {
       const output = response.stream(200, { 'Content-Type': 'application/json' });
       for (let isFirst = true; !signal.aborted; isFirst = false) {
         // Send the first line of a stream at once, without a previous sample to compare with.
-        if (!oneShot && !(streams && isFirst)) await pause(signal);
+        if (!oneShot && !(streams && isFirst))
+          await delay(intervalMs, undefined, { signal }).catch(() => undefined);
         const state = runtime.get(config.id);
         if (state === undefined || signal.aborted) break;
         const now = await sample(runtime, config.id);
@@ -42,14 +43,6 @@ export function statsRoute({ runtime }: ContainerRouteDependencies): Route {
       output.end();
     },
   };
-}
-
-async function pause(signal: AbortSignal): Promise<void> {
-  try {
-    await delay(intervalMs, undefined, { signal });
-  } catch (error) {
-    if (!signal.aborted) throw error;
-  }
 }
 
 /** Undefined if the container is not running. */

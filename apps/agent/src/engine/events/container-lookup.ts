@@ -44,3 +44,8 @@ export function existingContainer(
   if (found === undefined) throw new EnxameError('not-found', `No such container: ${reference ?? ''}`);
   return found;
 }
+
+/** Also true while the container waits to be restarted by its restart policy. */
+export function isUp({ phase, restarting }: Pick<ContainerState, 'phase' | 'restarting'>): boolean {
+  return phase === 'running' || restarting === true;
+}

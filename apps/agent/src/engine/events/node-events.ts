@@ -1,5 +1,5 @@
 /** Converts this node's container and image changes into Docker events, for this node's API and for the cluster. */
-import type { ImageEvent, ImageStore } from '#libs/images';
+import type { ImageStore } from '#libs/images';
 import type { ClusterEvent, NodeId } from '#libs/model';
 import { signalNumber, type ContainerRuntime, type ContainerState, type RuntimeEvent } from '#libs/runtime';
 import type { Telemetry } from '#libs/telemetry';
@@ -29,7 +29,9 @@ export class NodeEvents {
     for (const state of this.#options.runtime.list()) this.#remember(state);
     this.#stops = [
       this.#options.runtime.watch((event) => this.#onContainer(event)),
-      this.#options.images.watch((event) => this.publish(imageEvent(event, this.#options.nodeId()))),
+      this.#options.images.watch(({ type, id, labels, name, atMs }) =>
+        this.#publishOwn('image', type, id, { ...labels, name }, atMs),
+      ),
     ];
   }
 
@@ -51,16 +53,7 @@ export class NodeEvents {
   /** Publishes an action of a client that the runtime does not report itself. */
   notice({ type, action, id, attributes = {} }: EngineNotice): void {
     const own = type === 'container' ? (this.#attributes.get(id) ?? {}) : {};
-    this.publish(
-      clusterEvent(
-        type,
-        action,
-        id,
-        { ...own, ...attributes },
-        this.#options.nowMs(),
-        this.#options.nodeId(),
-      ),
-    );
+    this.#publishOwn(type, action, id, { ...own, ...attributes }, this.#options.nowMs());
   }
 
   #onContainer(event: RuntimeEvent): void {
@@ -70,12 +63,31 @@ export class NodeEvents {
     if (state !== undefined) this.#remember(state);
     const attributes = this.#attributes.get(event.id) ?? {};
     if (event.type === 'destroy') this.#attributes.delete(event.id);
-    const shown = containerEvent(event, attributes, this.#options.nodeId());
+    const { action, more } = describe(event);
     if (event.type === 'die' && state?.startedAtMs !== undefined) {
       const seconds = Math.max(0, Math.floor((event.exit.finishedAtMs - state.startedAtMs) / 1_000));
-      shown.Actor.Attributes['execDuration'] = String(seconds);
+      more['execDuration'] = String(seconds);
     }
-    this.publish(shown);
+    this.#publishOwn('container', action, event.id, { ...attributes, ...more }, event.atMs);
+  }
+
+  #publishOwn(
+    Type: string,
+    Action: string,
+    ID: string,
+    Attributes: Record<string, string>,
+    atMs: number,
+  ): void {
+    const nodeId = this.#options.nodeId();
+    this.publish({
+      Type,
+      Action,
+      Actor: { ID, Attributes },
+      scope: 'local',
+      time: Math.floor(atMs / 1000),
+      timeNano: atMs * 1_000_000,
+      ...(nodeId === undefined ? {} : { nodeId }),
+    });
   }
 
   #remember({ config }: ContainerState): void {
@@ -88,15 +100,6 @@ export class NodeEvents {
 }
 
 type ShownEvent = Exclude<RuntimeEvent, { type: 'networks' | 'probe' }>;
-
-export function containerEvent(
-  event: ShownEvent,
-  attributes: Readonly<Record<string, string>>,
-  nodeId: NodeId | undefined,
-): ClusterEvent {
-  const { action, more } = describe(event);
-  return clusterEvent('container', action, event.id, { ...attributes, ...more }, event.atMs, nodeId);
-}
 
 function describe(event: ShownEvent): { action: string; more: Record<string, string> } {
   switch (event.type) {
@@ -126,34 +129,4 @@ function describe(event: ShownEvent): { action: string; more: Record<string, str
     case 'oom':
       return { action: event.type, more: {} };
   }
-}
-
-export function imageEvent(event: ImageEvent, nodeId: NodeId | undefined): ClusterEvent {
-  return clusterEvent(
-    'image',
-    event.type,
-    event.id,
-    { ...event.labels, name: event.name },
-    event.atMs,
-    nodeId,
-  );
-}
-
-function clusterEvent(
-  Type: string,
-  Action: string,
-  ID: string,
-  Attributes: Record<string, string>,
-  atMs: number,
-  nodeId: NodeId | undefined,
-): ClusterEvent {
-  return {
-    Type,
-    Action,
-    Actor: { ID, Attributes },
-    scope: 'local',
-    time: Math.floor(atMs / 1000),
-    timeNano: atMs * 1_000_000,
-    ...(nodeId === undefined ? {} : { nodeId }),
-  };
 }

@@ -147,12 +147,7 @@ export class ClusterForward {
     const giveUpAt = performance.now() + Math.min(waitMs, managerWaitMs);
     for (;;) {
       try {
-        return await callManager(this.#config.managerSocket, {
-          method,
-          path,
-          waitMs,
-          ...(sent === undefined ? {} : { body: sent }),
-        });
+        return await callManager(this.#config.managerSocket, { method, path, waitMs, body: sent });
       } catch (error) {
         if (this.#failure() !== undefined || performance.now() >= giveUpAt) throw this.#explained(error);
         await sleep(managerRetryMs);

@@ -19,7 +19,6 @@ import {
   type ApiListener,
   type FaultDomains,
   type NodeConfig,
-  type PortConflict,
   type StackDeployReport,
 } from '#libs/model';
 import type { Telemetry } from '#libs/telemetry';
@@ -27,10 +26,9 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import { eventRoutes } from '../events/event-routes.js';
-import type { ClusterInfo } from '../system/info.js';
-import { healthRoutes, type LinkTrials } from './health-routes.js';
+import type { ClusterInfo, NodeFacts } from '../system/info.js';
+import { healthRoutes, type HealthSources } from './health-routes.js';
 import { readMachine } from '../system/machine.js';
-import type { NodeCounts, NodeStatus } from '../../node/node-status.js';
 import { productName, productVersion } from '#libs/configuration';
 import { systemRoutes } from '../system/system-routes.js';
 import { ClusterForward, isClusterPath, isElsewhere, type LocalContainers } from './cluster-forward.js';
@@ -46,10 +44,9 @@ import {
 } from './peer.js';
 import { swarmRoutes, type SwarmVerbs } from './swarm-routes.js';
 import { openListener } from './listeners.js';
-import type { ContainerHealth } from '../../node/container-health.js';
+import { once } from 'node:events';
 
-export interface FrontDoorOptions {
-  config: NodeConfig;
+export interface FrontDoorOptions extends NodeFacts, HealthSources {
   /** This node's engine: containers, exec, images, volumes, private routes. */
   routes: Route[];
   /** Wraps all engine routes to record metrics. If absent, nothing is measured. */
@@ -58,26 +55,13 @@ export interface FrontDoorOptions {
   peerRoutes: Route[];
   local: LocalContainers;
   swarm: SwarmVerbs;
-  links: LinkTrials;
-  containerHealth: Pick<ContainerHealth, 'report' | 'listeners' | 'check'>;
-  portConflicts(): Promise<PortConflict[]>;
-  probeStart(): Promise<void>;
-  managerCrashes(): number;
   reportStackDeploy?(report: StackDeployReport): void;
-  status(): NodeStatus;
+
   managers(): KnownRoster;
-  counts(): NodeCounts;
-  /** Warnings of `docker info`, a line each. */
-  warnings(): string[];
-  /** Describes which traffic with other nodes is encrypted. Undefined if none is. */
-  encrypted(): string | undefined;
-  /** Names of enabled plugins that the node runs, by capability. */
-  pluginsFor(capability: string): string[];
   /** Returns the routes for local networks, which forward requests for cluster networks to the manager. */
   networkRoutes(forward: ClusterForward): Route[];
   /** This node's own events. */
   telemetry: Telemetry;
-  nowMs(): number;
   log(error: unknown, what: string): void;
   faults: FaultDomains;
 }
@@ -230,7 +214,7 @@ export function createFrontDoor(options: FrontDoorOptions): FrontDoor {
       });
       peers = { server, address, port };
       peerApi.attach(server);
-      await listenTcp(server, address, port);
+      await once(server.listen({ host: address, port }), 'listening');
     },
     closeFormerManagers() {
       const { managerIds } = options.managers().roster;
@@ -249,33 +233,11 @@ function takesJson({ request, path }: Exchange): boolean {
 }
 
 function createEngine(options: FrontDoorOptions, forward: ClusterForward): Route[] {
-  const { config } = options;
-  const hasManager = (): boolean => forward.hasManager();
   return [
     ...options.routes,
-    ...systemRoutes({
-      config,
-      machine: readMachine(),
-      status: () => options.status(),
-      counts: () => options.counts(),
-      warnings: () => options.warnings(),
-      encrypted: () => options.encrypted(),
-      pluginsFor: (capability) => options.pluginsFor(capability),
-      nowMs: () => options.nowMs(),
-      clusterInfo: () => readClusterInfo(forward),
-    }),
-    ...healthRoutes({
-      config,
-      forward,
-      links: options.links,
-      warnings: () => options.warnings(),
-      containers: options.containerHealth,
-      portConflicts: () => options.portConflicts(),
-      managerCrashes: () => options.managerCrashes(),
-      probeStart: () => options.probeStart(),
-      nowMs: () => options.nowMs(),
-    }),
-    ...eventRoutes({ config, telemetry: options.telemetry, hasManager, nowMs: () => options.nowMs() }),
+    ...systemRoutes({ ...options, machine: readMachine(), clusterInfo: () => readClusterInfo(forward) }),
+    ...healthRoutes({ ...options, forward }),
+    ...eventRoutes({ ...options, hasManager: () => forward.hasManager() }),
     ...options.networkRoutes(forward),
     ...swarmRoutes(options.swarm, forward),
     {
@@ -301,14 +263,4 @@ async function readClusterInfo(forward: ClusterForward): Promise<ClusterInfo | u
     if (error instanceof EnxameError) return undefined;
     throw error;
   }
-}
-
-function listenTcp(server: TlsServer, host: string, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen({ host, port }, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
 }

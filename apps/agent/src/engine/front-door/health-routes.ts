@@ -10,7 +10,6 @@ import {
   taskCheckPath,
   type CheckOrder,
   type LinkReport,
-  type NodeConfig,
   type NodeHealth,
   type NodeId,
   type PortConflict,
@@ -21,6 +20,7 @@ import type { ClusterForward } from './cluster-forward.js';
 import { DiskForecast } from './disk-forecast.js';
 import type { ContainerHealth } from '../../node/container-health.js';
 import { fullestDisk } from './fullest-disk.js';
+import type { NodeFacts } from '../system/info.js';
 
 /** Leaves time for the manager to wait for unresponsive nodes. */
 const gatheringWaitMs = 60_000;
@@ -34,18 +34,19 @@ export interface LinkTrials {
   heard(): Promise<NodeId[]>;
 }
 
-export function healthRoutes(options: {
-  config: Pick<NodeConfig, 'stateDir'>;
-  forward: Pick<ClusterForward, 'read' | 'hasManager'>;
+export interface HealthSources {
   links: LinkTrials;
   /** Starts a minimal test container. Throws with the reason if the node cannot. */
   probeStart(): Promise<void>;
   portConflicts(): Promise<PortConflict[]>;
-  warnings(): string[];
+
   managerCrashes(): number;
-  containers: Pick<ContainerHealth, 'report' | 'listeners' | 'check'>;
-  nowMs(): number;
-}): Route[] {
+  containerHealth: Pick<ContainerHealth, 'report' | 'listeners' | 'check'>;
+}
+
+export function healthRoutes(
+  options: HealthSources & NodeFacts & { forward: Pick<ClusterForward, 'read' | 'hasManager'> },
+): Route[] {
   const { config, forward, links, probeStart, nowMs } = options;
   const forecast = new DiskForecast();
   let apiFault: string | undefined;
@@ -61,7 +62,7 @@ export function healthRoutes(options: {
       path: nodeHealth,
       async handler(request, response) {
         const containerId = request.query.get('listeners');
-        const ports = containerId ? await options.containers.listeners(containerId) : {};
+        const ports = containerId ? await options.containerHealth.listeners(containerId) : {};
         if (queryFlag(request.query, 'brief')) return response.json(200, ports);
         const [report] = await Promise.all([links.look(queryFlag(request.query, 'check')), askForApiFault()]);
         const startFault = queryFlag(request.query, 'start')
@@ -74,7 +75,7 @@ export function healthRoutes(options: {
         const [warnings, managerCrashes] = [options.warnings(), options.managerCrashes()];
         const health: NodeHealth = {
           ...stored,
-          ...(await options.containers.report()),
+          ...(await options.containerHealth.report()),
           ...ports,
           ...(warnings.length > 0 && { warnings }),
           ...(report === undefined ? {} : { links: report }),
@@ -95,7 +96,7 @@ export function healthRoutes(options: {
       async handler(request, response) {
         const order = (await request.json()) as CheckOrder | undefined;
         if (!order?.request) throw new EnxameError('invalid-argument', 'the check has no "request"');
-        response.json(200, await options.containers.check(order));
+        response.json(200, await options.containerHealth.check(order));
       },
     },
     {

@@ -4,6 +4,7 @@ import { describeError, EnxameError, type ApiListener, type ApiTls } from '#libs
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
+import { once } from 'node:events';
 
 /** Opens a listener. `attach` installs the request handlers on its server. */
 export async function openListener(
@@ -19,16 +20,8 @@ export async function openListener(
   if (listener.kind === 'unix')
     return (listener.isShared ? listenSharedUnix : listenUnix)(server, listener.path, access);
   const { address, port } = listener;
-  await new Promise<void>((resolve, reject) => {
-    const refuse = (cause: Error): void =>
-      reject(
-        new EnxameError('conflict', `cannot listen at tcp://${address}:${port}: ${describeError(cause)}`),
-      );
-    server.once('error', refuse);
-    server.listen({ host: address, port }, () => {
-      server.off('error', refuse);
-      resolve();
-    });
+  await once(server.listen({ host: address, port }), 'listening').catch((cause: unknown) => {
+    throw new EnxameError('conflict', `cannot listen at tcp://${address}:${port}: ${describeError(cause)}`);
   });
 }
 

@@ -1,7 +1,6 @@
 /** Docker's image routes, which operate only on this node's image store. */
 import {
   parseFilters,
-  parseRegistryAuth,
   prunableBy,
   queryFlag,
   type Filters,
@@ -25,7 +24,6 @@ import {
   keepDigestsParameter,
   type ImageCopies,
   type ImageId,
-  type RegistryAuth,
 } from '#libs/model';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -37,8 +35,9 @@ import { neededAmong, noLeaderError } from '../../node/needed-images.js';
 import { searchOf } from './image-search.js';
 import { bytesOfLayers, presentHistory, presentSearchResult, sharedSizes } from './image-views.js';
 import { imageFor, summaryFor } from './older-views.js';
-import { checkPlatforms, platformsIn } from './platform.js';
-import { streamProgress, type ProgressStream } from './progress-stream.js';
+import { checkPlatform, platformsIn } from './platform.js';
+import { streamProgress } from './progress-stream.js';
+import { authOf, nameOf, repositoryAndTag } from './image-names.js';
 
 export interface ImageRouteDependencies {
   images: ImageStore;
@@ -50,12 +49,8 @@ export interface ImageRouteDependencies {
   nowMs(): number;
 }
 
-function authOf(request: ApiRequest): RegistryAuth | undefined {
-  return parseRegistryAuth([request.headers['x-registry-auth'] ?? []].flat()[0]);
-}
-
 export function imageRoutes(deps: ImageRouteDependencies): Route[] {
-  const { images, cluster } = deps;
+  const { images, inUse, cluster } = deps;
   return [
     heldImagesRoute(images),
     {
@@ -115,7 +110,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
         if (more.length > 0)
           throw new EnxameError('invalid-argument', 'only one platform can be loaded at a time');
         const platform = platformOf(wanted);
-        const load = async ({ write }: ProgressStream): Promise<void> => {
+        const load = async (write: (line: Progress) => void): Promise<void> => {
           const progress = (line: Progress): void => {
             if (!quiet || line.stream !== undefined) write(line);
           };
@@ -144,12 +139,10 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       method: 'POST',
       path: '/images/:name+/push',
       async handler(request, response) {
-        const tag = request.query.get('tag') ?? '';
-        const name = tag === '' ? nameOf(request) : `${nameOf(request)}:${tag}`;
+        const name = repositoryAndTag(request.query, nameOf(request))!;
         const auth = authOf(request);
-        const image = images.find(name);
-        if (image !== undefined) checkPlatforms(request.query, name, image);
-        await streamProgress(response, async ({ write }) => {
+        findChecked(images, name, request);
+        await streamProgress(response, async (write) => {
           await images.push(name, { auth, progress: write, signal: request.signal });
         });
       },
@@ -173,7 +166,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
         const platform = platformOf(request.query.get('platform') ?? '');
         const auth = authOf(request);
         const { signal } = request;
-        await streamProgress(response, async ({ write }) => {
+        await streamProgress(response, async (write) => {
           const references = isRepository
             ? (await images.remoteTags(name, { auth, signal })).map((tag) => `${name}:${tag}`)
             : [name];
@@ -187,11 +180,10 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       method: 'POST',
       path: '/images/:name+/tag',
       async handler(request, response) {
-        const repository = request.query.get('repo') ?? '';
-        const tag = request.query.get('tag') ?? '';
-        if (repository === '')
+        const tag = repositoryAndTag(request.query);
+        if (tag === undefined)
           throw new EnxameError('invalid-argument', 'the "repo" parameter must not be empty');
-        await images.tag(nameOf(request), tag === '' ? repository : `${repository}:${tag}`);
+        await images.tag(nameOf(request), tag);
         response.empty(201);
       },
     },
@@ -201,11 +193,10 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       async handler(request, response) {
         const force = queryFlag(request.query, 'force');
         const keepParents = queryFlag(request.query, 'noprune');
-        const inUse = (id: ImageId): ImageUse | undefined => deps.inUse(id);
+
         const name = nameOf(request);
         if (name.trim() === '') throw new EnxameError('invalid-argument', 'image name cannot be blank');
-        const image = images.find(name);
-        if (image !== undefined) checkPlatforms(request.query, name, image);
+        findChecked(images, name, request);
         response.json(200, await images.remove(name, { force, keepParents, inUse }));
       },
     },
@@ -249,15 +240,16 @@ async function countCopies(
   };
 }
 
-function nameOf(request: ApiRequest): string {
-  return request.params['name'] ?? '';
+/** Throws if the image exists but is not for the platforms in the query. */
+function findChecked(images: ImageStore, name: string, { query }: ApiRequest): Image | undefined {
+  const image = images.find(name);
+  if (image !== undefined) for (const wanted of platformsIn(query)) checkPlatform(wanted, name, image);
+  return image;
 }
 
 function existing(images: ImageStore, request: ApiRequest): Image {
-  const name = nameOf(request);
-  const image = images.find(name);
-  if (image === undefined) throw new EnxameError('not-found', `No such image: ${name}`);
-  checkPlatforms(request.query, name, image);
+  const image = findChecked(images, nameOf(request), request);
+  if (image === undefined) throw new EnxameError('not-found', `No such image: ${nameOf(request)}`);
   return image;
 }
 
@@ -265,17 +257,14 @@ function existing(images: ImageStore, request: ApiRequest): Image {
 async function importImage(images: ImageStore, request: ApiRequest, response: ApiResponse): Promise<void> {
   const { query } = request;
   const source = query.get('fromSrc') ?? '-';
-  const repository = query.get('repo') ?? '';
-  const tag = query.get('tag') ?? '';
-  const reference = repository === '' ? undefined : tag === '' ? repository : `${repository}:${tag}`;
   const platform = platformOf(query.get('platform') ?? '');
   const options = {
-    ...(platform === undefined ? {} : { architecture: platform.architecture }),
-    ...(reference === undefined ? {} : { reference }),
+    architecture: platform?.architecture,
+    reference: repositoryAndTag(query),
     changes: query.getAll('changes').filter((change) => change !== ''),
     message: query.get('message') ?? '',
   };
-  await streamProgress(response, async ({ write }) => {
+  await streamProgress(response, async (write) => {
     let archive = request.raw;
     if (source !== '-') {
       request.raw.resume();
@@ -293,10 +282,7 @@ async function sendArchive(
   request: ApiRequest,
   response: ApiResponse,
 ): Promise<void> {
-  for (const name of names) {
-    const image = images.find(name);
-    if (image !== undefined) checkPlatforms(request.query, name, image);
-  }
+  for (const name of names) findChecked(images, name, request);
   const archive = await images.save(names, { keepsDigests: queryFlag(request.query, keepDigestsParameter) });
   const output = response.stream(200, { 'Content-Type': 'application/x-tar' });
   try {

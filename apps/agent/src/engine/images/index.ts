@@ -1,5 +1,5 @@
 export { distributionRoutes } from './distribution.js';
-export { imageRoutes, type ImageRouteDependencies } from './image-routes.js';
+export { imageRoutes } from './image-routes.js';
 export { flagOf } from './image-filters.js';
 export { bytesOfLayers } from './image-views.js';
 export { streamProgress } from './progress-stream.js';

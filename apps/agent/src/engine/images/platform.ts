@@ -29,11 +29,6 @@ export function platformIn(wanted = ''): Platform | undefined {
   return /^linux\/[a-z0-9_.-]+(?:\/[a-z0-9_.-]+)?$/i.test(wanted) ? platformOf(wanted) : undefined;
 }
 
-/** Checks the image against each platform in the query, such as `?platform={"os":"linux","architecture":"arm64"}`. */
-export function checkPlatforms(query: URLSearchParams, reference: string, image: OwnPlatform): void {
-  for (const wanted of platformsIn(query)) checkPlatform(wanted, reference, image);
-}
-
 /** Returns the query's platforms in the format of `--platform`. Image deletion calls the parameter `platforms`. */
 export function platformsIn(query: URLSearchParams): string[] {
   return [...query.getAll('platform'), ...query.getAll('platforms')]

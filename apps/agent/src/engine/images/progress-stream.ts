@@ -4,17 +4,13 @@ import { describeError } from '#libs/model';
 import type { Progress } from '#libs/images';
 import type { ServerResponse } from 'node:http';
 
-export interface ProgressStream {
-  write(line: Progress): void;
-}
-
 /**
  * Runs `work` and streams its output. A failure before the first line is thrown, so that it gets an HTTP error status,
  * unless `failuresAsLines` is set. A later failure is sent as the last line.
  */
 export async function streamProgress(
   response: ApiResponse,
-  work: (stream: ProgressStream) => Promise<void>,
+  work: (write: (line: Progress) => void) => Promise<void>,
   { failuresAsLines = false, headers = {} as Record<string, string> } = {},
 ): Promise<void> {
   let output: ServerResponse | undefined;
@@ -24,7 +20,7 @@ export async function streamProgress(
     output.write(`${JSON.stringify(line)}\r\n`);
   };
   try {
-    await work({ write: send });
+    await work(send);
   } catch (error) {
     if (output === undefined && !failuresAsLines) throw error;
     const message = describeError(error);

@@ -2,7 +2,7 @@
 import { stringsOf } from '#libs/docker-api';
 import { EnxameError, invalidArgument } from '#libs/model';
 import { isIpv6, parseIpv4 } from '#libs/network';
-import { isDefaultNetwork, type AttachRequest } from './container-interfaces.js';
+import { isDefaultNetwork, isUserDefined, type AttachRequest } from './container-interfaces.js';
 import { checkEndpointOptions } from './endpoint-options.js';
 
 interface EndpointSettings {
@@ -76,7 +76,7 @@ export function attachmentOf(network: string, value: unknown, at: string): Attac
       ? ['network-scoped alias is supported only for containers in user defined networks']
       : []),
   ];
-  if (isPredefined(network) && unsupported.length > 0)
+  if (!isUserDefined(network) && unsupported.length > 0)
     throw new EnxameError('invalid-argument', `invalid endpoint settings:\n${unsupported.join('\n')}`);
   return {
     network,
@@ -89,10 +89,6 @@ export function attachmentOf(network: string, value: unknown, at: string): Attac
     ...(Object.keys(driverOptions).length === 0 ? {} : { driverOptions }),
     ...(gatewayPriority === 0 ? {} : { gatewayPriority: Number(gatewayPriority) }),
   };
-}
-
-function isPredefined(network: string): boolean {
-  return isDefaultNetwork(network) || network === 'host' || network === 'none';
 }
 
 /** Normalises a MAC address, also one written with `-`, to `aa:bb:cc:dd:ee:ff`. */

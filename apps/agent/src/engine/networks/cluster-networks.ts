@@ -27,6 +27,7 @@ import type { ContainerConfig, ContainerRuntime, ContainerState, RuntimeEvent } 
 import { randomBytes } from 'node:crypto';
 import type { ClusterAccess, FoundNetwork } from '../../node/cluster-access.js';
 import { namesOf } from './local-program.js';
+import { isUp } from '../events/container-lookup.js';
 
 export interface ClusterNetworksOptions {
   runtime: Pick<ContainerRuntime, 'get' | 'list' | 'update' | 'watch'>;
@@ -274,10 +275,6 @@ export class ClusterNetworks {
 
 export function isOfCluster({ network }: ContainerInterface): boolean {
   return network?.cluster !== undefined;
-}
-
-function isUp({ phase, restarting }: ContainerState): boolean {
-  return phase === 'running' || restarting === true;
 }
 
 function withNewPlace(link: ContainerInterface): ContainerInterface {

@@ -13,12 +13,13 @@ import {
   type NodeLocalNetwork,
 } from '#libs/model';
 import type { NodeNetwork } from '#libs/network';
-import type {
-  ContainerConfig,
-  ContainerRuntime,
-  ContainerState,
-  NodePlugins,
-  RuntimeEvent,
+import {
+  type ContainerConfig,
+  type ContainerNetwork,
+  type ContainerRuntime,
+  type ContainerState,
+  type NodePlugins,
+  type RuntimeEvent,
 } from '#libs/runtime';
 import { existingContainer } from '../events/container-lookup.js';
 import type { FoundNetwork } from '../../node/cluster-access.js';
@@ -101,11 +102,7 @@ export class ContainerNetworks {
     this.ports = new ContainerPorts({
       ...options,
       running: () => this.running(),
-      keep: async (config, ports) => {
-        const network = { ...config.network, ports };
-        await options.runtime.update(config.id, { network });
-        return { ...config, network };
-      },
+      keep: (config, ports) => this.#update(config, { ports }),
     });
   }
 
@@ -222,11 +219,11 @@ export class ContainerNetworks {
       if (found === undefined) throw new EnxameError('not-found', `network ${request.network} not found`);
       links.push(found);
     }
-    return this.#withInterfaces(config, withDefaultRoutes(links));
+    return this.#update(config, { interfaces: withDefaultRoutes(links) });
   }
 
-  async #withInterfaces(config: ContainerConfig, interfaces: ContainerInterface[]): Promise<ContainerConfig> {
-    const network = { ...config.network, interfaces };
+  async #update(config: ContainerConfig, change: Partial<ContainerNetwork>): Promise<ContainerConfig> {
+    const network = { ...config.network, ...change };
     await this.#options.runtime.update(config.id, { network });
     return { ...config, network };
   }
@@ -380,10 +377,8 @@ export class ContainerNetworks {
   async #joined(config: ContainerConfig): Promise<ContainerConfig> {
     const { interfaces } = config.network;
     if (!interfaces.some(isOfCluster)) return config;
-    return this.#withInterfaces(
-      config,
-      withDefaultRoutes(await this.#options.cluster.join(config, interfaces)),
-    );
+    const joined = await this.#options.cluster.join(config, interfaces);
+    return this.#update(config, { interfaces: withDefaultRoutes(joined) });
   }
 
   /** A restarted container keeps its interfaces. */

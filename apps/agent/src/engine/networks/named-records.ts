@@ -1,8 +1,8 @@
 /** Records with unique names, all stored in one file. */
-import { isMissing, makeFolderSync, replaceDurablySync } from '#libs/files';
+import { makeFolderSync, readIfPresent, replaceDurablySync } from '#libs/files';
 import type { Log } from '#libs/log';
 import { EnxameError } from '#libs/model';
-import { readFileSync, renameSync } from 'node:fs';
+import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 
 const networksMax = 1_000;
@@ -23,13 +23,8 @@ export class NamedRecords<T extends { id: string; name: string }> {
    */
   load(log: Log): void {
     const file = join(this.#folder, this.#fileName);
-    let text: string;
-    try {
-      text = readFileSync(file, 'utf8');
-    } catch (error) {
-      if (isMissing(error)) return;
-      throw error;
-    }
+    const text = readIfPresent(file);
+    if (text === undefined) return;
     try {
       this.#records = JSON.parse(text) as T[];
     } catch (error) {

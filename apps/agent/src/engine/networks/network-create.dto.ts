@@ -43,8 +43,7 @@ export class LocalNetworkCreateDto {
 
 /** Returns whether the body asks for a local network rather than a cluster network. */
 export function isLocalRequest(body: { Driver?: unknown; Scope?: unknown }): boolean {
-  if (body.Scope === 'swarm') return false;
-  return body.Driver === undefined || body.Driver === '' || body.Driver !== 'overlay';
+  return body.Scope !== 'swarm' && body.Driver !== 'overlay';
 }
 
 /** Any driver that is not built in is a plugin. */

@@ -13,13 +13,7 @@ import {
 import type { NodePlugins, PluginScope } from '#libs/runtime';
 import { newNetworkId, type LocalNetworkRecord, type LocalNetworks } from './local-networks.js';
 import { checkLocalRequest, isPluginDriver, type LocalNetworkCreateDto } from './network-create.dto.js';
-import {
-  asksForIpv4,
-  asksForIpv6,
-  bridgeOptionsOf,
-  parentOptionsOf,
-  type ParentOptions,
-} from './network-options.js';
+import { asksForIpv4, asksForIpv6, bridgeOptionsOf, parentOptionsOf } from './network-options.js';
 import { bridgeOf, parentOf } from './network-parent.js';
 
 /** The number of /16 subnets in class E, excluding 255.0.0.0/8, which contains the broadcast address. */
@@ -46,7 +40,8 @@ export async function recordOf(
   const driver = isPluginDriver(body.Driver) ? plugins.managed.nameOf(body.Driver) : undefined;
   if (driver !== undefined && (pluginScope ?? (await plugins.networks.scopeOf(driver))) === 'global')
     requireOwnRange(driver, body, isOfCluster);
-  const parent = parentAsked(body.Driver, options);
+  const parent =
+    body.Driver === 'macvlan' || body.Driver === 'ipvlan' ? parentOptionsOf(body.Driver, options) : undefined;
   const hasIpv6 = body.EnableIPv6 ?? asksForIpv6(options);
   const hasIpv4 = body.EnableIPv4 ?? asksForIpv4(options);
   // A network on a parent device may have neither, because its containers can obtain addresses themselves.
@@ -150,13 +145,6 @@ async function poolOf(
     options: IPAM.Options ?? {},
   });
   return { plan, place: { driver, id: poolId } };
-}
-
-function parentAsked(
-  driver: string | undefined,
-  options: Readonly<Record<string, string>>,
-): ParentOptions | undefined {
-  return driver === 'macvlan' || driver === 'ipvlan' ? parentOptionsOf(driver, options) : undefined;
 }
 
 /** Returns the requested addresses. As in Docker, those of a disabled address family are ignored. */

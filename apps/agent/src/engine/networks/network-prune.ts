@@ -27,8 +27,9 @@ export async function pruneClusterNetworks(
   isPrunable: (network: PruneCandidate) => boolean,
 ): Promise<string[]> {
   const unused = encodeURIComponent(JSON.stringify({ dangling: ['true'] }));
-  const networks = await list<ShownNetwork>(call, `/networks?filters=${unused}`);
-  const services = networks.length > 0 ? await list<{ PreviousSpec?: ShownSpec }>(call, '/services') : [];
+  const networks = await listOfCluster<ShownNetwork>(call, `/networks?filters=${unused}`);
+  const services =
+    networks.length > 0 ? await listOfCluster<{ PreviousSpec?: ShownSpec }>(call, '/services') : [];
   const forRollbacks = new Set(
     services
       .flatMap(({ PreviousSpec: spec }) => [
@@ -49,7 +50,7 @@ export async function pruneClusterNetworks(
   return removed;
 }
 
-async function list<T>(call: CallCluster, path: string): Promise<T[]> {
+export async function listOfCluster<T>(call: CallCluster, path: string): Promise<T[]> {
   const { status, body } = await call('GET', path);
   if (status === 200 && Array.isArray(body)) return body as T[];
   throw new EnxameError(

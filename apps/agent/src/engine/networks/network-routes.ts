@@ -1,5 +1,6 @@
 /** `/networks`: the node's predefined and user-defined networks, and the cluster networks that the manager stores. */
 import {
+  anyValue,
   exchangeOf,
   labelsMatch,
   parseFilters,
@@ -22,7 +23,7 @@ import { isLocalRequest, isPluginDriver, LocalNetworkCreateDto } from './network
 import { predefinedNetwork, predefinedNetworkIds } from './network-ids.js';
 import type { NetworkMaker } from './network-maker.js';
 import type { NetworkConfigRecord, NetworkConfigs } from './network-configs.js';
-import { pruneClusterNetworks } from './network-prune.js';
+import { listOfCluster, pruneClusterNetworks, type CallCluster } from './network-prune.js';
 import { usersOf, usersOfBridge, usersOfCluster } from './network-users.js';
 import { presentNetwork, presentStatus, presentUsers, scopeOf, type OwnNetwork } from './network-view.js';
 
@@ -114,10 +115,9 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
       ofCluster().find(({ name, id }) => name === reference || id === reference)
     );
   };
-  const present = (own: OwnNetwork, withUsers: boolean): Record<string, unknown> => {
-    return presentNetwork(own, { withUsers, bridge: options.network.localNetwork() });
-  };
-
+  const present = (own: OwnNetwork, withUsers: boolean): Record<string, unknown> =>
+    presentNetwork(own, { withUsers, bridge: options.network.localNetwork() });
+  const callCluster: CallCluster = (method, path) => forward.call(method, path, waitMs);
   const list: Route['handler'] = async (request, response) => {
     const filters = parseFilters(request.query.get('filters'), networkFilterNames);
     // On a manager node, the cluster networks come from the manager's list instead.
@@ -125,18 +125,21 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
     const all = [...predefined, ...records.map(ownOf), ...configs.list().map(ofConfig), ...ofCluster()];
     const own = all.filter(
       ({ name, id, driver, isPredefined, record, item, users }) =>
-        has(filters.get('name'), (value) => name.includes(value)) &&
-        has(filters.get('id'), (value) => id.startsWith(value)) &&
-        has(filters.get('driver'), (value) => driver === value) &&
-        has(filters.get('scope'), (value) => value === scopeOf({ item, record })) &&
-        has(filters.get('type'), (value) => value === (isPredefined ? 'builtin' : 'custom')) &&
-        has(
-          filters.get('dangling'),
+        anyValue(filters, 'name', (value) => name.includes(value)) &&
+        anyValue(filters, 'id', (value) => id.startsWith(value)) &&
+        anyValue(filters, 'driver', (value) => driver === value) &&
+        anyValue(filters, 'scope', (value) => value === scopeOf({ item, record })) &&
+        anyValue(filters, 'type', (value) => value === (isPredefined ? 'builtin' : 'custom')) &&
+        anyValue(
+          filters,
+          'dangling',
           (value) => (value === 'true' || value === '1') === (!isPredefined && users().length === 0),
         ) &&
         labelsMatch(filters, 'label', (record ?? item)?.labels ?? {}),
     );
-    const cluster = await clusterNetworks(request.query);
+    const cluster = forward.hasManager()
+      ? await listOfCluster<unknown>(callCluster, `/networks?${request.query.toString()}`)
+      : [];
     response.json(200, [...cluster, ...own.map((each) => present(each, false))]);
   };
 
@@ -191,9 +194,7 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
       async handler(request, response) {
         const filters = parseFilters(request.query.get('filters'), pruneFilterNames);
         const prunable = prunableBy(filters, options.nowMs());
-        const ofCluster = forward.hasManager()
-          ? await pruneClusterNetworks((method, path) => forward.call(method, path, waitMs), prunable)
-          : [];
+        const ofCluster = forward.hasManager() ? await pruneClusterNetworks(callCluster, prunable) : [];
         const unused = networks
           .list()
           .filter((record) => !record.ofCluster && prunable(record))
@@ -241,20 +242,4 @@ export function networkRoutes(options: NetworkRouteOptions): Route[] {
     if (users.length === 0) return shown;
     return { ...shown, Containers: presentUsers(shown.Id, users) };
   }
-
-  async function clusterNetworks(query: URLSearchParams): Promise<unknown[]> {
-    if (!forward.hasManager()) return [];
-    const { status, body } = await forward.read(`/networks?${query.toString()}`, waitMs);
-    if (status !== 200 || !Array.isArray(body)) {
-      throw new EnxameError(
-        'unavailable',
-        `cannot list the cluster's networks: the manager returned status ${status}`,
-      );
-    }
-    return body;
-  }
-}
-
-function has(values: readonly string[] | undefined, accepts: (value: string) => boolean): boolean {
-  return values === undefined || values.some(accepts);
 }

@@ -29,13 +29,7 @@ export interface OwnNetwork {
   users(): NetworkUser[];
 }
 
-export function scopeOf({
-  item,
-  record,
-}: {
-  item?: NetworkItem | undefined;
-  record?: LocalNetworkRecord | undefined;
-}): 'swarm' | 'local' {
+export function scopeOf({ item, record }: Pick<OwnNetwork, 'item' | 'record'>): 'swarm' | 'local' {
   return item || record?.ofCluster ? 'swarm' : 'local';
 }
 

@@ -1,7 +1,8 @@
+import { atOnce } from '#libs/concurrency';
 import { describeError, type ContainerInterface } from '#libs/model';
 import type { ContainerPort } from '#libs/runtime';
 import { expect } from 'chai';
-import { collide, openPorts, portsOf, refuseUnreachable, type PortRequest } from './port-bindings.js';
+import { choosePorts, openPorts, PortIndex, refuseUnreachable, type PortRequest } from './port-bindings.js';
 
 const taken: Pick<ContainerPort, 'protocol' | 'hostAddress' | 'hostPort'>[] = [
   { protocol: 'tcp', hostPort: 8000 },
@@ -11,9 +12,8 @@ const taken: Pick<ContainerPort, 'protocol' | 'hostAddress' | 'hostPort'>[] = [
 
 function words(request: Partial<PortRequest>): string {
   try {
-    const ports = portsOf({ bindings: {}, publishAll: false, exposed: [], ...request }, (port) =>
-      taken.some((other) => collide(other, port)),
-    );
+    const asked = { bindings: {}, publishAll: false, exposed: [], ...request };
+    const ports = atOnce(choosePorts(asked, (port) => new PortIndex(taken).has(port)));
     return ports
       .map((port) => `${port.hostAddress ?? '*'}:${port.hostPort}->${port.containerPort}/${port.protocol}`)
       .join(' ');
@@ -116,13 +116,15 @@ describe('port bindings', () => {
 
   it('are allocated for tens of thousands of ports', () => {
     const exposed = Array.from({ length: 20_000 }, (_none, at) => `${at + 1}/udp`);
-    const ports = portsOf({ bindings: {}, publishAll: true, exposed }, () => false);
+    const ports = atOnce(choosePorts({ bindings: {}, publishAll: true, exposed }, () => false));
     expect(ports.at(-1)).to.deep.equal({ protocol: 'udp', containerPort: 20_000, hostPort: 52_767 });
   });
 
   it('fail if a range has no free port', () => {
     const full = (): ContainerPort[] =>
-      portsOf({ bindings: { '80/tcp': at('8000-8001') }, publishAll: false, exposed: [] }, () => true);
+      atOnce(
+        choosePorts({ bindings: { '80/tcp': at('8000-8001') }, publishAll: false, exposed: [] }, () => true),
+      );
     expect(full).to.throw('all ports are allocated');
   });
 });

@@ -1,5 +1,4 @@
 /** `-p` and `-P`: converts a client's request into host ports. Pure: the caller says which ports are taken. */
-import { atOnce } from '#libs/concurrency';
 import { EnxameError, type ContainerInterface, invalidArgument } from '#libs/model';
 import { formatIpv6, isIpv6, parseIpv4, parseIpv6 } from '#libs/network';
 import type { ContainerConfig, ContainerNetwork, ContainerPort } from '#libs/runtime';
@@ -31,12 +30,10 @@ interface Binding {
 export type HostPort = Pick<ContainerPort, 'protocol' | 'hostAddress' | 'hostPort'>;
 export type IsTaken = (port: HostPort) => boolean;
 
-/** Explicit port numbers are returned unchecked. Whether they are free is checked when the container starts. */
-export function portsOf(request: PortRequest, isTaken: IsTaken): ContainerPort[] {
-  return atOnce(choosePorts(request, isTaken));
-}
-
-/** Like `portsOf`, but yields after each port, because there may be tens of thousands. */
+/**
+ * Yields after each port, because there may be tens of thousands. Explicit port numbers are returned unchecked. Whether
+ * they are free is checked when the container starts.
+ */
 export function* choosePorts(request: PortRequest, isTaken: IsTaken): Generator<undefined, ContainerPort[]> {
   const wanted: { port: ReturnType<typeof parsePort>; binding: Binding }[] = [];
   const anywhere = request.hostAddress === undefined ? {} : { hostAddress: request.hostAddress };
@@ -130,17 +127,11 @@ export class PortIndex {
   /** True when a known port collides with this one. */
   has(port: HostPort): boolean {
     const near = this.#ports.get(`${port.hostPort}/${port.protocol}`) ?? [];
-    return near.some((other) => collide(other, port));
+    return near.some((other) => addressesMeet(other.hostAddress, port.hostAddress));
   }
 }
 
-/** Two equal ports collide if their addresses overlap. A wildcard address overlaps every address of its family. */
-export function collide(a: HostPort, b: HostPort): boolean {
-  return (
-    a.protocol === b.protocol && a.hostPort === b.hostPort && addressesMeet(a.hostAddress, b.hostAddress)
-  );
-}
-
+/** A wildcard address overlaps every address of its family. */
 function addressesMeet(a: string | undefined, b: string | undefined): boolean {
   if (a === undefined || b === undefined || a === b) return true;
   if (isIpv6(a) !== isIpv6(b)) return false;
@@ -184,17 +175,10 @@ export function refuseUnreachable(
   }
 }
 
-/** Formats an address and port as `127.0.0.1:80` or `[::]:80`. */
-export function addressAndPort(address: string, port: number): string {
-  return isIpv6(address) ? `[${address}]:${port}` : `${address}:${port}`;
-}
-
 function parsePort(text: string): { protocol: Protocol; number: number } {
   const [number = '', protocol = 'tcp'] = text.split('/');
-  if (!/^\d{1,5}$/.test(number) || Number(number) < 1 || Number(number) > portLast) {
-    throw invalidArgument(`invalid port specification: "${text}"`);
-  }
-  if (protocol !== 'tcp' && protocol !== 'udp' && protocol !== 'sctp')
+  const isNumber = /^\d{1,5}$/.test(number) && Number(number) >= 1 && Number(number) <= portLast;
+  if (!isNumber || (protocol !== 'tcp' && protocol !== 'udp' && protocol !== 'sctp'))
     throw invalidArgument(`invalid port specification: "${text}"`);
   return { protocol, number: Number(number) };
 }

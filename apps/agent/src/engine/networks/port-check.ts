@@ -4,7 +4,7 @@ import { isIpv6 } from '#libs/network';
 import type { ContainerConfig } from '#libs/runtime';
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
-import { addressAndPort, type HostPort } from './port-bindings.js';
+import type { HostPort } from './port-bindings.js';
 
 export const portInUse = 'address already in use';
 
@@ -46,11 +46,9 @@ export async function bindFailure({
   }
 }
 
-export function placeOf({
-  hostAddress = '0.0.0.0',
-  hostPort,
-}: Pick<HostPort, 'hostAddress' | 'hostPort'>): string {
-  return addressAndPort(hostAddress, hostPort);
+/** Formats the host's side as `127.0.0.1:80` or `[::]:80`. */
+export function placeOf({ hostAddress = '0.0.0.0', hostPort }: HostPort): string {
+  return isIpv6(hostAddress) ? `[${hostAddress}]:${hostPort}` : `${hostAddress}:${hostPort}`;
 }
 
 /** Error of a container whose ports cannot be published, so that it does not start. */

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { tmpfsOf } from '../containers/request/tmpfs-options.js';
 import type { PluginMount } from './plugin-config.js';
 import type { PluginRecord } from './plugin-disk.js';
+import { propagations } from '../containers/request/mount-rules.js';
 
 /** A plugin's directories on the node. */
 export interface PluginPlaces {
@@ -106,8 +107,6 @@ function bind(source: string, target: string): Extract<ContainerMount, { type: '
   return { type: 'bind', source, target, readOnly: false, recursive: true };
 }
 
-const propagations = ['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared'];
-
 function mountOf(
   { Name, Source, Destination, Type, Options }: PluginMount,
   places: PluginPlaces,
@@ -124,7 +123,7 @@ function mountOf(
     );
   if (Source === null) throw invalidArgument('mount source is not specified');
   const isState = `${Source}/`.startsWith(`${dockerPlugins}/`);
-  const propagation = options.find((option) => propagations.includes(option));
+  const propagation = options.find((option) => propagations.has(option));
   return {
     type: 'bind',
     source: isState ? join(places.state, Source.slice(dockerPlugins.length)) : Source,

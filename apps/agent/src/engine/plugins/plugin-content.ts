@@ -23,6 +23,7 @@ import { EnxameError, invalidArgument, type Digest, type RegistryAuth } from '#l
 import { buffer } from 'node:stream/consumers';
 import { readWhole } from '../build/read-whole.js';
 import { readPluginConfig, type PluginConfig } from './plugin-config.js';
+import { shortId } from '../build/build-output.js';
 
 const layerType = 'application/vnd.docker.image.rootfs.diff.tar.gzip';
 const configFile = { name: "the plugin's config", bytesMax: 4 * 1024 * 1024 };
@@ -177,8 +178,4 @@ export async function pushContent(
   await target.putDocument(bytes, parseManifest(bytes).mediaType, Tag);
   progress({ status: `${Tag}: digest: ${content.manifest} size: ${bytes.length}` });
   progress({ progressDetail: {}, aux: { Tag, Digest: content.manifest, Size: bytes.length } });
-}
-
-function shortId(digest: Digest): string {
-  return digest.slice(7, 19);
 }

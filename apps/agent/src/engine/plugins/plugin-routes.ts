@@ -1,19 +1,14 @@
 /** `/plugins`. */
-import {
-  anyValue,
-  parseFilters,
-  parseRegistryAuth,
-  queryFlag,
-  type ApiRequest,
-  type Route,
-} from '#libs/docker-api';
+import { anyValue, parseFilters, queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { familiarString, parseReference, withDefaultTag, type Reference } from '#libs/images';
 import { invalidArgument } from '#libs/model';
 import { flagOf, streamProgress } from '../images/index.js';
 import { capabilitiesOf } from './plugin-config.js';
 import type { RegistryCall } from './plugin-content.js';
-import { presentPlugin } from './plugin-view.js';
+
 import type { Plugins } from './plugins.js';
+import { authOf, nameOf } from '../images/image-names.js';
+import { presentPlugin } from './plugin-view.js';
 
 const filterNames = ['capability', 'enabled'] as const;
 const answerSecondsMax = 3_600;
@@ -51,7 +46,7 @@ export function pluginRoutes(plugins: Plugins): Route[] {
         const name = localName(request.query.get('name') ?? '', remote.reference);
         await streamProgress(
           response,
-          ({ write }) => plugins.pull({ ...remote, progress: write }, name, granted),
+          (write) => plugins.pull({ ...remote, progress: write }, name, granted),
           // The CLI uses this name to configure and enable the plugin next.
           { headers: { 'Docker-Plugin-Name': familiarString(name) } },
         );
@@ -105,7 +100,7 @@ export function pluginRoutes(plugins: Plugins): Route[] {
       async handler(request, response) {
         const granted = await request.json();
         const remote = remoteOf(request);
-        await streamProgress(response, ({ write }) =>
+        await streamProgress(response, (write) =>
           plugins.upgrade(nameOf(request), { ...remote, progress: write }, granted),
         );
       },
@@ -115,7 +110,7 @@ export function pluginRoutes(plugins: Plugins): Route[] {
       path: '/plugins/:name+/push',
       async handler(request, response) {
         const call = { auth: authOf(request), signal: request.signal };
-        await streamProgress(response, ({ write }) =>
+        await streamProgress(response, (write) =>
           plugins.push(nameOf(request), { ...call, progress: write }),
         );
       },
@@ -132,14 +127,6 @@ export function pluginRoutes(plugins: Plugins): Route[] {
       },
     },
   ];
-}
-
-function nameOf(request: ApiRequest): string {
-  return request.params['name'] ?? '';
-}
-
-function authOf(request: ApiRequest): RegistryCall['auth'] {
-  return parseRegistryAuth([request.headers['x-registry-auth'] ?? []].flat()[0]);
 }
 
 function remoteOf(request: ApiRequest): RegistryCall {

@@ -14,6 +14,8 @@ import {
   type PluginPlaces,
 } from './plugin-container.js';
 import type { PluginDisk, PluginRecord } from './plugin-disk.js';
+import { isUp } from '../events/container-lookup.js';
+import { once } from 'node:events';
 
 const listenMsMax = 10_000;
 const listenStepMs = 20;
@@ -104,7 +106,10 @@ export class PluginRunner {
     const until = nowMs() + listenMsMax;
     for (;;) {
       try {
-        return await reach(this.socketOf(record));
+        const socket = connect({ path: this.socketOf(record) });
+        await once(socket, 'connect');
+        socket.destroy();
+        return;
       } catch (cause) {
         const restarts = this.#stateOf(record.id)?.restartCount ?? 0;
         if (nowMs() < until && restarts < restartsMax) {
@@ -149,17 +154,7 @@ export class PluginRunner {
     const { runtime } = this.#options;
     const state = this.#stateOf(id);
     if (state === undefined) return;
-    if (state.phase === 'running' || state.restarting === true) await runtime.stop(state.config.id);
+    if (isUp(state)) await runtime.stop(state.config.id);
     await runtime.remove(state.config.id);
   }
-}
-
-function reach(socketPath: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const socket = connect({ path: socketPath }, () => {
-      socket.destroy();
-      resolve();
-    });
-    socket.once('error', reject);
-  });
 }

@@ -4,6 +4,7 @@
  */
 import { invalidArgument } from '#libs/model';
 import type { PluginConfig, PluginDevice, PluginMount } from './plugin-config.js';
+import { variableOf } from '../containers/request/shown-config.js';
 
 export interface PluginSettings {
   Mounts: PluginMount[];
@@ -25,9 +26,9 @@ export function initialSettings({ Mounts, Env, Args, Linux }: PluginConfig): Plu
 /** Adds a service's variables, even those that are not settable. As in Docker, entries without a value are ignored. */
 export function withEnvironment(settings: PluginSettings, entries: readonly string[]): PluginSettings {
   const env = entries.filter((entry) => entry.includes('='));
-  const nameOf = (entry: string): string => entry.split('=', 1)[0] ?? '';
-  const given = new Set(env.map(nameOf));
-  return { ...settings, Env: [...settings.Env.filter((entry) => !given.has(nameOf(entry))), ...env] };
+
+  const given = new Set(env.map(variableOf));
+  return { ...settings, Env: [...settings.Env.filter((entry) => !given.has(variableOf(entry))), ...env] };
 }
 
 /** Returns the settings after an upgrade. Previous values are kept if the new version still makes them settable. */
@@ -35,11 +36,11 @@ export function carriedSettings(config: PluginConfig, before: PluginSettings): P
   const own = initialSettings(config);
   const settable = (list: readonly Settable[] | null, name: string, field: string): boolean =>
     list?.some(({ Name, Settable }) => Name === name && Settable?.includes(field)) ?? false;
-  const nameOf = (entry: string): string => entry.split('=', 1)[0] ?? '';
-  const kept = before.Env.filter((entry) => settable(config.Env, nameOf(entry), 'value'));
-  const isKept = new Set(kept.map(nameOf));
+
+  const kept = before.Env.filter((entry) => settable(config.Env, variableOf(entry), 'value'));
+  const isKept = new Set(kept.map(variableOf));
   return {
-    Env: [...own.Env.filter((entry) => !isKept.has(nameOf(entry))), ...kept],
+    Env: [...own.Env.filter((entry) => !isKept.has(variableOf(entry))), ...kept],
     Mounts: own.Mounts.map((mount) => {
       const old = before.Mounts.find(({ Name }) => Name === mount.Name);
       const isSet = old !== undefined && settable(config.Mounts, mount.Name, 'source');
@@ -93,7 +94,7 @@ function changed(config: PluginConfig, settings: PluginSettings, change: Change)
   if (variable !== undefined) {
     checkSettable(change, 'value', variable.Settable);
     const entry = `${name}=${value}`;
-    const index = settings.Env.findIndex((each) => each.split('=', 1)[0] === name);
+    const index = settings.Env.findIndex((each) => variableOf(each) === name);
     return { ...settings, Env: index < 0 ? [...settings.Env, entry] : settings.Env.with(index, entry) };
   }
   const mount = config.Mounts?.find(isNamed);

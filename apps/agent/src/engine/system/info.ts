@@ -30,19 +30,24 @@ export interface ClusterInfo {
   error?: string;
 }
 
-export interface InfoSource {
-  engineId: string;
+export interface NodeFacts {
   config: NodeConfig;
-  machine: Machine;
   status(): NodeStatus;
   counts(): NodeCounts;
+  /** Warnings of `docker info`, a line each. */
   warnings(): string[];
   /** Describes which traffic with other nodes is encrypted. Undefined if none is. */
   encrypted(): string | undefined;
-  cluster: ClusterInfo | undefined;
+
   /** Names of enabled plugins that the node runs, by capability. */
   pluginsFor(capability: string): string[];
   nowMs(): number;
+}
+
+export interface InfoSource extends NodeFacts {
+  engineId: string;
+  machine: Machine;
+  cluster: ClusterInfo | undefined;
 }
 
 /** Starts with Docker's message. */

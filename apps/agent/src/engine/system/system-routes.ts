@@ -1,10 +1,8 @@
 /** `/_ping`, `/version`, `/info` and the other routes about the engine itself. */
 import { apiVersion, apiVersionMin, type ApiResponse, type Route } from '#libs/docker-api';
-import type { NodeConfig } from '#libs/model';
 import { engineIdOf } from './engine-id.js';
-import { presentInfo, type ClusterInfo, type InfoSource } from './info.js';
+import { presentInfo, type ClusterInfo, type NodeFacts } from './info.js';
 import type { Machine } from './machine.js';
-import type { NodeCounts, NodeStatus } from '../../node/node-status.js';
 import { swarmHeader } from '../../node/node-status.js';
 import {
   dockerVersion,
@@ -14,17 +12,10 @@ import {
   productVersion,
 } from '#libs/configuration';
 
-export interface SystemDependencies {
-  config: NodeConfig;
+export interface SystemDependencies extends NodeFacts {
   machine: Machine;
-  status(): NodeStatus;
-  counts(): NodeCounts;
-  warnings(): string[];
-  encrypted(): string | undefined;
-  pluginsFor: InfoSource['pluginsFor'];
   /** Returns the cluster's figures. Undefined if this node has no manager, or its manager is not responding. */
   clusterInfo(): Promise<ClusterInfo | undefined>;
-  nowMs(): number;
 }
 
 export function systemRoutes(deps: SystemDependencies): Route[] {

@@ -9,6 +9,7 @@ import { usersOf } from '../volumes/volume-routes.js';
 import { presentVolume } from '../volumes/volume-view.js';
 import { sharedBytesAmong } from './shared-bytes.js';
 import { usageTotals, type UsageLists } from './usage-totals.js';
+import { bytesOfLayers } from '../images/index.js';
 
 export interface UsageDependencies extends PruneDependencies {
   runtime: Pick<ContainerRuntime, 'list' | 'writtenBytes'>;
@@ -16,8 +17,7 @@ export interface UsageDependencies extends PruneDependencies {
   nowMs(): number;
 }
 
-const kinds = ['container', 'image', 'volume', 'build-cache'] as const;
-type Kind = (typeof kinds)[number];
+const kinds = ['container', 'image', 'volume', 'build-cache'];
 
 export function dfRoute(deps: UsageDependencies): Route {
   return {
@@ -42,15 +42,10 @@ export function dfRoute(deps: UsageDependencies): Route {
   };
 }
 
-function kindsOf(asked: readonly string[]): ReadonlySet<Kind> {
-  if (asked.length === 0) return new Set(kinds);
-  return new Set(
-    asked.map((name) => {
-      const known = kinds.find((kind) => kind === name);
-      if (known === undefined) throw new EnxameError('invalid-argument', `unknown object type: ${name}`);
-      return known;
-    }),
-  );
+function kindsOf(asked: readonly string[]): ReadonlySet<string> {
+  const unknown = asked.find((name) => !kinds.includes(name));
+  if (unknown !== undefined) throw new EnxameError('invalid-argument', `unknown object type: ${unknown}`);
+  return new Set(asked.length === 0 ? kinds : asked);
 }
 
 function imagesOf(
@@ -58,10 +53,9 @@ function imagesOf(
   version: ApiRequest['version'],
 ): Record<string, unknown> {
   const all = images.list();
-  const sizes = new Map(all.flatMap(({ layers }) => layers.map((layer) => [layer.diffId, layer.sizeBytes])));
   const sharedBytes = sharedBytesAmong(all);
   return {
-    LayersSize: [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0),
+    LayersSize: bytesOfLayers(all),
     Images: all.map((image) => ({
       ...summaryFor(version, image),
       SharedSize: sharedBytes(image),

@@ -2,7 +2,7 @@
  * Restores backups into new directories: next to the volume for a restore, or in scratch space for a drill. Neither
  * touches the volume.
  */
-import { parseReference, type ImageStore } from '#libs/images';
+import { parseReference, TreeMirror, type ImageStore } from '#libs/images';
 import {
   chooseVolumeBackup,
   EnxameError,
@@ -27,7 +27,6 @@ import type { Drills } from '../../tasks/drills.js';
 import { requireSpace } from '../volumes/disk-space.js';
 import { writeTopAttributes } from '../volumes/tree-archive.js';
 import type { VolumeStaging } from '../volumes/volume-staging.js';
-import { measureTree } from '../volumes/volume-tree.js';
 
 export interface RestoreDependencies {
   /** Lowers a process's priority. Used only for drills, because a user is waiting for a real restore. */
@@ -150,7 +149,7 @@ async function restoreInto(
     await repository.restore(backup.id, directory).catch(async (error: unknown) => {
       throw await explainFailedRead(repository, error);
     });
-  const { files, bytes } = await measureTree(directory, signal);
+  const { files, bytes } = await TreeMirror.measure(directory, signal);
   if (files !== backup.files || bytes !== backup.sizeBytes)
     throw new EnxameError(
       'data-damaged',

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { canClone, requireSpace, reserveBytesOf, spareBytes } from './disk-space.js';
 import { lacksItsData, whileAnswering } from './host-volumes.js';
 import { readTopAttributes } from './tree-archive.js';
-import { measureTree, removeVolumeTree } from './volume-tree.js';
+import { removeVolumeTree } from './volume-tree.js';
 
 export interface SnapshotRequest {
   /** All volumes are captured at the same instant. */
@@ -187,7 +187,7 @@ export class Snapshots {
     const mirror = TreeMirror.start({ what: `cannot ${action}`, trees, scratch, reserveBytes });
     const times = await this.#capture(mirror, work).finally(() => mirror.close());
     await this.#discard([scratch]);
-    const sizes = await Promise.all(trees.map(({ copy }) => measureTree(copy, work.signal)));
+    const sizes = await Promise.all(trees.map(({ copy }) => TreeMirror.measure(copy, work.signal)));
     return use({ ...(await this.#describe(work, times, sizes)), copiedBytes });
   }
 
@@ -346,7 +346,8 @@ async function makeEmpty(directories: readonly string[]): Promise<void> {
 async function bytesToCopy({ trees, scratch, signal }: Work): Promise<number> {
   let bytes = 0;
   for (const { source, exclude } of trees)
-    if (!(await canClone(source, scratch))) bytes += (await measureTree(source, signal, exclude)).diskBytes;
+    if (!(await canClone(source, scratch)))
+      bytes += (await TreeMirror.measure(source, signal, exclude)).diskBytes;
   return bytes;
 }
 

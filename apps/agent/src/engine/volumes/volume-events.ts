@@ -1,36 +1,28 @@
-/** The `mount` and `unmount` events of volumes, emitted when a container starts or exits. */
-import type { ContainerConfig, ContainerRuntime } from '#libs/runtime';
-import type { Notify } from '../events/notices.js';
+/** The events of volumes. */
+import type { ContainerRuntime } from '#libs/runtime';
+import type { EngineNotice, Notify } from '../events/notices.js';
 
-/** Returns a function that unsubscribes. */
-export function watchVolumeUse(runtime: Pick<ContainerRuntime, 'watch' | 'get'>, notify: Notify): () => void {
-  return runtime.watch((event) => {
-    if (event.type !== 'start' && event.type !== 'die') return;
-    const config = runtime.get(event.id)?.config;
-    if (config === undefined) return;
-    for (const mount of config.mounts) {
-      if (mount.type === 'volume')
-        notify({
-          type: 'volume',
-          action: event.type === 'start' ? 'mount' : 'unmount',
-          id: mount.name,
-          attributes: attributesOf(config, mount, event.type === 'start'),
-        });
-    }
-  });
+export function volumeNotice(
+  action: string,
+  { name, driver = 'local' }: { name: string; driver?: string },
+  attributes?: Record<string, string>,
+): EngineNotice {
+  return { type: 'volume', action, id: name, attributes: { driver, ...attributes } };
 }
 
-function attributesOf(
-  config: ContainerConfig,
-  mount: Extract<ContainerConfig['mounts'][number], { type: 'volume' }>,
-  isMount: boolean,
-): Record<string, string> {
-  const shared = { container: config.id, driver: mount.driver ?? 'local' };
-  if (!isMount) return shared;
-  return {
-    ...shared,
-    destination: mount.target,
-    propagation: mount.propagation ?? '',
-    'read/write': String(!mount.readOnly),
-  };
+/** Emits `mount` and `unmount` when a container starts or exits. Returns a function that unsubscribes. */
+export function watchVolumeUse(runtime: Pick<ContainerRuntime, 'watch' | 'get'>, notify: Notify): () => void {
+  return runtime.watch(({ type, id: container }) => {
+    if (type !== 'start' && type !== 'die') return;
+    for (const mount of runtime.get(container)?.config.mounts ?? []) {
+      if (mount.type !== 'volume') continue;
+      const { target: destination, propagation = '', readOnly } = mount;
+      const details = { destination, propagation, 'read/write': String(!readOnly) };
+      notify(
+        type === 'start'
+          ? volumeNotice('mount', mount, { container, ...details })
+          : volumeNotice('unmount', mount, { container }),
+      );
+    }
+  });
 }

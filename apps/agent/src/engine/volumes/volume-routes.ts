@@ -5,6 +5,7 @@ import {
   anyValue,
   labelsMatch,
   parseFilters,
+  patternMatches,
   prunableBy,
   queryFlag,
   stringsOf,
@@ -21,6 +22,7 @@ import { refuseDeparted } from './old-copy.js';
 import { slowRoute } from './slow-route.js';
 import { requireIdle } from './transfer-routes.js';
 import { presentVolume, volumeLabels } from './volume-view.js';
+import { volumeNotice } from './volume-events.js';
 
 export class VolumeCreateDto {
   @IsOptional() @IsString() Name?: string;
@@ -42,8 +44,6 @@ export interface VolumeRouteDependencies {
 const listFilterNames = ['dangling', 'driver', 'label', 'name'] as const;
 const pruneFilterNames = ['all', 'label', 'label!'] as const;
 const anonymousNameBytes = 32;
-/** From this API version on, a prune keeps named volumes by default. Earlier versions remove every unused volume. */
-const pruneAnonymousSince = [1, 42] as const;
 
 export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
   const { volumes } = deps;
@@ -79,7 +79,7 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
           labels: stringsOf(body.Labels, 'Labels'),
           anonymous: !body.Name,
         });
-        if (isNew) notice(deps, 'create', volume);
+        if (isNew) deps.notify(volumeNotice('create', volume));
         response.json(201, presentVolume(volume));
       },
     },
@@ -88,10 +88,8 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
       path: '/volumes/prune',
       async handler(request, response) {
         const filters = parseFilters(request.query.get('filters'), pruneFilterNames);
-        const [major, minor] = request.version;
-        const isOld =
-          major < pruneAnonymousSince[0] ||
-          (major === pruneAnonymousSince[0] && minor < pruneAnonymousSince[1]);
+        // Before API 1.42, a prune removes named volumes too.
+        const isOld = request.version[1] < 42;
         response.json(200, await prune(deps, filters, flagOf(filters, 'all', isOld)));
       },
     },
@@ -114,7 +112,7 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
           const volume = volumes.get(name);
           if (volume?.notes?.movedTo !== undefined) await removeEndedTasks(deps, name);
           await volumes.remove(name);
-          if (volume !== undefined) notice(deps, 'destroy', volume);
+          if (volume !== undefined) deps.notify(volumeNotice('destroy', volume));
         } catch (error) {
           const isForgiven =
             isEnxameError(error) && error.code === 'not-found' && queryFlag(request.query, 'force');
@@ -132,7 +130,7 @@ export const removalRoute = (deps: VolumeRouteDependencies): Route =>
     const volume = requireIdle(deps, name);
     await removeEndedTasks(deps, name);
     await deps.volumes.remove(name);
-    notice(deps, 'destroy', volume);
+    deps.notify(volumeNotice('destroy', volume));
     return null;
   });
 
@@ -148,14 +146,6 @@ async function removeEndedTasks(deps: VolumeRouteDependencies, name: string): Pr
   }
 }
 
-function notice(
-  { notify }: VolumeRouteDependencies,
-  action: string,
-  { name, driver = 'local' }: LocalVolume,
-): void {
-  notify({ type: 'volume', action, id: name, attributes: { driver } });
-}
-
 /** Counts the containers that mount the volume, running or not. */
 export function usersOf(runtime: Pick<ContainerRuntime, 'list'>, name: string): number {
   return runtime.list().filter((container) => needsVolume(container, name)).length;
@@ -167,20 +157,11 @@ function matches(
   { filters, dangling }: { filters: Filters; dangling: boolean | undefined },
 ): boolean {
   return (
-    anyValue(filters, 'name', (value) => nameMatches(volume.name, value)) &&
+    anyValue(filters, 'name', (value) => patternMatches(volume.name, value)) &&
     anyValue(filters, 'driver', (value) => value === (volume.driver ?? 'local')) &&
     (dangling === undefined || dangling === (usersOf(deps.runtime, volume.name) === 0)) &&
     labelsMatch(filters, 'label', volumeLabels(volume))
   );
-}
-
-/** As in Docker, the pattern is a regular expression. An invalid one is matched literally. */
-function nameMatches(name: string, pattern: string): boolean {
-  try {
-    return pattern.length <= 200 && new RegExp(pattern).test(name);
-  } catch {
-    return name.includes(pattern);
-  }
 }
 
 /** Data that a restore, a snapshot, a failover or a move has set aside. It may be the only copy, so it is removed only by name. */
@@ -224,7 +205,7 @@ async function prune(
     // It may have come into use while it was measured.
     if (!isUnused(volumes.get(volume.name))) continue;
     await volumes.remove(volume.name);
-    notice(deps, 'destroy', volume);
+    deps.notify(volumeNotice('destroy', volume));
     deleted.push(volume.name);
     reclaimed += bytes;
   }

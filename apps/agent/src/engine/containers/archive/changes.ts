@@ -2,7 +2,7 @@
  * `docker diff`: finds the files that a container has changed, added and deleted, from its overlay's upper directory.
  */
 import { closeSync, readdirSync, type Stats } from 'node:fs';
-import { errorCodeOf, openFolder, RootedTree, statOf, below } from './rooted-tree.js';
+import { below, openFolder, RootedTree, statOf, tryOpen } from './rooted-tree.js';
 
 export interface Change {
   Path: string;
@@ -123,16 +123,6 @@ function addHiddenByOpaque(
 
 function namesIn(folder: number): string[] {
   return readdirSync(below(folder, ''));
-}
-
-function tryOpen(folder: number | undefined, name: string): number | undefined {
-  if (folder === undefined) return undefined;
-  try {
-    return openFolder(folder, name);
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(errorCodeOf(error))) return undefined;
-    throw error;
-  }
 }
 
 /** Overlay's mark of a deleted name: a character device 0/0. */

@@ -7,6 +7,7 @@ import { existingContainer } from '../../events/container-lookup.js';
 import type { ContainerRouteDependencies } from '../dependencies.js';
 import { ContainerCreateDto } from '../request/create-body.dto.js';
 import { shownConfig, type Shown } from '../request/shown-config.js';
+import { repositoryAndTag } from '../../images/image-names.js';
 
 export function commitRoute(deps: ContainerRouteDependencies): Route {
   const { runtime } = deps;
@@ -23,7 +24,7 @@ export function commitRoute(deps: ContainerRouteDependencies): Route {
       const body = validateBody(ContainerCreateDto, raw ?? {});
       const changes = query.getAll('changes').filter((change) => change !== '');
       const made = applyChanges(runConfigOf(config, body), changes);
-      const name = nameOf(query);
+      const name = repositoryAndTag(query);
       const id = await withPause(runtime, config.id, queryFlag(query, 'pause', true), () =>
         makeImage(deps, config, {
           config: made,
@@ -41,13 +42,6 @@ export function commitRoute(deps: ContainerRouteDependencies): Route {
       response.json(201, { Id: id });
     },
   };
-}
-
-function nameOf(query: URLSearchParams): string | undefined {
-  const repository = query.get('repo') ?? '';
-  const tag = query.get('tag') ?? '';
-  if (repository === '') return undefined;
-  return tag === '' ? repository : `${repository}:${tag}`;
 }
 
 async function makeImage(

@@ -6,7 +6,8 @@ import { open, readdir } from 'node:fs/promises';
 import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ownerInContainer } from './owners.js';
-import { below, errorCodeOf, openFolder, statOf, type Located } from './rooted-tree.js';
+import { below, errorCodeOf, statOf, tryOpen, type Located } from './rooted-tree.js';
+import { deviceNumbersOf } from '../request/resources.js';
 
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = constants;
 const chunkBytes = 64 * 1024;
@@ -89,7 +90,7 @@ class Packer {
       yield tarHeader({ ...member, type: 'symlink', link: readlinkSync(below(folder, name)) });
     else if (stats.isCharacterDevice() || stats.isBlockDevice()) {
       const type = stats.isBlockDevice() ? 'block' : 'character';
-      yield tarHeader({ ...member, type, device: deviceOf(stats) });
+      yield tarHeader({ ...member, type, device: deviceNumbersOf(stats.rdev) });
     } else if (stats.isFIFO()) yield tarHeader({ ...member, type: 'fifo' });
     // Sockets are skipped, because they are useless without their process.
     else if (stats.isFile()) {
@@ -100,14 +101,6 @@ class Packer {
       else yield tarHeader({ ...member, type: 'link', link: first });
     }
   }
-}
-
-function deviceOf({ rdev }: Stats): { major: number; minor: number } {
-  const number = BigInt(rdev);
-  return {
-    major: Number((number >> 8n) & 0xfffn),
-    minor: Number((number & 0xffn) | ((number >> 12n) & 0xffffff00n)),
-  };
 }
 
 async function* fileMember(folder: number, name: string, member: WrittenMember): AsyncGenerator<Buffer> {
@@ -142,13 +135,4 @@ const kernelFileSystems = new Set([0x9fa0, 0x62656572, 0x27e0eb, 0x63677270, 0x1
 function isOfTheKernel(folder: number, stats: Stats, parent: Stats | undefined): boolean {
   if (parent?.dev === stats.dev) return false;
   return kernelFileSystems.has(statfsSync(below(folder, '')).type);
-}
-
-function tryOpen(folder: number, name: string): number | undefined {
-  try {
-    return openFolder(folder, name);
-  } catch (error) {
-    if (['ENOENT', 'ELOOP', 'ENOTDIR'].includes(errorCodeOf(error))) return undefined;
-    throw error;
-  }
 }

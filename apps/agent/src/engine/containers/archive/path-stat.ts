@@ -1,31 +1,19 @@
 /** `X-Docker-Container-Path-Stat`: describes the file at a path, as base64-encoded JSON with Go's mode bits. */
 import { rfc3339Nano } from '#libs/docker-api';
 import type { Stats } from 'node:fs';
-
-/** The type and special bits of Go's FileMode. */
-const goBits = {
-  directory: 2 ** 31,
-  symlink: 2 ** 27,
-  device: 2 ** 26,
-  pipe: 2 ** 25,
-  socket: 2 ** 24,
-  setuid: 2 ** 23,
-  setgid: 2 ** 22,
-  characterDevice: 2 ** 21,
-  sticky: 2 ** 20,
-} as const;
+import { goMode } from '../../buildkit/file-packets.js';
 
 export function goFileMode(stats: Stats): number {
   let mode = stats.mode & 0o777;
-  if (stats.isDirectory()) mode += goBits.directory;
-  if (stats.isSymbolicLink()) mode += goBits.symlink;
-  if (stats.isBlockDevice()) mode += goBits.device;
-  if (stats.isCharacterDevice()) mode += goBits.device + goBits.characterDevice;
-  if (stats.isFIFO()) mode += goBits.pipe;
-  if (stats.isSocket()) mode += goBits.socket;
-  if ((stats.mode & 0o4000) !== 0) mode += goBits.setuid;
-  if ((stats.mode & 0o2000) !== 0) mode += goBits.setgid;
-  if ((stats.mode & 0o1000) !== 0) mode += goBits.sticky;
+  if (stats.isDirectory()) mode += goMode.folder;
+  if (stats.isSymbolicLink()) mode += goMode.symlink;
+  if (stats.isBlockDevice()) mode += goMode.device;
+  if (stats.isCharacterDevice()) mode += goMode.device + goMode.character;
+  if (stats.isFIFO()) mode += goMode.fifo;
+  if (stats.isSocket()) mode += goMode.socket;
+  if ((stats.mode & 0o4000) !== 0) mode += goMode.setuid;
+  if ((stats.mode & 0o2000) !== 0) mode += goMode.setgid;
+  if ((stats.mode & 0o1000) !== 0) mode += goMode.sticky;
   return mode;
 }
 

@@ -27,6 +27,17 @@ export function openFolder(folder: number, name: string): number {
   return openSync(below(folder, name), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_NONBLOCK);
 }
 
+/** Like `openFolder`, but undefined if `name` or its parent is not a directory, or no longer exists. */
+export function tryOpen(folder: number | undefined, name: string): number | undefined {
+  if (folder === undefined) return undefined;
+  try {
+    return openFolder(folder, name);
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(errorCodeOf(error))) return undefined;
+    throw error;
+  }
+}
+
 export function errorCodeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : '';
 }
@@ -85,19 +96,13 @@ export class RootedTree {
       }
       if (isLast) {
         if (stats?.isDirectory() !== true) {
-          return { ...here, name, path: `${here.path}/${name}`, ...(stats === undefined ? {} : { stats }) };
+          return { ...here, name, path: `${here.path}/${name}`, stats };
         }
       } else if (stats?.isDirectory() !== true) return undefined;
       trail.push({ folder: this.#open(here.folder, name), path: `${here.path}/${name}` });
     }
     const last = trail.at(-1) ?? { folder: this.#root, path: '' };
-    const stats = statOf(last.folder, '');
-    return {
-      folder: last.folder,
-      name: '',
-      path: last.path || '/',
-      ...(stats === undefined ? {} : { stats }),
-    };
+    return { folder: last.folder, name: '', path: last.path || '/', stats: statOf(last.folder, '') };
   }
 
   #open(folder: number, name: string): number {

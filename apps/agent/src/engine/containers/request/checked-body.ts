@@ -4,6 +4,7 @@
  */
 import { validateBody } from '#libs/docker-api';
 import { ContainerCreateDto } from './create-body.dto.js';
+import { isRecord } from '../../build/build-request.js';
 
 const knownMax = 32;
 /**
@@ -42,6 +43,5 @@ function hasManyPorts({
 }
 
 function isTexts(value: unknown): value is Record<string, string> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
-  return Object.values(value).every((each) => typeof each === 'string');
+  return isRecord(value) && Object.values(value).every((each) => typeof each === 'string');
 }

@@ -28,7 +28,7 @@ import { hostWithLinks, linkedEnvironment, shownLink, type ContainerLink } from 
 import { joinedModes } from './namespaces.js';
 import { resourcesOf, type MachineFacts } from './resources.js';
 import { deviceRulesOf, devicesOf, securityOf } from './security.js';
-import { shownConfig, shownHostConfig } from './shown-config.js';
+import { shmBytesDefault, shownConfig, shownHostConfig, variableOf } from './shown-config.js';
 
 export interface CreateInput {
   body: ContainerCreateDto;
@@ -54,7 +54,7 @@ const ownRuntime = 'enxame';
  * an external one of that name.
  */
 const usualRuntimes = new Set(['runc', 'io.containerd.runc.v2']);
-const shmBytesDefault = 64 * 1024 * 1024;
+
 const hostnameLengthMax = 63;
 
 export function configOf(input: CreateInput): ContainerConfig {
@@ -239,10 +239,6 @@ export function restartOf(policy: RestartPolicyDto | null | undefined): RestartP
 /** Normalizes the path of a parent cgroup. `..` cannot leave the root, and a relative path starts at the root. */
 function cgroupParentOf(path: string): string {
   return normalize(`/${path}`).replace(/\/+$/, '');
-}
-
-function variableOf(entry: string): string {
-  return entry.split('=', 1)[0] ?? '';
 }
 
 function graceMsOf(seconds: number | null | undefined): number {

@@ -8,10 +8,13 @@ export function logOptions({ inspect }: Pick<ContainerConfig, 'inspect'>): Reado
   return shown?.LogConfig?.Config ?? {};
 }
 
+export function logDriverOf({ inspect }: Pick<ContainerConfig, 'inspect'>): string {
+  return (inspect?.hostConfig as { LogConfig?: { Type?: string } } | undefined)?.LogConfig?.Type ?? '';
+}
+
 /** Returns where the container's log lines are sent. Undefined if its log driver does not send them anywhere. */
 export function logDestination(config: Pick<ContainerConfig, 'inspect'>): LogDestination | undefined {
-  const host = config.inspect?.hostConfig as { LogConfig?: { Type?: string } } | undefined;
-  return logDestinationOf(host?.LogConfig?.Type ?? '', logOptions(config));
+  return logDestinationOf(logDriverOf(config), logOptions(config));
 }
 
 /** False if `docker logs` has nothing to read. With a driver that sends lines elsewhere, it reads the local cache. */

@@ -1,6 +1,7 @@
 /** Defaults of the node's configuration for containers: `log-opts`, `dns`, `default-ulimits`, ... */
 import type { NodeConfig } from '#libs/model';
 import type { HostConfigDto } from './create-body.dto.js';
+import { isRecord } from '../../build/build-request.js';
 
 export type NodeDefaults = Pick<NodeConfig, 'containerDefaults' | 'publishAddress'>;
 
@@ -57,10 +58,6 @@ export function hostAsSaid(
 export function forBuildSteps({ containerDefaults = {} }: NodeDefaults): NodeDefaults {
   const { CgroupnsMode } = containerDefaults;
   return CgroupnsMode === undefined ? {} : { containerDefaults: { CgroupnsMode } };
-}
-
-function isRecord(value: unknown): value is Shown {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** True for the zero values that Go clients send for an unset field. */

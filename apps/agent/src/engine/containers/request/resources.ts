@@ -115,21 +115,19 @@ function checkCpu(host: ResourcesDto, machine: MachineFacts): void {
   if (quota > 0 && quota < quotaUsMin)
     throw invalidArgument('CPU cfs quota can not be less than 1ms (i.e. 1000)');
   checkCpuset(host.CpusetCpus ?? '', 'cpus', machine.cpus);
-  checkCpuset(host.CpusetMems ?? '', 'mems', undefined);
+  checkCpuset(host.CpusetMems ?? '', 'mems', 1);
 }
 
-function checkCpuset(text: string, what: 'cpus' | 'mems', count: number | undefined): void {
+function checkCpuset(text: string, what: 'cpus' | 'mems', count: number): void {
   if (text === '') return;
   if (!/^\d{1,5}(-\d{1,5})?(,\d{1,5}(-\d{1,5})?)*$/.test(text))
     throw invalidArgument(`Invalid value ${text} for cpuset ${what}`);
   const highest = Math.max(...text.split(/[,-]/).map(Number));
-  const last = (count ?? 1) - 1;
-  if (highest <= last || (what === 'mems' && highest === 0)) return;
-  const available = last === 0 ? '0' : `0-${last}`;
+
+  if (highest < count) return;
+  const available = count === 1 ? '0' : `0-${count - 1}`;
   throw invalidArgument(
-    what === 'cpus'
-      ? `Requested CPUs are not available - requested ${text}, available: ${available}`
-      : `Requested memory nodes are not available - requested ${text}, available: ${available}`,
+    `Requested ${what === 'cpus' ? 'CPUs' : 'memory nodes'} are not available - requested ${text}, available: ${available}`,
   );
 }
 
@@ -156,18 +154,17 @@ function rates<Name extends keyof ContainerResources>(
 
 function rateOf({ Path, Rate = 0 }: { Path: string; Rate?: number }): DeviceRate {
   try {
-    const { rdev } = statSync(Path);
-    return { major: majorOf(rdev), minor: minorOf(rdev), rate: Rate };
+    return { ...deviceNumbersOf(statSync(Path).rdev), rate: Rate };
   } catch (error) {
     throw new EnxameError('invalid-argument', `no such device: ${Path}`, { cause: error });
   }
 }
 
 /** Splits a device number as glibc's `major` and `minor` do. */
-export function majorOf(rdev: number): number {
-  return Number(((BigInt(rdev) >> 8n) & 0xfffn) | ((BigInt(rdev) >> 32n) & 0xfffff000n));
-}
-
-export function minorOf(rdev: number): number {
-  return Number((BigInt(rdev) & 0xffn) | ((BigInt(rdev) >> 12n) & 0xffffff00n));
+export function deviceNumbersOf(rdev: number): { major: number; minor: number } {
+  const number = BigInt(rdev);
+  return {
+    major: Number(((number >> 8n) & 0xfffn) | ((number >> 32n) & 0xfffff000n)),
+    minor: Number((number & 0xffn) | ((number >> 12n) & 0xffffff00n)),
+  };
 }

@@ -4,7 +4,7 @@ import { checkCapabilities, type ContainerConfig, type ContainerDevice } from '#
 import { readdirSync, statSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import type { DeviceDto, HostConfigDto } from './create-body.dto.js';
-import { majorOf, minorOf } from './resources.js';
+import { deviceNumbersOf } from './resources.js';
 
 const accessAll = 'rwm';
 const devicesMax = 1_000;
@@ -136,7 +136,7 @@ function deviceOf(path: string, stats: Stats, access: string, from: string): Con
   const type = stats.isBlockDevice() ? 'block' : stats.isCharacterDevice() ? 'character' : undefined;
   if (type === undefined) throw notDevice(from);
   const { rdev, mode, uid, gid } = stats;
-  return { path, type, major: majorOf(rdev), minor: minorOf(rdev), mode: mode & 0o7777, uid, gid, access };
+  return { path, type, ...deviceNumbersOf(rdev), mode: mode & 0o7777, uid, gid, access };
 }
 
 /** Validates rules such as `c 1:3 mr` and `a *:* rwm`. */

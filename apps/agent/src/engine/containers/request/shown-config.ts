@@ -10,8 +10,7 @@ import type { ContainerCreateDto, HostConfigDto } from './create-body.dto.js';
 
 export type Shown = Record<string, unknown>;
 
-const shmBytesDefault = 64 * 1024 * 1024;
-const emptyEntrypoint = [''];
+export const shmBytesDefault = 64 * 1024 * 1024;
 
 /** The fields in Docker's order, with the values that apply if the client sets nothing. */
 const configDefaults: Shown = {
@@ -171,15 +170,17 @@ function programOf(
     Entrypoint: entrypoint ?? image.Entrypoint ?? null,
   };
   // `--entrypoint ""` arrives as a list with one empty string.
-  const clears = shown.Entrypoint?.length === 1 && shown.Entrypoint[0] === emptyEntrypoint[0];
+  const clears = shown.Entrypoint?.length === 1 && shown.Entrypoint[0] === '';
   return clears ? { ...shown, Entrypoint: null } : shown;
 }
 
+/** Returns the name in `NAME=value`. */
+export const variableOf = (entry: string): string => entry.split('=', 1)[0] ?? '';
+
 /** Returns the client's variables, followed by the image's variables that the client did not set. */
 function envOf(own: readonly string[], image: readonly string[]): string[] {
-  const nameOf = (entry: string): string => entry.split('=', 1)[0] ?? '';
-  const named = new Set(own.map(nameOf));
-  return [...own, ...image.filter((entry) => !named.has(nameOf(entry)))];
+  const named = new Set(own.map(variableOf));
+  return [...own, ...image.filter((entry) => !named.has(variableOf(entry)))];
 }
 
 function healthOf(
