@@ -1,6 +1,6 @@
 /** Wraps an exchange in the request and response objects that route handlers receive. */
 import { readBytes } from '#libs/http';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
 import { Readable, type Duplex } from 'node:stream';
 import type { Exchange } from './exchange.js';
@@ -44,7 +44,7 @@ export function requestOf(exchange: Exchange, params: Record<string, string>): A
 function requireJson(headers: IncomingHttpHeaders): void {
   if (!hasBody(headers)) return;
   if (mediaTypeOf(headers) === '') {
-    throw new EnxameError('invalid-argument', 'malformed Content-Type header (): mime: no media type');
+    throw invalidArgument('malformed Content-Type header (): mime: no media type');
   }
   refuseOtherTypes(headers);
 }
@@ -61,10 +61,7 @@ function mediaTypeOf(headers: IncomingHttpHeaders): string {
 export function refuseOtherTypes(headers: IncomingHttpHeaders): void {
   const type = mediaTypeOf(headers);
   if (type === '' || type === 'application/json' || !hasBody(headers)) return;
-  throw new EnxameError(
-    'invalid-argument',
-    `unsupported Content-Type header (${type}): must be 'application/json'`,
-  );
+  throw invalidArgument(`unsupported Content-Type header (${type}): must be 'application/json'`);
 }
 
 /**
@@ -113,10 +110,7 @@ function parseJson(bytes: Buffer): unknown {
 }
 
 function tooLarge(): EnxameError {
-  return new EnxameError(
-    'invalid-argument',
-    `the request body is larger than the limit of ${jsonBodyBytesMax} bytes`,
-  );
+  return invalidArgument(`the request body is larger than the limit of ${jsonBodyBytesMax} bytes`);
 }
 
 export function sendJson(

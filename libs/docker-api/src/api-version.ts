@@ -1,5 +1,5 @@
 /** The range of Engine API versions this server speaks, and the rules of the `/v1.NN` path prefix. */
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 
 export const apiVersion = '1.57';
 export const apiVersionMin = '1.24';
@@ -25,14 +25,12 @@ export function splitVersion(path: string): { version: Version; path: string } {
   const version: Version = [Number(match[1]), Number(match[2])];
   const text = `${version[0]}.${version[1]}`;
   if (compare(version, oldest) < 0 && text !== stillSpoken) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `client version ${text} is too old. Minimum supported API version is ${apiVersionMin}, please upgrade your client to a newer version`,
     );
   }
   if (compare(version, newest) > 0) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `client version ${text} is too new. Maximum supported API version is ${apiVersion}`,
     );
   }

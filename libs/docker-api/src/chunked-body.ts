@@ -2,7 +2,7 @@
  * Decodes `Transfer-Encoding: chunked` bodies (RFC 9112, 7.1) on connections that Node's HTTP parser has released. Does
  * no I/O.
  */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 
 const sizeLineLengthMax = 1024;
 
@@ -44,5 +44,5 @@ export function decodeChunks(received: Buffer, bytesMax: number): { body: Buffer
 }
 
 function invalid(why: string): EnxameError {
-  return new EnxameError('invalid-argument', `invalid chunked request body: ${why}`);
+  return invalidArgument(`invalid chunked request body: ${why}`);
 }

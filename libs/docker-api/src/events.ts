@@ -1,5 +1,5 @@
 /** The query and response of `GET /events`, for both a node's own events and the whole cluster's. */
-import { EnxameError, type ClusterEvent } from '#libs/model';
+import { invalidArgument, type ClusterEvent } from '#libs/model';
 import { anyValue, labelsMatch, parseFilters } from './filters.js';
 import type { Filters } from './contract.js';
 
@@ -33,8 +33,7 @@ export function parseEventQuery(query: URLSearchParams, nowMs: number): EventQue
   const isFromTheFirst = query.get('since') === '0' || (!query.get('since') && untilNano !== undefined);
   const sinceNano = isFromTheFirst ? 0n : parseTimestamp(query.get('since'), 'since');
   if (untilNano !== undefined && sinceNano !== undefined && sinceNano > untilNano) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `\`since\` time (${query.get('since')}) cannot be after \`until\` time (${query.get('until')})`,
     );
   }
@@ -55,10 +54,7 @@ export function parseTimestamp(text: string | null, field: string): bigint | und
   }
   const milliseconds = Date.parse(text);
   if (Number.isNaN(milliseconds)) {
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid ${field}: must be seconds since the epoch or an RFC 3339 time`,
-    );
+    throw invalidArgument(`invalid ${field}: must be seconds since the epoch or an RFC 3339 time`);
   }
   return BigInt(milliseconds) * 1_000_000n;
 }

@@ -2,7 +2,7 @@
  * An exchange is one request on a connection, before routing. Plain requests and upgrade requests have the same shape,
  * so routing, error handling and proxying are written once.
  */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable, type Duplex } from 'node:stream';
@@ -122,8 +122,7 @@ export async function readUpgradeBody(
   if (request.headers['transfer-encoding'] !== undefined) return readChunked(socket);
   const length = Number(request.headers['content-length'] ?? 0);
   if (!Number.isSafeInteger(length) || length < 0 || length > upgradeBodyBytesMax) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `the body of a request with an Upgrade header must not exceed ${upgradeBodyBytesMax} bytes`,
     );
   }
@@ -193,9 +192,7 @@ function readUntil<T>(socket: Duplex, waitMs: number, take: () => T | undefined)
       }
     }
     function onClose(): void {
-      finish(
-        new EnxameError('invalid-argument', 'the connection closed before the request body was complete'),
-      );
+      finish(invalidArgument('the connection closed before the request body was complete'));
     }
     socket.on('readable', onReadable);
     socket.on('close', onClose);

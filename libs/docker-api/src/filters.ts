@@ -1,5 +1,5 @@
 /** Docker's `filters` query parameter in both encodings that clients use. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { Filters } from './contract.js';
 
 /**
@@ -14,7 +14,7 @@ export function parseFilters(text: string | null | undefined, allowed: readonly 
   if (typeof parsed !== 'object' || Array.isArray(parsed)) throw invalid('not a JSON object');
   for (const [name, values] of Object.entries(parsed)) {
     if (!allowed.includes(name)) {
-      throw new EnxameError('invalid-argument', `invalid filter '${name}'`);
+      throw invalidArgument(`invalid filter '${name}'`);
     }
     const list = valuesOf(name, values);
     // Docker treats a filter without values as no filter.
@@ -47,7 +47,7 @@ function valuesOf(name: string, values: unknown): string[] {
 }
 
 function invalid(why: string): EnxameError {
-  return new EnxameError('invalid-argument', `invalid filters: ${why}`);
+  return invalidArgument(`invalid filters: ${why}`);
 }
 
 /** True when the filter is absent or one of its values satisfies `accepts`. */

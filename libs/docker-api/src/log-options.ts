@@ -1,5 +1,5 @@
 /** Validates `--log-driver` and `--log-opt` for containers and services. */
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { logDestinationOf } from './log-destinations.js';
 import { sizeOf } from './size.js';
 
@@ -59,11 +59,11 @@ export function logLimitsOf(
 ): LogLimits {
   const known = Object.hasOwn(knownOptions, driver) ? knownOptions[driver] : undefined;
   if (known === undefined && !isPlugin(driver)) {
-    throw new EnxameError('invalid-argument', `logger: no log driver named '${driver}' is registered`);
+    throw invalidArgument(`logger: no log driver named '${driver}' is registered`);
   }
   for (const name of Object.keys(options)) {
     if (known?.includes(name) === false && !cacheOptions.includes(name))
-      throw new EnxameError('invalid-argument', `unknown log opt '${name}' for ${driver} log driver`);
+      throw invalidArgument(`unknown log opt '${name}' for ${driver} log driver`);
   }
   const isSent = logDestinationOf(driver, options) !== undefined;
   const isLocal = driver === 'local' || isSent;
@@ -71,11 +71,10 @@ export function logLimitsOf(
   const size = options[isSent ? 'cache-max-size' : 'max-size'];
   const files = options[isSent ? 'cache-max-file' : 'max-file'];
   const filesMax = files === undefined ? (isLocal ? localFilesDefault : filesDefault) : Number(files);
-  if (!Number.isInteger(filesMax) || filesMax < 1)
-    throw new EnxameError('invalid-argument', `max-file cannot be less than 1`);
+  if (!Number.isInteger(filesMax) || filesMax < 1) throw invalidArgument(`max-file cannot be less than 1`);
   if (size === undefined)
     return { fileBytesMax: isLocal ? localFileBytesDefault : fileBytesDefault, filesMax };
   const fileBytesMax = size === '-1' ? Number.MAX_SAFE_INTEGER : sizeOf(size, `max-size=${size}`);
-  if (fileBytesMax <= 0) throw new EnxameError('invalid-argument', 'max-size must be a positive number');
+  if (fileBytesMax <= 0) throw invalidArgument('max-size must be a positive number');
   return { fileBytesMax, filesMax };
 }

@@ -1,6 +1,7 @@
 /** Finds objects as Docker does: by id, by name or by a unique id prefix. */
 import {
   EnxameError,
+  invalidArgument,
   taskNameOf,
   type ClusterView,
   type Config,
@@ -72,7 +73,7 @@ function byPrefix<T>(table: TableView<T>, reference: string, noun: string): Read
 function onlyOne<T>(found: readonly T[], reference: string, noun: string): T | undefined {
   if (found.length > 1) {
     const words = `${noun} ${reference} is ambiguous (${found.length} matches found)`;
-    throw new EnxameError('invalid-argument', words);
+    throw invalidArgument(words);
   }
   return found[0];
 }
@@ -84,8 +85,7 @@ function prefixMatches<T>(table: TableView<T>, reference: string): readonly Read
 /** Parses the `version` parameter of an update, which is the `Version.Index` that the client last read. */
 export function parseObjectVersion(text: string | undefined): number {
   if (text === undefined || !/^\d{1,16}$/.test(text)) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       'invalid version: the "version" parameter must be the Version.Index of the object to update',
     );
   }

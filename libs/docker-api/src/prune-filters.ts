@@ -1,5 +1,5 @@
 /** The filters common to all `docker ... prune` commands: labels and age. */
-import { EnxameError, parseDurationMs } from '#libs/model';
+import { invalidArgument, parseDurationMs } from '#libs/model';
 import { parseTimestamp } from './events.js';
 import { labelsMatch } from './filters.js';
 import type { Filters } from './contract.js';
@@ -26,10 +26,10 @@ export function prunableBy(filters: Filters, nowMs: number): (candidate: PruneCa
 /** Parses `until`: either a timestamp, or an age as a Go duration such as `24h`, `1h30m` or `1.5h`. */
 export function untilMsOf(filters: Filters, nowMs: number): number | undefined {
   const values = filters.get('until') ?? [];
-  if (values.length > 1) throw new EnxameError('invalid-argument', "filter 'until' takes one value");
+  if (values.length > 1) throw invalidArgument("filter 'until' takes one value");
   const [text] = values;
   if (text === undefined) return undefined;
-  if (text === '') throw new EnxameError('invalid-argument', "filter 'until' is empty");
+  if (text === '') throw invalidArgument("filter 'until' is empty");
   // A plain number is a Unix time.
   const agoMs = text.trim() === '0' ? undefined : parseDurationMs(text);
   if (agoMs !== undefined) return nowMs - agoMs;

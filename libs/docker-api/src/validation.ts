@@ -2,7 +2,7 @@
  * Validates request bodies into instances of decorated classes. An invalid body produces one error that names the field
  * and the rule.
  */
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { plainToInstance } from 'class-transformer';
 import {
   getMetadataStorage,
@@ -26,7 +26,7 @@ const fieldsMax = 256;
  */
 export function validateBody<T extends object>(Dto: new () => T, body: unknown): T {
   if (typeof body !== 'object' || body === null || Array.isArray(body)) {
-    throw new EnxameError('invalid-argument', 'the request body must be a JSON object');
+    throw invalidArgument('the request body must be a JSON object');
   }
   const held = new Map<symbol, object>();
   const instance = instanceOf(Dto, checkNesting(body).hasLargeMaps ? holdMaps(body, held) : body);
@@ -40,7 +40,7 @@ export function validateBody<T extends object>(Dto: new () => T, body: unknown):
     validationError: { target: false, value: false },
   }).flatMap((problem) => sentencesOf(problem, ''));
   if (problems.length > 0) {
-    throw new EnxameError('invalid-argument', problems.slice(0, problemsShownMax).join('; '));
+    throw invalidArgument(problems.slice(0, problemsShownMax).join('; '));
   }
   return instance;
 }
@@ -90,7 +90,7 @@ export function stringsOf(
   const entries = Object.entries(map ?? {}).map(([name, given]) => {
     const value = given ?? '';
     if (typeof value !== 'string') {
-      throw new EnxameError('invalid-argument', `invalid ${field}: must contain only strings`);
+      throw invalidArgument(`invalid ${field}: must contain only strings`);
     }
     return [name, value] as const;
   });
@@ -256,10 +256,7 @@ function giveBack(value: object, held: ReadonlyMap<symbol, object>): void {
  */
 function checkNesting(value: object, depth = 0): { hasLargeMaps: boolean } {
   if (depth > bodyDepthMax)
-    throw new EnxameError(
-      'invalid-argument',
-      `the request body is nested deeper than ${bodyDepthMax} levels`,
-    );
+    throw invalidArgument(`the request body is nested deeper than ${bodyDepthMax} levels`);
   let hasLargeMaps = false;
   let fields = 0;
   for (const name in value) {

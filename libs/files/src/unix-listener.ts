@@ -1,5 +1,5 @@
 /** Listens on unix sockets, where an earlier process may have left a stale socket file. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import {
   chmodSync,
   chownSync,
@@ -26,10 +26,7 @@ export interface SocketAccess {
 /** Replaces a stale socket file. Throws `conflict` if another process is listening on it. */
 export async function listenUnix(server: Server, path: string, { mode, group }: SocketAccess): Promise<void> {
   if (Buffer.byteLength(path) > socketPathBytesMax) {
-    throw new EnxameError(
-      'invalid-argument',
-      `socket path ${path} is longer than ${socketPathBytesMax} bytes`,
-    );
+    throw invalidArgument(`socket path ${path} is longer than ${socketPathBytesMax} bytes`);
   }
   mkdirSync(dirname(path), { recursive: true });
   if (existsSync(path)) {

@@ -2,7 +2,7 @@
  * The certificate authorities that this node trusts: Node's built-in ones, the system's, and for each registry those in
  * `/etc/docker/certs.d/HOST[:PORT]`. The file names there follow Docker's rules.
  */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { createHash } from 'node:crypto';
 import { readFileSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -79,7 +79,7 @@ export class Trust {
     const names = /^\.+$/.test(host) ? [] : namesIn(folder);
     const read = (name: string): string => readFileSync(join(folder, name), 'utf8');
     const missing = (lacks: string, has: string, hint = ''): EnxameError =>
-      new EnxameError('invalid-argument', `missing ${join(folder, lacks)} for ${has}${hint}`);
+      invalidArgument(`missing ${join(folder, lacks)} for ${has}${hint}`);
     const found: HostCertificates = { authorities: [], client: [] };
     for (const name of names) {
       const [, stem = '', extension] = /^(.*)\.([^.]*)$/.exec(name) ?? [];

@@ -1,7 +1,14 @@
 /** The node's part in removing a preview, or its data. The leader has removed its services first. */
 import { validateBody, type Route } from '#libs/docker-api';
 import type { ImageStore, ImageUse } from '#libs/images';
-import { EnxameError, imageBaseName, previewImageLabel, type ContainerId, type ImageId } from '#libs/model';
+import {
+  EnxameError,
+  imageBaseName,
+  invalidArgument,
+  previewImageLabel,
+  type ContainerId,
+  type ImageId,
+} from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { IsBoolean, Matches } from 'class-validator';
 import type { LogHistory } from '../log-history/log-history.js';
@@ -28,8 +35,7 @@ interface Dependencies {
 
 export const previewRemovalRoute = (deps: Dependencies): Route =>
   slowRoute('POST', '/:name/remove-preview', async (stack, request) => {
-    if (!/^[\w-]+--[a-z\d-]+$/.test(stack))
-      throw new EnxameError('invalid-argument', `${stack} is not a preview`);
+    if (!/^[\w-]+--[a-z\d-]+$/.test(stack)) throw invalidArgument(`${stack} is not a preview`);
     const { volumes: staged, withImages } = validateBody(RemovalDto, await request.json());
     const isOwn = (name = ''): boolean => name.startsWith(`${stack}_`);
     const { runtime, volumes, staging, history } = deps;

@@ -11,7 +11,7 @@ import {
   type Stage,
   type StageInstruction,
 } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import type { BuildRequest } from './build-request.js';
 import { readWhole } from './read-whole.js';
 
@@ -42,7 +42,7 @@ export async function findDockerfile(
     const text = await textOf(files, path);
     if (text !== undefined) return { path, text };
   }
-  throw new EnxameError('invalid-argument', `Cannot locate specified Dockerfile: ${wanted}`);
+  throw invalidArgument(`Cannot locate specified Dockerfile: ${wanted}`);
 }
 
 /** Reads a Dockerfile or an ignore file. Returns undefined if the path is missing or a directory. */

@@ -1,7 +1,7 @@
 /** `POST /build` and related routes. */
 import type { ApiRequest, ApiResponse, Route } from '#libs/docker-api';
 import type { Progress, SourceTree } from '#libs/images';
-import { describeError, EnxameError } from '#libs/model';
+import { describeError, invalidArgument } from '#libs/model';
 import { Build } from './build.js';
 import { classicClient } from './build-client.js';
 import { ClassicOutput } from './build-output.js';
@@ -46,7 +46,7 @@ export function buildRoutes(
       path: '/build/cancel',
       async handler(request, response) {
         const id = request.query.get('id') ?? '';
-        if (id === '') throw new EnxameError('invalid-argument', 'build ID not provided');
+        if (id === '') throw invalidArgument('build ID not provided');
         void running.cancel((query) => query.get('buildid') === id, 'the build was cancelled');
         response.empty(200);
       },

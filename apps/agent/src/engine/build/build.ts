@@ -13,7 +13,7 @@ import {
   type StageInstruction,
   type StoredLayer,
 } from '#libs/images';
-import { EnxameError, type Digest, type ImageId } from '#libs/model';
+import { EnxameError, invalidArgument, type Digest, type ImageId } from '#libs/model';
 import { BaseImages } from './base-images.js';
 import type { BuildContext } from './build-client.js';
 import type { BuildPlan } from './build-plan.js';
@@ -137,8 +137,7 @@ export class Build {
       if (last !== undefined) output.progress({ aux: { ID: last } });
     }
     if (last === undefined && request.rules.emptyIsAnImage) last = await this.#nothing({});
-    if (last === undefined)
-      throw new EnxameError('invalid-argument', 'No image was generated. Is your Dockerfile empty?');
+    if (last === undefined) throw invalidArgument('No image was generated. Is your Dockerfile empty?');
     const unused = this.#args.unused();
     if (unused.length > 0) {
       output.note(`[Warning] One or more build-args [${unused.join(' ')}] were not consumed\n`);
@@ -212,8 +211,7 @@ export class Build {
     if (!from.image.includes('$')) await this.#buildSources([from.image]);
     output.step(from, { number: ++this.#step, total: this.#steps });
     const name = substitute(from.image, this.#args.globalVariables(), escape);
-    if (name === '')
-      throw new EnxameError('invalid-argument', `base name (${from.image}) should not be blank`);
+    if (name === '') throw invalidArgument(`base name (${from.image}) should not be blank`);
     const platform = from.platform && substitute(from.platform, this.#args.globalVariables(), escape);
     const before = await this.#knownImage(name, platform);
     const base =
@@ -362,20 +360,15 @@ export class Build {
     const stage = await this.#knownImage(name);
     if (stage !== undefined) return stage.imageId;
     if (rules.copiesFreely && name.toLowerCase() === this.#stageName)
-      throw new EnxameError('invalid-argument', `circular dependency detected on stage: ${name}`);
+      throw invalidArgument(`circular dependency detected on stage: ${name}`);
     if (rules.copiesFreely && this.#stageNames.has(name.toLowerCase()))
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `cannot copy from stage "${name}", it needs to be defined before current stage "${this.#stageName ?? `stage-${this.#place}`}"`,
       );
     if (name === String(this.#place)) {
-      throw new EnxameError(
-        'invalid-argument',
-        `invalid from flag value ${name}: refers to current build stage`,
-      );
+      throw invalidArgument(`invalid from flag value ${name}: refers to current build stage`);
     }
-    if (rules.copiesFreely && /^\d+$/.test(name))
-      throw new EnxameError('invalid-argument', `invalid stage index ${name}`);
+    if (rules.copiesFreely && /^\d+$/.test(name)) throw invalidArgument(`invalid stage index ${name}`);
     const image = await this.#bases.find(name, undefined).catch((error: unknown) => {
       if (this.#parts.signal.aborted || !(error instanceof EnxameError)) throw error;
       throw new EnxameError(error.code, `invalid from flag value ${name}: ${error.message}`, {
@@ -392,10 +385,7 @@ export class Build {
       const { path, existing } = await this.#parts.work.lookUp(layers, volume);
       const place = existing.find((there) => there.path === path);
       if (place === undefined || place.type === 'folder') continue;
-      throw new EnxameError(
-        'invalid-argument',
-        `cannot mount volume over existing file, file exists ${volume}`,
-      );
+      throw invalidArgument(`cannot mount volume over existing file, file exists ${volume}`);
     }
   }
 

@@ -19,7 +19,7 @@ import {
   type StoredLayer,
   digestOf,
 } from '#libs/images';
-import { EnxameError, type ImageId } from '#libs/model';
+import { EnxameError, invalidArgument, type ImageId } from '#libs/model';
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import type { BuildRules } from './build-rules.js';
@@ -131,7 +131,7 @@ async function itemsOf(
   const place = kind === 'ADD' ? gitPlaceOf(path) : undefined;
   const checksum = expand(instruction.checksum ?? '');
   if (checksum !== '' && place === undefined && !isUrl(path))
-    throw new EnxameError('invalid-argument', "checksum can't be specified for non-HTTP sources");
+    throw invalidArgument("checksum can't be specified for non-HTTP sources");
   // A deployer's build may not ADD a URL: the agent would fetch it from the node's own network, including loopback.
   if (step.request.confinement !== undefined && kind === 'ADD' && (place !== undefined || isUrl(path)))
     throw new EnxameError(
@@ -147,14 +147,13 @@ async function itemsOf(
     });
     return [itemOf(tree, '', tree.get(''))];
   }
-  if (kind === 'COPY' && isUrl(path))
-    throw new EnxameError('invalid-argument', "source can't be a URL for COPY");
+  if (kind === 'COPY' && isUrl(path)) throw invalidArgument("source can't be a URL for COPY");
   if (isUrl(path)) {
     const { name, bytes, mtimeSeconds } = await downloadFor('ADD failed', deps.images.outbound, path, signal);
     checkSum(bytes, checksum, path);
     step.onSource?.({ uri: path, digest: { sha256: sha256Of(bytes) } });
     if (name === '' && destination.endsWith('/') && !rules.copiesFreely) {
-      throw new EnxameError('invalid-argument', `cannot determine filename from url: ${shownUrl(path)}`);
+      throw invalidArgument(`cannot determine filename from url: ${shownUrl(path)}`);
     }
     // If the URL ends with a slash, BuildKit uses its last directory as the file name.
     const last = rules.copiesFreely ? decodeURIComponent(posix.basename(new URL(path).pathname)) : name;
@@ -173,8 +172,7 @@ export function checkSum(bytes: Buffer, wanted: string, url: string): void {
   if (wanted === '') return;
   const digest: string = digestOf(bytes);
   if (digest !== wanted)
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `ADD failed: digest mismatch for ${shownUrl(url)}: got ${digest}, expected ${wanted}`,
     );
 }

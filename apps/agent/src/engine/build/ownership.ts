@@ -1,6 +1,6 @@
 /** Resolves the user and group names of `--chown` and USER in the image being built. */
 import type { ImageWork } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BuildRules } from './build-rules.js';
@@ -28,7 +28,7 @@ export async function ownerOf(
   const [user = '', written, ...more] = chown.split(':');
   const group = strangersAreRoot && written === '' ? undefined : written;
   if ((user === '' && !strangersAreRoot) || group === '' || more.length > 0) {
-    throw new EnxameError('invalid-argument', `invalid chown string format: ${chown}`);
+    throw invalidArgument(`invalid chown string format: ${chown}`);
   }
   const entryOf = async (kind: 'user' | 'group', name: string): Promise<{ id: number; gid?: number }> => {
     if (name === '') return { id: 0, gid: 0 };
@@ -36,8 +36,7 @@ export async function ownerOf(
     // An unknown name is still an error if the image has no layers to look it up in.
     if (entry === undefined && strangersAreRoot && layers.length > 0) return { id: 0 };
     if (entry !== undefined) return entry;
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `unable to convert uid/gid chown string to host mapping: can't find ${files[kind].letter} for ${kind} ${name}: no such ${kind}: ${name}`,
     );
   };
@@ -59,7 +58,7 @@ async function knownEntry(
   if (/^\d+$/.test(name)) {
     const id = Number(name);
     if (id <= idMax) return { id };
-    throw new EnxameError('invalid-argument', `invalid ${letter} ${name}: out of range`);
+    throw invalidArgument(`invalid ${letter} ${name}: out of range`);
   }
   const text = await fileText(work, layers, path);
   const line = text?.split('\n').find((each) => each.startsWith(`${name}:`));

@@ -1,6 +1,6 @@
 /** Converts the options of `docker builder prune` and `docker buildx prune` into a selection of cache records. */
 import { parseFilters, untilMsOf } from '#libs/docker-api';
-import { EnxameError, type BuildCacheLimit } from '#libs/model';
+import { EnxameError, invalidArgument, type BuildCacheLimit } from '#libs/model';
 
 export interface CacheRecord {
   id: string;
@@ -50,7 +50,7 @@ type Operator = '' | '==' | '!=' | '~=';
 
 function condition(name: string, operator: Operator, value: string): (record: CacheRecord) => boolean {
   const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
-  if (field === undefined) throw new EnxameError('invalid-argument', `invalid filter '${name}'`);
+  if (field === undefined) throw invalidArgument(`invalid filter '${name}'`);
   if (flags.includes(name) && operator === '==' && ['false', '0'].includes(value))
     return (record) => field(record) === undefined;
   if (operator === '' || (flags.includes(name) && operator === '=='))
@@ -93,10 +93,10 @@ export function choiceOfLimit({ filters, ...sizes }: BuildCacheLimit, nowMs: num
 function acceptedBy(filters: ReadonlyMap<string, readonly string[]>, nowMs: number): PruneChoice['accepts'] {
   for (const [name, values] of filters) {
     if (values.length > 1 && !name.startsWith('label'))
-      throw new EnxameError('invalid-argument', `filter '${name}' takes one value`);
+      throw invalidArgument(`filter '${name}' takes one value`);
   }
   if (filters.has('until') && filters.has('unused-for'))
-    throw new EnxameError('invalid-argument', "conflicting filters: 'until' and 'unused-for'");
+    throw invalidArgument("conflicting filters: 'until' and 'unused-for'");
   const until = filters.get('until') ?? filters.get('unused-for');
   const untilMs = until === undefined ? undefined : untilMsOf(new Map([['until', until]]), nowMs);
   const conditions = [...filters].flatMap(([name, values]) =>
@@ -127,10 +127,7 @@ function keptBytes(sizes: Omit<BuildCacheLimit, 'filters'>): PruneChoice['keepBy
 function bytesOf(query: URLSearchParams, name: string): number {
   const text = query.get(name) || '0';
   if (!/^\d{1,15}$/.test(text))
-    throw new EnxameError(
-      'invalid-argument',
-      `the "${name}" parameter must be a number of bytes, not ${JSON.stringify(text)}`,
-    );
+    throw invalidArgument(`the "${name}" parameter must be a number of bytes, not ${JSON.stringify(text)}`);
   return Number(text);
 }
 
@@ -162,7 +159,7 @@ function conditionsOf(text: string): ((record: CacheRecord) => boolean)[] {
   while (one.lastIndex < text.length) {
     const at = one.lastIndex;
     const match = one.exec(text);
-    if (match === null) throw new EnxameError('invalid-argument', `invalid filter '${text.slice(at)}'`);
+    if (match === null) throw invalidArgument(`invalid filter '${text.slice(at)}'`);
     const [, name = '', operator = '', value = ''] = match;
     found.push(condition(name, operator as Operator, value.startsWith('"') ? unquoted(value) : value));
   }

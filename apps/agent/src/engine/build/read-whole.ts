@@ -1,6 +1,6 @@
 /** Reads content that a user supplies into memory, up to a limit, so that it cannot exhaust the agent's memory. */
 import { readBytes } from '#libs/http';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 
 export interface WholeFile {
   /** The name in errors. */
@@ -20,8 +20,8 @@ export async function readWhole(
   open: () => AsyncIterable<Uint8Array>,
 ): Promise<Buffer> {
   const tooLarge = (): EnxameError =>
-    new EnxameError('invalid-argument', `${name} is larger than the limit of ${bytesMax / 1024 ** 2} MiB`);
-  if (type !== 'file') throw new EnxameError('invalid-argument', `${name} is not a regular file`);
+    invalidArgument(`${name} is larger than the limit of ${bytesMax / 1024 ** 2} MiB`);
+  if (type !== 'file') throw invalidArgument(`${name} is not a regular file`);
   if (sizeBytes > bytesMax) throw tooLarge();
   const bytes = await readBytes(open(), bytesMax);
   if (bytes === undefined) throw tooLarge();

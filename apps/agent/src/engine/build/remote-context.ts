@@ -1,6 +1,6 @@
 /** Fetches a build context from a URL: a git repository, an archive or a Dockerfile. */
 import { digestOf, tarOfFile, type SourceTree } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { Readable } from 'node:stream';
 import { downloadFor, isUrl, shownUrl } from './download.js';
 import { fetchRepository, gitPlaceOf, type FetchParts } from './repository.js';
@@ -21,7 +21,7 @@ export async function fetchContext(parts: FetchParts, remote: string): Promise<R
   if (place !== undefined)
     return { files: await fetchRepository(parts, place, { uri: remote }), isDockerfile: false };
   if (!isUrl(remote)) {
-    throw new EnxameError('invalid-argument', `the remote context is not a valid URL: ${shownUrl(remote)}`);
+    throw invalidArgument(`the remote context is not a valid URL: ${shownUrl(remote)}`);
   }
   const { bytes, contentType } = await downloadFor(
     `error downloading remote context ${shownUrl(remote)}`,

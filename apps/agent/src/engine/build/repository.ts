@@ -1,7 +1,7 @@
 /** Files from git: a build context by `URL#REF:FOLDER`, and `ADD` of one. The node's own `git` fetches them. */
 import { proxyVariables } from '#libs/http';
 import type { ImageWork, Outbound, SourceTree } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -34,13 +34,12 @@ export function gitPlaceOf(text: string): GitPlace | undefined {
   const [before = '', fragment = ''] = text.split('#', 2);
   const [address = '', query] = before.split('?', 2);
   if (query !== undefined && fragment !== '')
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `invalid repository URL ${shownUrl(text)}: select a revision with either "?" or "#", not both`,
     );
   const [inFragment = '', folderInFragment = ''] = fragment.split(':', 2);
   const { ref = inFragment, folder = folderInFragment, commit } = placeInQuery(query ?? '');
-  if (ref.startsWith('-')) throw new EnxameError('invalid-argument', `invalid refspec: ${ref}`);
+  if (ref.startsWith('-')) throw invalidArgument(`invalid refspec: ${ref}`);
   const url = address.startsWith('github.com/') ? `https://${address}` : address;
   return { url, ref: ref || defaultRef, folder, ...(commit === undefined ? {} : { commit }) };
 }
@@ -53,16 +52,12 @@ function placeInQuery(query: string): Partial<Pick<GitPlace, 'ref' | 'folder' | 
   for (const [name, value] of new URLSearchParams(query)) {
     const prefix = Object.hasOwn(refsOf, name) ? refsOf[name] : undefined;
     if (prefix !== undefined && place.ref !== undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        'a repository URL may have only one of the parameters "ref", "tag" and "branch"',
-      );
+      throw invalidArgument('a repository URL may have only one of the parameters "ref", "tag" and "branch"');
     if (prefix !== undefined) place.ref = value.startsWith('refs/') ? value : prefix + value;
     else if (name === 'subdir') place.folder = value.replace(/^\/+/, '');
     else if (name === 'checksum' || name === 'commit') place.commit = value;
     else
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `unknown parameter "${name}" in a repository URL: use ref, tag, branch, subdir or checksum`,
       );
   }
@@ -159,10 +154,7 @@ export async function fetchRepository(
     const commit = (await git('rev-parse', 'HEAD')).trim();
     const other = [options.commit, wanted].find((each = '') => !commit.startsWith(each));
     if (other !== undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        `expected checksum to match ${other}, got ${commit} for ${ref}`,
-      );
+      throw invalidArgument(`expected checksum to match ${other}, got ${commit} for ${ref}`);
     onSource?.({ uri: options.uri, digest: { sha1: commit } });
     if (existsSync(join(checkout, '.gitmodules')))
       await git('submodule', '--quiet', 'update', '--init', '--recursive', '--depth=1');

@@ -1,6 +1,6 @@
 /** Prepares a RUN instruction: its command, its cache key and the function that creates its layer. */
 import { argvOfCommand, heredocOpenedBy, type Instruction, type StoredLayer } from '#libs/images';
-import { EnxameError, type BuildConfinement, type ImageId } from '#libs/model';
+import { EnxameError, invalidArgument, type BuildConfinement, type ImageId } from '#libs/model';
 import type { BuildOutput } from './build-output.js';
 import type { BuildRequest } from './build-request.js';
 import { variablesIn, type StageState } from './build-state.js';
@@ -37,7 +37,7 @@ export async function prepareRun(deps: BuildDependencies, step: RunInstructionSt
   const line = command.kind === 'shell' ? (isScript ? document.content : command.line + bodies) : '';
   const written = argvOfCommand(command.kind === 'shell' ? { kind: 'shell', line } : command, state.config);
   if (written.length === 0 && !request.rules.emptyRunIsTheImages)
-    throw new EnxameError('invalid-argument', 'RUN requires at least one argument');
+    throw invalidArgument('RUN requires at least one argument');
   const argv = isProgram ? [`${scriptsFolder}/${document.name}`] : written;
   const env = argumentsOf(state, true);
   const shown = argumentsOf(state, false);

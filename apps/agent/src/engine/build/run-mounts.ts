@@ -9,7 +9,7 @@ import {
   type CopyItem,
   type RunMount,
 } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import type { ContainerFile } from '#libs/runtime';
 import { join } from 'node:path';
 import type { BuildClient } from './build-client.js';
@@ -61,7 +61,7 @@ export async function prepareMounts(deps: BuildDependencies, step: MountsStep): 
     const mount = readRunMount(substitute(text, variablesIn(state), escape));
     const written = mount.type === 'ssh' ? mount.target || agentSocket : mount.target;
     const target = written === undefined ? '' : workdirOf(state.config.WorkingDir, written);
-    if (target === '/') throw new EnxameError('invalid-argument', 'invalid mount target "/"');
+    if (target === '/') throw invalidArgument('invalid mount target "/"');
     const hasFiles = mount.type === 'bind' || (mount.type === 'cache' && mount.from !== undefined);
     const item = hasFiles ? await sourceOf(deps, step, mount) : undefined;
     prepared.push({ mount, target, ...(item === undefined ? {} : { item }) });
@@ -84,16 +84,10 @@ async function sourceOf(
 ): Promise<CopyItem> {
   const [item, ...more] = await filesOf(deps, step, { verb: 'RUN', from, path: source });
   if (item === undefined || more.length > 0)
-    throw new EnxameError(
-      'invalid-argument',
-      `RUN failed: the mount source ${source} must match exactly one file or directory`,
-    );
+    throw invalidArgument(`RUN failed: the mount source ${source} must match exactly one file or directory`);
   // The source is mounted by its path on the node, where a symbolic link would lead to the node's own files.
   if (!item.isFolder && item.entries[0]?.entry.type !== 'file')
-    throw new EnxameError(
-      'invalid-argument',
-      `RUN failed: the mount source ${source} is not a regular file or a directory`,
-    );
+    throw invalidArgument(`RUN failed: the mount source ${source} is not a regular file or a directory`);
   return { ...item, keepsOwner: true };
 }
 
@@ -193,5 +187,5 @@ function refuseMissing(
 ): void {
   if (!required) return;
   const hint = client.hasNone === true ? '. Build with BuildKit and pass --secret or --ssh' : '';
-  throw new EnxameError('invalid-argument', message + hint);
+  throw invalidArgument(message + hint);
 }

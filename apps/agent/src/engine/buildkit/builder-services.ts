@@ -1,6 +1,6 @@
 /** Serves BuildKit's control and gateway APIs on a client's connection. */
 import { hostPlatform, type SourceEntry, type SourceTree } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { buildkit } from '#libs/rpc';
 import {
   Server,
@@ -261,10 +261,7 @@ export function createBuilderServices(
       const left = file.sizeBytes - start;
       const sizeBytes = length > 0 ? Math.min(length, left) : left;
       if (sizeBytes > messageBytesMax)
-        throw new EnxameError(
-          'invalid-argument',
-          `${filePath}: cannot read more than ${messageBytesMax} bytes at once`,
-        );
+        throw invalidArgument(`${filePath}: cannot read more than ${messageBytesMax} bytes at once`);
       return { data: await buffer(files.content({ ...file, offset: file.offset + start, sizeBytes })) };
     }),
     statFile: unary(({ ref, path }, call) => {

@@ -14,7 +14,7 @@ import {
   type ImageStore,
   withInlineCache,
 } from '#libs/images';
-import { EnxameError, type Digest, type ImageId } from '#libs/model';
+import { EnxameError, invalidArgument, type Digest, type ImageId } from '#libs/model';
 import { buffer } from 'node:stream/consumers';
 import type { DoneStep } from '../build/build-parts.js';
 import type { CacheEntry, CacheParts } from './cache-imports.js';
@@ -43,7 +43,7 @@ export function checkCacheExport(entry: CacheEntry): void {
     );
   }
   if (!['min', 'max', undefined].includes(attrs['mode']))
-    throw new EnxameError('invalid-argument', `invalid cache mode ${attrs['mode']}: use min or max`);
+    throw invalidArgument(`invalid cache mode ${attrs['mode']}: use min or max`);
   compressionOf(attrs);
 }
 
@@ -159,8 +159,7 @@ class CacheWriter {
       imageManifest: isChosen('image-manifest'),
       ociTypes: attrs['oci-mediatypes'] === undefined || isChosen('oci-mediatypes'),
     };
-    if (form.imageManifest && !form.ociTypes)
-      throw new EnxameError('invalid-argument', 'invalid configuration for remote cache');
+    if (form.imageManifest && !form.ociTypes) throw invalidArgument('invalid configuration for remote cache');
     const { bytes, mediaType } = cacheDocumentOf(described, [...this.#layers.values()], form);
     await this.#target.putDocument(bytes, mediaType, tag);
     const digest = digestOf(bytes);

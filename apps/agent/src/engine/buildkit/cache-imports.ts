@@ -16,7 +16,7 @@ import {
   type ImageWork,
   type Platform,
 } from '#libs/images';
-import { EnxameError, type Digest } from '#libs/model';
+import { EnxameError, invalidArgument, type Digest } from '#libs/model';
 import { buffer } from 'node:stream/consumers';
 import type { SourceStep } from '../build/cache-sources.js';
 import type { GivenCaches } from '../build/build-parts.js';
@@ -147,8 +147,7 @@ export class CacheImports implements GivenCaches {
 
   async #read(source: ContentSource, document: Buffer, name: string): Promise<OpenedCache> {
     const cache = readCacheDocument(document);
-    if (cache === undefined)
-      throw new EnxameError('invalid-argument', `cache source ${name} contains no build cache`);
+    if (cache === undefined) throw invalidArgument(`cache source ${name} contains no build cache`);
     return { source, steps: readCacheConfig(await configIn(source, cache.config), cache) };
   }
 

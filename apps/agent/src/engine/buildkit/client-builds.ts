@@ -3,7 +3,7 @@
  * which may arrive in any order.
  */
 import { Users } from '#libs/concurrency';
-import { EnxameError, describeError, type Digest } from '#libs/model';
+import { describeError, EnxameError, invalidArgument, type Digest } from '#libs/model';
 import {
   copyLayer,
   digestOf,
@@ -67,7 +67,7 @@ export class ClientBuilds {
 
   /** Returns the build with this reference, creating it if it is not known yet. */
   at(reference: string): ClientBuild {
-    if (reference === '') throw new EnxameError('invalid-argument', 'the request has no build ID (Ref)');
+    if (reference === '') throw invalidArgument('the request has no build ID (Ref)');
     const present = this.#builds.get(reference);
     if (present !== undefined) return present;
     const build = new ClientBuild(this.#deps, this.#sessions, () => this.#builds.delete(reference));

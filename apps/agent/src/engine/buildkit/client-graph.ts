@@ -12,7 +12,7 @@ import {
   type CopyItem,
   type SourceTree,
 } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { buildkit } from '#libs/rpc';
 import { Readable } from 'node:stream';
 import { checkSum, extracted } from '../build/copy-step.js';
@@ -55,10 +55,7 @@ export function filesOfGraph(parts: FetchParts, graph: Buffer): Promise<SourceTr
   const filesOf = (digest = ''): Promise<SourceTree> => {
     const operation = operations.get(digest);
     if (operation === undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        'the build graph (LLB) sent by the client refers to an undefined step',
-      );
+      throw invalidArgument('the build graph (LLB) sent by the client refers to an undefined step');
     const files = made.get(digest) ?? run(operation);
     made.set(digest, files);
     return files;
@@ -86,7 +83,7 @@ async function fetched(
   if (place !== undefined) {
     const url = attrs['git.fullurl'] ?? place.url;
     if (!/^(?:(?:https?|git|ssh):\/\/|\w[\w.-]*@)/.test(url))
-      throw new EnxameError('invalid-argument', `invalid repository URL: ${shownUrl(url)}`);
+      throw invalidArgument(`invalid repository URL: ${shownUrl(url)}`);
     const keepGitDir = attrs['git.keepgitdir'] === 'true';
     return fetchRepository(parts, { ...place, url }, { uri: url, keepGitDir });
   }

@@ -9,7 +9,7 @@ import {
   type Manifest,
   type Platform,
 } from '#libs/images';
-import { EnxameError, type Digest, type ImageId } from '#libs/model';
+import { EnxameError, invalidArgument, type Digest, type ImageId } from '#libs/model';
 
 /** Parses `oci-layout://STORE:TAG@DIGEST` into the client's content store and the image's digest. */
 export function clientImageAt(place: string): { store: string; digest: Digest } | undefined {
@@ -33,10 +33,7 @@ export async function takeClientImage(
   for (const [place, blob] of manifest.layers.entries()) {
     const diffId = diffIds[place];
     if (diffId === undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        `the manifest of image ${digest} lists more layers than the image's config`,
-      );
+      throw invalidArgument(`the manifest of image ${digest} lists more layers than the image's config`);
     parent = await work.addImage({
       ...(parent === undefined ? {} : { parent }),
       config,

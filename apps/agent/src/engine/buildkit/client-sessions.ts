@@ -4,7 +4,7 @@
  */
 import type { ApiRequest } from '#libs/docker-api';
 import type { RegistryAuth } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { buildkit, ConnectionCalls, type CallMetadata, type MessageStream } from '#libs/rpc';
 import { EventEmitter, once } from 'node:events';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -47,7 +47,7 @@ export class ClientSessions {
   /** Throws `invalid-argument` for a missing or duplicate session ID. Call it before taking over the connection. */
   check(request: Pick<ApiRequest, 'headers'>): void {
     if (this.#sessions.has(idOf(request.headers))) {
-      throw new EnxameError('invalid-argument', `session ${idOf(request.headers)} already exists`);
+      throw invalidArgument(`session ${idOf(request.headers)} already exists`);
     }
   }
 
@@ -71,8 +71,7 @@ export class ClientSessions {
 
 function idOf(headers: IncomingHttpHeaders): string {
   const [id = ''] = [headers[header.id] ?? []].flat();
-  if (id === '')
-    throw new EnxameError('invalid-argument', `the ${header.id} header must contain the session ID`);
+  if (id === '') throw invalidArgument(`the ${header.id} header must contain the session ID`);
   return id;
 }
 
@@ -113,8 +112,7 @@ export class ClientSession {
 
   get #calls(): ConnectionCalls {
     if (this.#connection === undefined)
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         "no session: cannot access the client's files, because the client opened no BuildKit session for this build",
       );
     return this.#connection;

@@ -3,7 +3,7 @@
  * with buildx. The progress and the result are streamed in the response.
  */
 import { queryFlag, type ApiRequest, type ApiResponse } from '#libs/docker-api';
-import { describeError, EnxameError } from '#libs/model';
+import { describeError, invalidArgument } from '#libs/model';
 import { buildkit } from '#libs/rpc';
 import { randomUUID } from 'node:crypto';
 import { argsOf, extraHostsOf, isRecord, jsonOf, listOf, mapOf } from '../build/build-request.js';
@@ -117,9 +117,8 @@ function ulimitsOf(query: URLSearchParams): string {
 function exporterOf(query: URLSearchParams): Exporter {
   const outputs = jsonOf(query, 'outputs') ?? [];
   if (!Array.isArray(outputs) || !outputs.every(isRecord))
-    throw new EnxameError('invalid-argument', '"outputs" must be a list of objects');
-  if (outputs.length > 1)
-    throw new EnxameError('invalid-argument', 'multiple outputs not supported by this endpoint');
+    throw invalidArgument('"outputs" must be a list of objects');
+  if (outputs.length > 1) throw invalidArgument('multiple outputs not supported by this endpoint');
   const { Type: type = 'moby', Attrs: attrs } = outputs[0] ?? {};
   const names = query.getAll('t').filter((name) => name !== '');
   return {

@@ -7,7 +7,7 @@ import {
   parseReference,
   type ImageStore,
 } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { ProgressStep } from './build-progress.js';
 import { sendFolder } from './file-packets.js';
 import { isOn, tagsOf } from './frontend-options.js';
@@ -136,8 +136,7 @@ function toImageArchive(parts: ExportParts, { type, attrs }: Exporter): Promise<
   const step = progress.step(`exporting to ${type} image format`);
   return step.during(async () => {
     if (isDocker && result.isIndex)
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         'docker exporter does not currently support exporting manifest lists: use type=oci',
       );
     const names = tagsOf(attrs['name'] ?? '');

@@ -3,7 +3,7 @@
  * the files that the receiver requests.
  */
 import type { SourceMember, SourceTree } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { buildkit, type MessageStream } from '#libs/rpc';
 
 const { Packet_PacketType: PacketType } = buildkit.filesync;
@@ -92,16 +92,13 @@ export async function* receiveFolder(
     const { done, value } = await incoming.next();
     if (done === true) throw new EnxameError('unavailable', 'the client disconnected while sending files');
     if (value.type === PacketType.ERROR)
-      throw new EnxameError('invalid-argument', `error from sender: ${value.data.toString('utf8')}`);
+      throw invalidArgument(`error from sender: ${value.data.toString('utf8')}`);
     return value;
   };
   const stats: Stat[] = [];
   for (let packet = await next(); packet.stat !== undefined; packet = await next()) {
     if (stats.length === filesMax)
-      throw new EnxameError(
-        'invalid-argument',
-        `the directory sent by the client has more than ${filesMax} files`,
-      );
+      throw invalidArgument(`the directory sent by the client has more than ${filesMax} files`);
     stats.push(packet.stat);
   }
   const find = await kept?.(stats.reduce((sum, { size }) => sum + Number(size), 0));
@@ -129,16 +126,10 @@ export async function* receiveFolder(
     const { type, id, data } = await next();
     const file = asked.get(id);
     if (type !== PacketType.DATA || file === undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        `the client sent data for a file that was not requested (file ID ${id})`,
-      );
+      throw invalidArgument(`the client sent data for a file that was not requested (file ID ${id})`);
     waitingBytes += data.length;
     if (waitingBytes > waitingBytesMax)
-      throw new EnxameError(
-        'invalid-argument',
-        `the client sent much more data than it announced for ${stats[id]?.path}`,
-      );
+      throw invalidArgument(`the client sent much more data than it announced for ${stats[id]?.path}`);
     if (data.length === 0) file.ended = true;
     else file.waiting.push(data);
     onBytes(data.length);
@@ -219,12 +210,11 @@ export async function sendFolder(packets: PacketStream, tree: SourceTree): Promi
   })();
   sending.catch(() => undefined);
   for await (const { type, id, data } of packets) {
-    if (type === PacketType.ERROR)
-      throw new EnxameError('invalid-argument', `error from receiver: ${data.toString('utf8')}`);
+    if (type === PacketType.ERROR) throw invalidArgument(`error from receiver: ${data.toString('utf8')}`);
     if (type === PacketType.FINISHED) break;
     const entry = entries[id];
     if (type !== PacketType.REQUEST || entry?.type !== 'file')
-      throw new EnxameError('invalid-argument', `the client requested an unknown file ID: ${id}`);
+      throw invalidArgument(`the client requested an unknown file ID: ${id}`);
     for await (const bytes of tree.content(entry)) {
       for (let at = 0; at < bytes.length; at += sentBytes)
         await packets.send(packetOf({ type: PacketType.DATA, id, data: bytes.subarray(at, at + sentBytes) }));

@@ -1,6 +1,6 @@
 /** Turns the options of BuildKit's Dockerfile frontend into a request to our builder. Pure. */
 import { familiarString, parseReference, platformOf, withDefaultTag } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { BuildRequest } from '../build/build-request.js';
 import { buildkitRules } from '../build/build-rules.js';
 import type { CacheEntry } from './cache-imports.js';
@@ -135,7 +135,7 @@ function listOf(text = ''): string[] {
 function ulimitsOf(text: string | undefined): { Name: string; Soft: number; Hard: number }[] {
   return listOf(text).map((entry) => {
     const [, name, soft, hard] = /^([a-z]+)=(-?\d+)(?::(-?\d+))?$/.exec(entry) ?? [];
-    if (name === undefined) throw new EnxameError('invalid-argument', `invalid ulimit: ${entry}`);
+    if (name === undefined) throw invalidArgument(`invalid ulimit: ${entry}`);
     return { Name: name, Soft: Number(soft), Hard: Number(hard ?? soft) };
   });
 }

@@ -13,7 +13,7 @@ import {
   type Outbound,
   type SourceTree,
 } from '#libs/images';
-import { describeError, EnxameError, type ImageId } from '#libs/model';
+import { describeError, EnxameError, invalidArgument, type ImageId } from '#libs/model';
 import { Build } from '../build/build.js';
 import type { BuildParts } from '../build/build-parts.js';
 import type { BuildClient, BuildContext } from '../build/build-client.js';
@@ -96,7 +96,7 @@ export async function buildDockerfile(
   given.warn(warnings);
   if (isError) {
     const rules = [...new Set(warnings.map(({ rule }) => rule))].join(', ');
-    throw new EnxameError('invalid-argument', `lint violation found for rules: ${rules}`);
+    throw invalidArgument(`lint violation found for rules: ${rules}`);
   }
   const platforms = requests.map(({ platform = hostPlatform() }) => platform);
   const caches = new CacheImports({ ...parts, images: deps.images, platforms }, cacheImports);
@@ -320,8 +320,7 @@ class GivenFiles implements BuildContext {
     const files = await this.#whole(path);
     if (subfolder === '') return files;
     const below = (this.#below ??= files.below(subfolder));
-    if (below === undefined)
-      throw new EnxameError('invalid-argument', `the build context has no directory "${subfolder}"`);
+    if (below === undefined) throw invalidArgument(`the build context has no directory "${subfolder}"`);
     return below;
   }
 

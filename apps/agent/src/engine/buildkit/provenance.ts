@@ -13,7 +13,7 @@ import {
   type Platform,
   type Statement,
 } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { randomUUID } from 'node:crypto';
 import type { FrontendOptions } from './frontend-options.js';
 import type { FetchedSource } from '../build/repository.js';
@@ -56,9 +56,9 @@ export function provenanceWishOf(options: FrontendOptions): ProvenanceWish | und
   const asked = fields.get('version') ?? 'v0.2';
   const version = versions.find((each) => each === asked);
   if (!['min', 'max', 'full'].includes(mode))
-    throw new EnxameError('invalid-argument', `invalid provenance mode "${mode}": use min or max`);
+    throw invalidArgument(`invalid provenance mode "${mode}": use min or max`);
   if (version === undefined)
-    throw new EnxameError('invalid-argument', `invalid provenance SLSA version: ${asked} (use v0.2 or v1)`);
+    throw invalidArgument(`invalid provenance SLSA version: ${asked} (use v0.2 or v1)`);
   return {
     mode: mode === 'min' ? 'min' : 'max',
     version,

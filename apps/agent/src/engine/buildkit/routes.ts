@@ -1,6 +1,6 @@
 /** `POST /grpc` and `POST /session`: the two connections of a client that builds with BuildKit's protocol. */
 import { exchangeOf, type ApiRequest, type Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import type { Duplex } from 'node:stream';
 import type { BuildkitAnswer } from '../build/build-routes.js';
 import type { BuildDependencies } from '../build/dependencies.js';
@@ -56,8 +56,8 @@ export function buildkitRoutes(deps: BuildDependencies): BuildkitRoutes {
 
 function requireUpgrade({ headers }: ApiRequest): void {
   const { upgrade = '' } = headers;
-  if (upgrade === '') throw new EnxameError('invalid-argument', 'no upgrade proto in request');
-  if (upgrade !== protocol) throw new EnxameError('invalid-argument', `protocol ${upgrade} not supported`);
+  if (upgrade === '') throw invalidArgument('no upgrade proto in request');
+  if (upgrade !== protocol) throw invalidArgument(`protocol ${upgrade} not supported`);
 }
 
 function connectionOf(request: ApiRequest): Duplex {

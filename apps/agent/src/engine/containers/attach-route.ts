@@ -3,7 +3,7 @@
  * the first byte.
  */
 import { exchangeOf, queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
-import { EnxameError, isEnxameError } from '#libs/model';
+import { EnxameError, invalidArgument, isEnxameError } from '#libs/model';
 import type { ContainerConfig } from '#libs/runtime';
 import type { Duplex } from 'node:stream';
 import { existingContainer } from '../events/container-lookup.js';
@@ -48,10 +48,7 @@ export function attachRoutes(deps: ContainerRouteDependencies): Route[] {
       async handler(request) {
         const config = attachable(deps, request);
         if (typeof request.headers['sec-websocket-key'] !== 'string')
-          throw new EnxameError(
-            'invalid-argument',
-            'not a WebSocket request: the Sec-WebSocket-Key header is missing',
-          );
+          throw invalidArgument('not a WebSocket request: the Sec-WebSocket-Key header is missing');
         const exchange = exchangeOf(request);
         const take = (): Duplex => openWebSocket(exchange.request, exchange.takeConnection());
         await attach(deps, request, config, take, { raw: true });

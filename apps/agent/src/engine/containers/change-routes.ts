@@ -1,6 +1,6 @@
 /** `docker rename`, `docker update` and `docker container prune`. */
 import { parseFilters, prunableBy, pruneFilterNames, validateBody, type Route } from '#libs/docker-api';
-import { EnxameError, type ContainerId } from '#libs/model';
+import { EnxameError, invalidArgument, type ContainerId } from '#libs/model';
 import type { ContainerChange, ContainerConfig } from '#libs/runtime';
 import { availableParallelism } from 'node:os';
 import { existingContainer, isUp } from '../events/container-lookup.js';
@@ -21,12 +21,9 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
       async handler(request, response) {
         const { config } = existingContainer(runtime, request.params['id']);
         const name = (request.query.get('name') ?? '').replace(/^\//, '');
-        if (name === '') throw new EnxameError('invalid-argument', 'Neither old nor new names may be empty');
+        if (name === '') throw invalidArgument('Neither old nor new names may be empty');
         if (name === config.name) {
-          throw new EnxameError(
-            'invalid-argument',
-            'Renaming a container with the same name as its current name',
-          );
+          throw invalidArgument('Renaming a container with the same name as its current name');
         }
         await runtime.rename(config.id, name);
         response.empty(204);
@@ -129,15 +126,13 @@ function changeOf(config: ContainerConfig, body: ContainerUpdateDto): ContainerC
     Object.entries(body).filter(([name, value]) => changeable.includes(name) && Boolean(value)),
   );
   if ('NanoCpus' in asked && (host['CpuQuota'] || host['CpuPeriod'])) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `Conflicting options: Nano CPUs cannot be updated as CPU ${host['CpuQuota'] ? 'Quota' : 'Period'} has already been set`,
     );
   }
   for (const name of ['CpuQuota', 'CpuPeriod'] as const) {
     if (!(name in asked) || !host['NanoCpus']) continue;
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `Conflicting options: CPU ${name.slice(3)} cannot be updated as NanoCPUs has already been set`,
     );
   }
@@ -148,8 +143,7 @@ function changeOf(config: ContainerConfig, body: ContainerUpdateDto): ContainerC
   const changesPolicy = policy !== undefined && policy !== null && Boolean(policy.Name);
   if (changesPolicy) {
     if (host['AutoRemove'] === true && policy.Name !== 'no') {
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         'Restart policy cannot be updated because AutoRemove is enabled for the container',
       );
     }
@@ -169,8 +163,7 @@ function checkMemory(host: Shown, asked: Shown): void {
   const memory = Number(asked['Memory'] ?? 0);
   const swap = Number(host['MemorySwap'] ?? 0);
   if (memory > 0 && !('MemorySwap' in asked) && swap > 0 && memory > swap) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       'Memory limit should be smaller than already set memoryswap limit, update the memoryswap at the same time',
     );
   }

@@ -1,6 +1,6 @@
 /** The filters of `docker ps`. */
 import { anyValue, labelsMatch, patternMatches, type Filters } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { findContainer, isUp } from '../events/container-lookup.js';
 import type { UnnamedNetworks } from '../networks/container-networks.js';
@@ -51,18 +51,17 @@ export function selectContainers(all: readonly ContainerState[], options: Select
   const { filters, limit } = options;
   for (const health of filters.get('health') ?? []) {
     if (!healthWords.includes(health))
-      throw new EnxameError('invalid-argument', `Unrecognised filter value for health: ${health}`);
+      throw invalidArgument(`Unrecognised filter value for health: ${health}`);
   }
   for (const code of filters.get('exited') ?? []) {
-    if (!/^-?\d+$/.test(code)) throw new EnxameError('invalid-argument', `invalid filter 'exited=${code}'`);
+    if (!/^-?\d+$/.test(code)) throw invalidArgument(`invalid filter 'exited=${code}'`);
   }
   for (const flag of filters.get('is-task') ?? []) {
     if (!['true', 'false', '1', '0'].includes(flag))
-      throw new EnxameError('invalid-argument', `invalid filter 'is-task=${flag}'`);
+      throw invalidArgument(`invalid filter 'is-task=${flag}'`);
   }
   for (const status of filters.get('status') ?? []) {
-    if (!statuses.includes(status))
-      throw new EnxameError('invalid-argument', `invalid filter 'status=${status}'`);
+    if (!statuses.includes(status)) throw invalidArgument(`invalid filter 'status=${status}'`);
   }
   const asksForEnded = ['status', 'exited'].some((name) => filters.has(name));
   const showAll = options.showAll || limit > 0 || asksForEnded;
@@ -141,7 +140,7 @@ function isOfNetwork(state: ContainerState, value: string, unnamed: UnnamedNetwo
 /** `80`, `80/tcp`, `8000-8080`, `8000-8080/tcp`. */
 function isPort(port: string, wanted: string): boolean {
   const match = /^(\d{1,5})(?:-(\d{1,5}))?(?:\/(\w+))?$/.exec(wanted);
-  if (match === null) throw new EnxameError('invalid-argument', `invalid filter: invalid port: ${wanted}`);
+  if (match === null) throw invalidArgument(`invalid filter: invalid port: ${wanted}`);
   const [number = '', protocol = 'tcp'] = port.split('/');
   const [, from = '', to = from, wantedProtocol = 'tcp'] = match;
   return Number(number) >= Number(from) && Number(number) <= Number(to) && protocol === wantedProtocol;

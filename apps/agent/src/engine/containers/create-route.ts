@@ -1,6 +1,6 @@
 /** `POST /containers/create`. */
 import type { Route } from '#libs/docker-api';
-import { EnxameError, isEnxameError, withFailureKind, type ContainerId } from '#libs/model';
+import { EnxameError, invalidArgument, isEnxameError, withFailureKind, type ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerMount, ContainerNetwork } from '#libs/runtime';
 import { randomBytes } from 'node:crypto';
 import { availableParallelism, hostname } from 'node:os';
@@ -90,7 +90,7 @@ export interface CreateOptions {
 /** Runs the checks that do not need the image, and returns the validated body. */
 export async function checkedRequest(places: EnginePlaces, raw: unknown): Promise<ContainerCreateDto> {
   if (raw === undefined || raw === null || isEmptyConfig(raw))
-    throw new EnxameError('invalid-argument', 'config cannot be empty in order to create a container');
+    throw invalidArgument('config cannot be empty in order to create a container');
   const body = checkedBody(raw);
   checkRequest(body);
   try {
@@ -123,7 +123,7 @@ export async function createContainer(
   const host = body.HostConfig ?? {};
   const reference = body.Image ?? '';
   const hasProgram = [body.Cmd, body.Entrypoint].some((argv) => argv?.some((word) => word !== ''));
-  if (reference === '' && !hasProgram) throw new EnxameError('invalid-argument', 'no command specified');
+  if (reference === '' && !hasProgram) throw invalidArgument('no command specified');
   const image = images.find(reference, platformIn(options.platform));
   if (image === undefined) throw new EnxameError('not-found', `No such image: ${withTag(reference)}`);
   checkPlatform(options.platform ?? '', reference, image);
@@ -274,8 +274,7 @@ async function networkOf(
   };
   const nameservers = host.Dns ?? [];
   if (isAlone) return { mode: mode === 'host' ? 'host' : 'none', interfaces: [], nameservers, ...names };
-  if (attached === undefined || networks === undefined)
-    throw new EnxameError('invalid-argument', `network ${mode} not found`);
+  if (attached === undefined || networks === undefined) throw invalidArgument(`network ${mode} not found`);
   if (places !== undefined) return { mode: 'routed', names: 'networks', ...attached, nameservers, ...names };
   return {
     mode: 'routed',

@@ -1,5 +1,5 @@
 /** The key sequence that detaches from a terminal without ending its program. The default is `ctrl-p,ctrl-q`. */
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 
 const keysDefault = 'ctrl-p,ctrl-q';
 const controlKeys: Readonly<Record<string, number>> = { '@': 0, '[': 27, '\\': 28, ']': 29, '^': 30, _: 31 };
@@ -11,8 +11,7 @@ export function parseDetachKeys(text: string): Buffer {
     const letter = /^ctrl-(.)$/.exec(key)?.[1];
     if (letter !== undefined && letter >= 'a' && letter <= 'z') return letter.charCodeAt(0) - 96;
     const code = letter === undefined ? undefined : controlKeys[letter];
-    if (code === undefined)
-      throw new EnxameError('invalid-argument', `Invalid detach keys (${text}) provided`);
+    if (code === undefined) throw invalidArgument(`Invalid detach keys (${text}) provided`);
     return code;
   });
   return Buffer.from(codes);

@@ -1,6 +1,6 @@
 /** `docker exec`: routes that create, start, resize and inspect execs. */
 import { multiplexFrame, validateBody, type Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { StartFailure, type ContainerState, type ExecSession } from '#libs/runtime';
 import { existingContainer } from '../events/container-lookup.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
@@ -24,7 +24,7 @@ export function execRoutes(deps: ContainerRouteDependencies): Route[] {
         const body = validateBody(ExecCreateDto, raw ?? {});
         requireRunning(state, request.params['id']);
         const argv = body.Cmd ?? [];
-        if (argv.length === 0) throw new EnxameError('invalid-argument', 'No exec command specified');
+        if (argv.length === 0) throw invalidArgument('No exec command specified');
         parseDetachKeys(body.DetachKeys ?? '');
         if (body.User) runtime.requireUser(config.id, body.User);
         const [rows, columns] = body.ConsoleSize ?? [0, 0];

@@ -144,8 +144,7 @@ export function lifecycleRoutes(deps: ContainerRouteDependencies, remover: AutoR
         const { query } = request;
         const state = existingContainer(runtime, request.params['id']);
         if (queryFlag(query, 'link'))
-          throw new EnxameError(
-            'invalid-argument',
+          throw invalidArgument(
             `cannot remove the default link name of the container: name a link as CONTAINER/ALIAS`,
           );
         await endAndRemove(runtime, state, queryFlag(query, 'force'));
@@ -203,8 +202,7 @@ async function removeLink(runtime: ContainerRuntime, owner: string, alias: strin
   const { config } = existingContainer(runtime, owner);
   const { links = [] } = config.network;
   const link = links.find((each) => each.alias === alias);
-  if (link === undefined)
-    throw new EnxameError('invalid-argument', `Cannot get parent ${owner} for link /${owner}/${alias}`);
+  if (link === undefined) throw invalidArgument(`Cannot get parent ${owner} for link /${owner}/${alias}`);
   const address = runtime.get(link.container)?.config.network.interfaces[0]?.address;
   const host = config.inspect?.hostConfig as { Links?: string[] | null } | undefined;
   const shown = (host?.Links ?? []).filter((text) => !text.endsWith(`/${alias}`));
@@ -227,8 +225,7 @@ function refusePrivateIpc(runtime: ContainerRuntime, config: ContainerConfig): v
   if (mode === undefined || typeof mode === 'string') return;
   const shown = runtime.get(mode.container)?.config.inspect?.hostConfig as { IpcMode?: string } | undefined;
   if (shown?.IpcMode !== 'private' && shown?.IpcMode !== 'none') return;
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     `can't join IPC of container ${mode.container}: non-shareable IPC (hint: use IpcMode:shareable for the donor container)`,
   );
 }
@@ -323,7 +320,7 @@ function secondsOf(text: string | null): number | undefined {
   if (text === null || text === '') return undefined;
   const seconds = Number(text);
   if (!Number.isInteger(seconds))
-    throw new EnxameError('invalid-argument', 'invalid "t" parameter: must be a whole number of seconds');
+    throw invalidArgument('invalid "t" parameter: must be a whole number of seconds');
   return seconds < 0 ? -1 : seconds * 1_000;
 }
 
@@ -334,8 +331,7 @@ export function sizeOf(query: URLSearchParams): { rows: number; columns: number 
   const side = (name: string): number => {
     const value = Number(query.get(name) || Number.NaN);
     if (!Number.isInteger(value) || value < 0 || value > terminalSideMax) {
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `invalid resize ${name === 'h' ? 'height' : 'width'} ${JSON.stringify(query.get(name) ?? '')}: value out of range or not a number`,
       );
     }

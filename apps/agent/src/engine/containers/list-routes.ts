@@ -1,6 +1,6 @@
 /** `docker ps` and `docker inspect`. */
 import { parseFilters, queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
-import { EnxameError, type ImageId } from '#libs/model';
+import { invalidArgument, type ImageId } from '#libs/model';
 import type { ContainerPort, ContainerState } from '#libs/runtime';
 import { containerFilterNames, selectContainers } from './container-filters.js';
 import { existingContainer, linkedContainer } from '../events/container-lookup.js';
@@ -37,8 +37,7 @@ export function listRoutes(deps: ContainerRouteDependencies): Route[] {
         const { query } = request;
         const limit = Number(query.get('limit') || 0);
         if (!Number.isInteger(limit)) {
-          throw new EnxameError(
-            'invalid-argument',
+          throw invalidArgument(
             `strconv.Atoi: parsing ${JSON.stringify(query.get('limit'))}: invalid syntax`,
           );
         }

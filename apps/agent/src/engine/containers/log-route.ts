@@ -1,6 +1,6 @@
 /** `GET /containers/:id/logs`. */
 import { parseTimestamp, queryFlag, type Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { existingContainer } from '../events/container-lookup.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
 import { awaitFirstOutput } from './first-output.js';
@@ -18,7 +18,7 @@ export function logRoute(deps: ContainerRouteDependencies): Route {
       const stdout = queryFlag(query, 'stdout');
       const stderr = queryFlag(query, 'stderr');
       if (!stdout && !stderr) {
-        throw new EnxameError('invalid-argument', 'Bad parameters: you must choose at least one stream');
+        throw invalidArgument('Bad parameters: you must choose at least one stream');
       }
       if (!keepsLog(state.config)) {
         throw new EnxameError('not-implemented', 'configured logging driver does not support reading');

@@ -1,6 +1,6 @@
 /** `GET /containers/:id/top`: the output of the node's `ps`, filtered to the container's processes. */
 import type { Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { existingContainer } from '../events/container-lookup.js';
@@ -51,7 +51,7 @@ export function selectProcesses(
   const [header = '', ...rows] = output.split('\n').filter((line) => line.trim() !== '');
   const titles = header.trim().split(/\s+/);
   const pidColumn = titles.indexOf('PID');
-  if (pidColumn < 0) throw new EnxameError('invalid-argument', "Couldn't find PID field in ps output");
+  if (pidColumn < 0) throw invalidArgument("Couldn't find PID field in ps output");
   const processes = rows
     .map((row) => {
       const words = row.trim().split(/\s+/);

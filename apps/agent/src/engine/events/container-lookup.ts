@@ -1,5 +1,5 @@
 /** Finds a container by full ID, name or unique ID prefix, in that order. */
-import { EnxameError, type ContainerId } from '#libs/model';
+import { EnxameError, invalidArgument, type ContainerId } from '#libs/model';
 import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 
 const prefixPattern = /^[0-9a-f]{1,64}$/;
@@ -17,7 +17,7 @@ export function findContainer(
   if (exact !== undefined || !prefixPattern.test(reference)) return exact;
   const matches = all.filter(({ config }) => config.id.startsWith(reference));
   if (matches.length > 1) {
-    throw new EnxameError('invalid-argument', `multiple IDs found with provided prefix: ${reference}`);
+    throw invalidArgument(`multiple IDs found with provided prefix: ${reference}`);
   }
   return matches[0];
 }

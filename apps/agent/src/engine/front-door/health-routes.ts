@@ -4,6 +4,7 @@ import {
   clusterHealth,
   describeError,
   EnxameError,
+  invalidArgument,
   managerApiFault,
   managerLoops,
   nodeHealth,
@@ -95,7 +96,7 @@ export function healthRoutes(
       path: taskCheckPath,
       async handler(request, response) {
         const order = (await request.json()) as CheckOrder | undefined;
-        if (!order?.request) throw new EnxameError('invalid-argument', 'the check has no "request"');
+        if (!order?.request) throw invalidArgument('the check has no "request"');
         response.json(200, await options.containerHealth.check(order));
       },
     },

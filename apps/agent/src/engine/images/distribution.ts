@@ -1,7 +1,7 @@
 /** Serves this node's images to other nodes, with the pull side of the OCI distribution protocol. */
 import type { ApiRequest, ApiResponse, Route } from '#libs/docker-api';
 import { isDigest, originHeader, privateHeader, type ImageStore } from '#libs/images';
-import { EnxameError, type Digest } from '#libs/model';
+import { EnxameError, invalidArgument, type Digest } from '#libs/model';
 import { pipeline } from 'node:stream/promises';
 import type { ClusterAccess } from '../../node/cluster-access.js';
 
@@ -95,10 +95,7 @@ async function send(
   }
   if (from > 0 && from >= blob.sizeBytes) {
     blob.stream.destroy();
-    throw new EnxameError(
-      'invalid-argument',
-      `the requested range starts past the end of the blob (${blob.sizeBytes} bytes)`,
-    );
+    throw invalidArgument(`the requested range starts past the end of the blob (${blob.sizeBytes} bytes)`);
   }
   const headers: Record<string, string> = {
     'Content-Type': blob.mediaType,

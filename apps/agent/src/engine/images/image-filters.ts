@@ -1,7 +1,7 @@
 /** The filters of `docker images` and `docker image prune`. */
 import { labelsMatch, pruneFilterNames as commonNames, untilMsOf, type Filters } from '#libs/docker-api';
 import { familiarName, matchesPattern, parseReference, type Image, type ImageStore } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 
 export const listFilterNames = ['dangling', 'label', 'before', 'since', 'reference', 'until'] as const;
 export const pruneFilterNames = ['dangling', ...commonNames] as const;
@@ -13,7 +13,7 @@ export function flagOf(filters: Filters, name: string, absent: boolean | undefin
   if (value === undefined) return absent;
   if (['true', '1', 'True', 'TRUE', 't', 'T'].includes(value)) return true;
   if (['false', '0', 'False', 'FALSE', 'f', 'F'].includes(value)) return false;
-  throw new EnxameError('invalid-argument', `invalid filter '${name}=[${value}]'`);
+  throw invalidArgument(`invalid filter '${name}=[${value}]'`);
 }
 
 /** Matches the patterns against the name, and against its familiar form without the tag. */

@@ -21,6 +21,7 @@ import {
 import {
   EnxameError,
   imageCopiesParameter,
+  invalidArgument,
   keepDigestsParameter,
   type ImageCopies,
   type ImageId,
@@ -107,8 +108,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       async handler(request, response) {
         const quiet = queryFlag(request.query, 'quiet', true);
         const [wanted = '', ...more] = platformsIn(request.query);
-        if (more.length > 0)
-          throw new EnxameError('invalid-argument', 'only one platform can be loaded at a time');
+        if (more.length > 0) throw invalidArgument('only one platform can be loaded at a time');
         const platform = platformOf(wanted);
         const load = async (write: (line: Progress) => void): Promise<void> => {
           const progress = (line: Progress): void => {
@@ -125,8 +125,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       path: '/images/get',
       async handler(request, response) {
         const names = request.query.getAll('names').filter((name) => name !== '');
-        if (names.length === 0)
-          throw new EnxameError('invalid-argument', 'the "names" parameter must not be empty');
+        if (names.length === 0) throw invalidArgument('the "names" parameter must not be empty');
         await sendArchive(images, names, request, response);
       },
     },
@@ -181,8 +180,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
       path: '/images/:name+/tag',
       async handler(request, response) {
         const tag = repositoryAndTag(request.query);
-        if (tag === undefined)
-          throw new EnxameError('invalid-argument', 'the "repo" parameter must not be empty');
+        if (tag === undefined) throw invalidArgument('the "repo" parameter must not be empty');
         await images.tag(nameOf(request), tag);
         response.empty(201);
       },
@@ -195,7 +193,7 @@ export function imageRoutes(deps: ImageRouteDependencies): Route[] {
         const keepParents = queryFlag(request.query, 'noprune');
 
         const name = nameOf(request);
-        if (name.trim() === '') throw new EnxameError('invalid-argument', 'image name cannot be blank');
+        if (name.trim() === '') throw invalidArgument('image name cannot be blank');
         findChecked(images, name, request);
         response.json(200, await images.remove(name, { force, keepParents, inUse }));
       },
@@ -298,7 +296,7 @@ async function sendArchive(
 /** Combines `fromImage` and `tag` into one reference. A repository without a tag means all of its tags. */
 function pullReferenceOf(query: URLSearchParams): { name: string; isRepository: boolean } {
   const name = query.get('fromImage') ?? '';
-  if (name === '') throw new EnxameError('invalid-argument', 'the "fromImage" parameter must not be empty');
+  if (name === '') throw invalidArgument('the "fromImage" parameter must not be empty');
   const tag = query.get('tag') ?? '';
   if (tag !== '') {
     return { name: `${name}${tag.startsWith('sha256:') ? '@' : ':'}${tag}`, isRepository: false };

@@ -1,7 +1,7 @@
 /** Options of `docker search`. */
 import { parseFilters } from '#libs/docker-api';
 import type { SearchResult } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { flagOf } from './image-filters.js';
 
 const limitDefault = 25;
@@ -15,20 +15,17 @@ export interface Search {
 
 export function searchOf(query: URLSearchParams): Search {
   const term = query.get('term')?.trim() ?? '';
-  if (term === '') throw new EnxameError('invalid-argument', 'the "term" parameter must not be empty');
+  if (term === '') throw invalidArgument('the "term" parameter must not be empty');
   const limit = Number(query.get('limit') || limitDefault);
   if (!Number.isInteger(limit) || limit < 1 || limit > limitMax) {
-    throw new EnxameError(
-      'invalid-argument',
-      `limit ${query.get('limit')} is outside the range of [1, ${limitMax}]`,
-    );
+    throw invalidArgument(`limit ${query.get('limit')} is outside the range of [1, ${limitMax}]`);
   }
   const filters = parseFilters(query.get('filters'), ['is-automated', 'is-official', 'stars']);
   const official = flagOf(filters, 'is-official', undefined);
   // Automated builds are discontinued, so `is-automated=true` matches nothing.
   const automated = flagOf(filters, 'is-automated', false);
   const stars = (filters.get('stars') ?? []).map((text) => {
-    if (!/^\d{1,9}$/.test(text)) throw new EnxameError('invalid-argument', `invalid filter 'stars=${text}'`);
+    if (!/^\d{1,9}$/.test(text)) throw invalidArgument(`invalid filter 'stars=${text}'`);
     return Number(text);
   });
   return {

@@ -36,8 +36,7 @@ export function attachmentsOf(
   const macAddress = macAddressOf(body.MacAddress);
   if (first === undefined || macAddress === undefined) return [...requests.values()];
   if (first.macAddress !== undefined && first.macAddress !== macAddress)
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       'the container-wide MAC address must match the endpoint-specific MAC address for the main network, or be left empty',
     );
   requests.set(main, { ...first, macAddress });
@@ -57,8 +56,7 @@ export function attachmentOf(network: string, value: unknown, at: string): Attac
         'not-implemented',
         `${at}.IPAMConfig.LinkLocalIPs: only IPv4 addresses are supported, not ${each}`,
       );
-    if (parseIpv4(each) === undefined)
-      throw new EnxameError('invalid-argument', `invalid link-local IP address: ${each}`);
+    if (parseIpv4(each) === undefined) throw invalidArgument(`invalid link-local IP address: ${each}`);
   }
   const driverOptions = stringsOf(objectOf(settings.DriverOpts, `${at}.DriverOpts`), `${at}.DriverOpts`);
   checkEndpointOptions(driverOptions);
@@ -67,7 +65,7 @@ export function attachmentOf(network: string, value: unknown, at: string): Attac
   const macAddress = macAddressOf(settings.MacAddress);
   const gatewayPriority = settings.GwPriority ?? 0;
   if (!Number.isInteger(gatewayPriority))
-    throw new EnxameError('invalid-argument', `invalid ${at}.GwPriority: must be a whole number`);
+    throw invalidArgument(`invalid ${at}.GwPriority: must be a whole number`);
   const unsupported = [
     ...(address || ipv6Address
       ? ['user specified IP address is supported on user defined networks only']
@@ -77,7 +75,7 @@ export function attachmentOf(network: string, value: unknown, at: string): Attac
       : []),
   ];
   if (!isUserDefined(network) && unsupported.length > 0)
-    throw new EnxameError('invalid-argument', `invalid endpoint settings:\n${unsupported.join('\n')}`);
+    throw invalidArgument(`invalid endpoint settings:\n${unsupported.join('\n')}`);
   return {
     network,
     aliases: names,
@@ -96,7 +94,7 @@ export function macAddressOf(value: unknown): string | undefined {
   if (value === undefined || value === null || value === '') return undefined;
   const text = String(value);
   if (!/^[0-9a-f]{2}([:-])[0-9a-f]{2}(\1[0-9a-f]{2}){4}$/i.test(text))
-    throw new EnxameError('invalid-argument', `invalid MAC address ${text}`);
+    throw invalidArgument(`invalid MAC address ${text}`);
   return text.toLowerCase().replaceAll('-', ':');
 }
 
@@ -119,6 +117,6 @@ function stringsIn(value: unknown, field: string): string[] {
 function objectOf(value: unknown, field: string): Record<string, unknown> {
   if (value === null || value === undefined) return {};
   if (typeof value !== 'object' || Array.isArray(value))
-    throw new EnxameError('invalid-argument', `invalid ${field}: must be an object`);
+    throw invalidArgument(`invalid ${field}: must be an object`);
   return value as Record<string, unknown>;
 }

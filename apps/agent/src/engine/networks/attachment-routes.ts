@@ -1,6 +1,6 @@
 /** `docker network connect` and `disconnect` for containers of this node. */
 import { validateBody, type Route } from '#libs/docker-api';
-import { EnxameError, type ContainerInterface } from '#libs/model';
+import { invalidArgument, type ContainerInterface } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
 import { IsBoolean, IsObject, IsOptional, IsString } from 'class-validator';
 import type { Notify } from '../events/notices.js';
@@ -74,13 +74,9 @@ function networkIn({ id: reference = '' }: Record<string, string>, ids: Predefin
 /** Rejects `host` and `none`. A container on either of them has no other network for its whole life. */
 function refuseAlone(network: string): void {
   if (network === 'host')
-    throw new EnxameError(
-      'invalid-argument',
-      'container cannot be disconnected from host network or connected to host network',
-    );
+    throw invalidArgument('container cannot be disconnected from host network or connected to host network');
   if (network === 'none')
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       'container cannot be connected to multiple networks with one of the networks in private (none) mode',
     );
 }

@@ -2,6 +2,7 @@
 import {
   EnxameError,
   interfaceIndexOf,
+  invalidArgument,
   type ContainerId,
   type ContainerInterface,
   type NetworkPlace,
@@ -212,8 +213,7 @@ export function addressesOf(all: readonly ContainerInterface[]): string[] {
 /** Throws if the container uses the host's network, another container's network, or `none`. */
 export function requireOwnNetwork(config: ContainerConfig): void {
   if (config.namespaces?.network === undefined && config.network.mode === 'routed') return;
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     config.network.mode === 'none' && config.namespaces?.network === undefined
       ? 'container cannot be connected to multiple networks with one of the networks in private (none) mode'
       : 'container sharing network namespace with another container or host cannot be connected to any other network',

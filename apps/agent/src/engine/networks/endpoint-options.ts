@@ -1,5 +1,5 @@
 /** Per-interface driver options, from `--network name=NET,driver-opt=...` and `--driver-opt`. Pure. */
-import { EnxameError, interfaceIndexOf, type ContainerInterface } from '#libs/model';
+import { interfaceIndexOf, invalidArgument, type ContainerInterface } from '#libs/model';
 import { devicePattern } from './network-options.js';
 
 const prefix = 'com.docker.network.endpoint.';
@@ -10,10 +10,7 @@ const nameOption = `${prefix}ifname`;
 export function checkEndpointOptions(options: Readonly<Record<string, string>>): void {
   const name = options[nameOption];
   if (name && (!devicePattern.test(name) || name === 'lo'))
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid ${nameOption}: "${name}" is not allowed as an interface name`,
-    );
+    throw invalidArgument(`invalid ${nameOption}: "${name}" is not allowed as an interface name`);
   sysctlsOf(options, 'eth0');
 }
 
@@ -41,8 +38,7 @@ function sysctlsOf(options: Readonly<Record<string, string>>, name: string): Rec
       // Match case-insensitively, because the CLI lowercases the option.
       const [, kind, file, value] = /^net\.((?:ipv4|ipv6|mpls)\.\w+)\.IFNAME\.(\w+)=(.+)$/i.exec(entry) ?? [];
       if (kind === undefined || value === undefined)
-        throw new EnxameError(
-          'invalid-argument',
+        throw invalidArgument(
           `invalid ${sysctlsOption}: "${entry}" must be a per-interface sysctl, such as net.ipv4.conf.IFNAME.log_martians=1 (write IFNAME literally)`,
         );
       return [`net/${kind.replace('.', '/')}/${name}/${file}`, value];

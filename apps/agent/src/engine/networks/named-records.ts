@@ -1,7 +1,7 @@
 /** Records with unique names, all stored in one file. */
 import { makeFolderSync, readIfPresent, replaceDurablySync } from '#libs/files';
 import type { Log } from '#libs/log';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -47,10 +47,7 @@ export class NamedRecords<T extends { id: string; name: string }> {
     if (exact !== undefined || reference === '') return exact;
     const found = this.#records.filter(({ id }) => id.startsWith(reference));
     if (found.length > 1) {
-      throw new EnxameError(
-        'invalid-argument',
-        `network ${reference} is ambiguous (${found.length} matches found on name)`,
-      );
+      throw invalidArgument(`network ${reference} is ambiguous (${found.length} matches found on name)`);
     }
     return found[0];
   }

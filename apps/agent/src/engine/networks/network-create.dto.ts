@@ -55,12 +55,11 @@ export function isPluginDriver(driver: string | undefined): driver is string {
 export function checkLocalRequest(body: LocalNetworkCreateDto): void {
   // Docker accepts any name that is not blank.
   if (body.Name.trim() === '')
-    throw new EnxameError('invalid-argument', `invalid name: ${JSON.stringify(body.Name)}: name is empty`);
+    throw invalidArgument(`invalid name: ${JSON.stringify(body.Name)}: name is empty`);
   const driver = body.Driver || 'bridge';
   if (driver === 'host' || driver === 'null')
     throw new EnxameError('forbidden', `only one instance of "${driver}" network is allowed`);
-  if (body.Ingress === true)
-    throw new EnxameError('invalid-argument', 'Ingress network can only be global scoped');
+  if (body.Ingress === true) throw invalidArgument('Ingress network can only be global scoped');
   const { Driver: ipam, Config: configs = [] } = body.IPAM ?? {};
   if (ipam === 'null')
     throw invalidArgument(

@@ -1,5 +1,5 @@
 /** `docker network create` for a local network: converts the request into the network's record. */
-import { EnxameError, isEnxameError } from '#libs/model';
+import { EnxameError, invalidArgument, isEnxameError } from '#libs/model';
 import {
   checkAddresses,
   requireApart,
@@ -45,8 +45,7 @@ export async function recordOf(
   const hasIpv6 = body.EnableIPv6 ?? asksForIpv6(options);
   const hasIpv4 = body.EnableIPv4 ?? asksForIpv4(options);
   // A network on a parent device may have neither, because its containers can obtain addresses themselves.
-  if (!hasIpv4 && !hasIpv6 && parent === undefined)
-    throw new EnxameError('invalid-argument', 'IPv4 or IPv6 must be enabled');
+  if (!hasIpv4 && !hasIpv6 && parent === undefined) throw invalidArgument('IPv4 or IPv6 must be enabled');
   const bridgeOptions = parent === undefined && driver === undefined ? bridgeOptionsOf(options) : undefined;
   const asked = addressesAsked(body, { hasIpv4, hasIpv6 });
   const further = asked.further.map((config) => planOf(config, config.Subnet ?? ''));

@@ -2,7 +2,7 @@
  * Chooses the node device for a network: its parent interface or its bridge, which may exist already or have to be
  * created.
  */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { LocalNetworkItem, NetworkBridge, NetworkParent } from '#libs/network';
 import type { BridgeOptions, ParentOptions } from './network-options.js';
 
@@ -19,22 +19,15 @@ export interface ParentContext {
 export function parentOf({ device, kind }: ParentOptions, context: ParentContext): NetworkParent {
   if (device === undefined) return { device: `dm-${context.networkId.slice(0, 12)}`, kind, made: {} };
   if (device === 'lo')
-    throw new EnxameError(
-      'invalid-argument',
-      `loopback interface is not a valid ${kind.split(' ')[0]} parent link`,
-    );
+    throw invalidArgument(`loopback interface is not a valid ${kind.split(' ')[0]} parent link`);
   const user = context.networks.find(({ parent }) => parent?.device === device);
   if (user !== undefined)
     throw new EnxameError('forbidden', `network ${user.name} is already using parent interface ${device}`);
   if (context.hasDevice(device)) return { device, kind };
   const [, of = '', number = ''] = /^(.+)\.(\d{1,4})$/.exec(device) ?? [];
   if (of === '' || Number(number) < 1 || Number(number) > vlanIdMax)
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid subinterface vlan name ${device}, example formatting is eth0.10`,
-    );
-  if (!context.hasDevice(of))
-    throw new EnxameError('invalid-argument', `failed to find master interface ${of} on this node`);
+    throw invalidArgument(`invalid subinterface vlan name ${device}, example formatting is eth0.10`);
+  if (!context.hasDevice(of)) throw invalidArgument(`failed to find master interface ${of} on this node`);
   return { device, kind, made: { vlan: { of, id: Number(number) } } };
 }
 

@@ -1,6 +1,6 @@
 /** The `config.json` of a plugin. Source: docs.docker.com/engine/extend/config. */
 import { validateBody } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { Type } from 'class-transformer';
 import { IsArray, IsBoolean, IsInt, IsObject, IsOptional, IsString, ValidateNested } from 'class-validator';
 
@@ -127,10 +127,7 @@ export function readPluginConfig(bytes: Buffer): PluginConfig {
   const socket = face.Socket ?? '';
   // The name becomes part of a path on the node.
   if (socket.includes('/') || socket === '..')
-    throw new EnxameError(
-      'invalid-argument',
-      'invalid plugin config: Interface.Socket must be a file name, not a path',
-    );
+    throw invalidArgument('invalid plugin config: Interface.Socket must be a file name, not a path');
   return {
     ...(given.DockerVersion === undefined ? {} : { DockerVersion: given.DockerVersion }),
     Description: given.Description ?? '',

@@ -17,6 +17,7 @@ import {
   damagedCopy,
   diskProblemOf,
   EnxameError,
+  invalidArgument,
   isBroken,
   type CopiedVolume,
   type CopyAge,
@@ -413,7 +414,7 @@ export class StandbyStore {
   }
 
   #folderOf(id: string): string {
-    if (!/^[\w-]{1,64}$/.test(id)) throw new EnxameError('invalid-argument', 'invalid ID of a standby');
+    if (!/^[\w-]{1,64}$/.test(id)) throw invalidArgument('invalid ID of a standby');
     return join(this.#deps.volumes.scratchOf('standbys'), id);
   }
 }

@@ -1,6 +1,6 @@
 /** `GET /system/df`: the disk space that images, containers, volumes and the build cache use on this node. */
 import { queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import type { ContainerRuntime, VolumeStore } from '#libs/runtime';
 import { cacheUsage, type PruneDependencies } from '../build/index.js';
 import { presentSummary as presentContainerSummary } from '../containers/view/container-view.js';
@@ -44,7 +44,7 @@ export function dfRoute(deps: UsageDependencies): Route {
 
 function kindsOf(asked: readonly string[]): ReadonlySet<string> {
   const unknown = asked.find((name) => !kinds.includes(name));
-  if (unknown !== undefined) throw new EnxameError('invalid-argument', `unknown object type: ${unknown}`);
+  if (unknown !== undefined) throw invalidArgument(`unknown object type: ${unknown}`);
   return new Set(asked.length === 0 ? kinds : asked);
 }
 

@@ -6,6 +6,7 @@ import {
   describeError,
   EnxameError,
   errorCodeOf,
+  invalidArgument,
   nodeVolumes,
   type FileJob,
   type KeepJob,
@@ -68,8 +69,7 @@ function refusalOfPath(path: string, error: unknown): EnxameError | undefined {
   const message = describeError(error);
   const [, wanted, found] = /should be a (file|dir), but is a "(\w+)"/.exec(message) ?? [];
   if (wanted === 'file')
-    return new EnxameError(
-      'invalid-argument',
+    return invalidArgument(
       `${path} is ${found === 'symlink' ? 'a symbolic link' : 'a special file'} in the backup. Get its directory instead${found === 'symlink' ? ', or the file that it points to' : ''}`,
     );
   if (wanted === undefined && !message.includes('not found in snapshot')) return undefined;

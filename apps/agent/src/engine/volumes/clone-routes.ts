@@ -3,7 +3,7 @@
  * it: as a new volume to keep a snapshot, or as the original volume to restore one.
  */
 import { stringsOf, validateBody, type Route } from '#libs/docker-api';
-import { EnxameError, type Clones } from '#libs/model';
+import { invalidArgument, type Clones } from '#libs/model';
 import { IsInt, IsObject } from 'class-validator';
 import { rename } from 'node:fs/promises';
 import { spareBytes } from './disk-space.js';
@@ -49,8 +49,7 @@ export function cloneRoutes({ volumes, staging, snapshots, nowMs }: Dependencies
       });
     }),
     slowRoute('DELETE', '/:name/snapshot', async (name) => {
-      if (!/-snapshot-\d+$/.test(name))
-        throw new EnxameError('invalid-argument', `volume ${name} is not a snapshot`);
+      if (!/-snapshot-\d+$/.test(name)) throw invalidArgument(`volume ${name} is not a snapshot`);
       await staging.discard(name);
       if (volumes.get(name) !== undefined) await volumes.remove(name);
       return null;

@@ -3,7 +3,7 @@
  * undo needs no space, and a failure at any step leaves that data intact.
  */
 import { validateBody, type Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { IsString } from 'class-validator';
 import { spawn } from 'node:child_process';
 import { slowRoute } from './slow-route.js';
@@ -16,8 +16,7 @@ class UndoDto {
 
 export function undoRoutes(deps: TransferDependencies): Route[] {
   const replaced = (name: string): string => {
-    if (!/-replaced-\d+$/.test(name))
-      throw new EnxameError('invalid-argument', `volume ${name} was not set aside by a restore`);
+    if (!/-replaced-\d+$/.test(name)) throw invalidArgument(`volume ${name} was not set aside by a restore`);
     return requireIdle(deps, name).source;
   };
   return [

@@ -1,7 +1,7 @@
 /** `docker cp`, `docker export` and `docker diff`. */
 import { queryFlag, type ApiRequest, type Route } from '#libs/docker-api';
 import { decompress } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { requireVolumesHere, userIn, type ContainerConfig } from '#libs/runtime';
 import type { Stats } from 'node:fs';
 import { basename, posix } from 'node:path';
@@ -95,8 +95,7 @@ export function archiveRoutes(deps: ContainerRouteDependencies): Route[] {
 
 function pathOf(request: ApiRequest): string {
   const path = request.query.get('path') ?? '';
-  if (path === '')
-    throw new EnxameError('invalid-argument', "missing parameter: bad parameter: 'path' cannot be empty");
+  if (path === '') throw invalidArgument("missing parameter: bad parameter: 'path' cannot be empty");
   return posix.resolve('/', path) + (path.endsWith('/') || path.endsWith('/.') ? '/' : '');
 }
 
@@ -105,7 +104,7 @@ function found(tree: RootedTree, request: ApiRequest): Located & { stats: Stats 
   const place = tree.locate(path, { follow: path.endsWith('/') });
   if (place?.stats === undefined) throw notFound(request);
   if (path.endsWith('/') && !place.stats.isDirectory())
-    throw new EnxameError('invalid-argument', `not a directory: ${request.query.get('path')}`);
+    throw invalidArgument(`not a directory: ${request.query.get('path')}`);
   return { ...place, stats: place.stats };
 }
 
@@ -164,8 +163,7 @@ async function putArchive(
     const into = await withTree(root, async (tree) => {
       const place = tree.locate(path, { follow: true });
       if (place?.stats === undefined) throw notFound(request);
-      if (!place.stats.isDirectory())
-        throw new EnxameError('invalid-argument', 'extraction point is not a directory');
+      if (!place.stats.isDirectory()) throw invalidArgument('extraction point is not a directory');
       return place.path;
     });
     refuseReadOnly(config, into);

@@ -1,7 +1,7 @@
 /** `POST /commit`: creates an image from a container's current state. */
 import { queryFlag, validateBody, type Route } from '#libs/docker-api';
 import { applyChanges, type ImageRunConfig } from '#libs/images';
-import { EnxameError, type ContainerId, type ImageId } from '#libs/model';
+import { invalidArgument, type ContainerId, type ImageId } from '#libs/model';
 import type { ContainerConfig, ContainerRuntime } from '#libs/runtime';
 import { existingContainer } from '../../events/container-lookup.js';
 import type { ContainerRouteDependencies } from '../dependencies.js';
@@ -18,8 +18,7 @@ export function commitRoute(deps: ContainerRouteDependencies): Route {
       const { query } = request;
       const raw = await request.json();
       const reference = query.get('container') ?? '';
-      if (reference === '')
-        throw new EnxameError('invalid-argument', 'cannot commit: the "container" parameter is required');
+      if (reference === '') throw invalidArgument('cannot commit: the "container" parameter is required');
       const { config } = existingContainer(runtime, reference);
       const body = validateBody(ContainerCreateDto, raw ?? {});
       const changes = query.getAll('changes').filter((change) => change !== '');

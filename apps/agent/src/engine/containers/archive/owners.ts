@@ -1,5 +1,5 @@
 /** Maps owners of files between a container and the node, where the container has a user namespace. */
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { idInContainer, idOnNode, type UserNamespace } from '#libs/runtime';
 
 export interface Owner {
@@ -20,8 +20,7 @@ export function ownerOnNode(owner: Owner, users: UserNamespace | undefined): Own
   if (users === undefined) return owner;
   const [uid, gid] = [idOnNode(users.uids, owner.uid), idOnNode(users.gids, owner.gid)];
   if (uid !== undefined && gid !== undefined) return { uid, gid };
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     `cannot set the file owner to ${owner.uid}:${owner.gid}: the container's user namespace has no mapping for that user or group`,
   );
 }

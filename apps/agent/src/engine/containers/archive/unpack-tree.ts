@@ -1,6 +1,6 @@
 /** Unpacks a tar stream into a container's directory. */
 import { DamagedArchive, readArchive, type ArchiveMember } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { UserNamespace } from '#libs/runtime';
 import { execFile } from 'node:child_process';
 import {
@@ -80,10 +80,7 @@ async function unpackMember(options: UnpackOptions, member: ArchiveMember): Prom
 function cleanName(name: string): string {
   const parts = name.split('/').filter((part) => part !== '' && part !== '.');
   if (parts.includes('..'))
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid archive: ${JSON.stringify(name)} points outside the destination`,
-    );
+    throw invalidArgument(`invalid archive: ${JSON.stringify(name)} points outside the destination`);
   return parts.join('/');
 }
 
@@ -102,8 +99,7 @@ async function place(
   if (existing !== undefined) {
     const wasFolder = existing.isDirectory();
     if (options.noOverwriteDirNonDir && wasFolder !== isFolder) {
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         wasFolder
           ? `cannot overwrite directory "/${name}" with non-directory "${options.into}"`
           : `cannot overwrite non-directory "/${name}" with directory "${options.into}"`,
@@ -141,10 +137,7 @@ async function make(
     case 'link': {
       const source = tree.locate(`${options.into}/${cleanName(member.link)}`, { follow: false });
       if (source?.stats === undefined || source.name === '')
-        throw new EnxameError(
-          'invalid-argument',
-          `invalid archive: link target ${member.link} does not exist`,
-        );
+        throw invalidArgument(`invalid archive: link target ${member.link} does not exist`);
       linkSync(below(source.folder, source.name), where);
       return;
     }
@@ -219,7 +212,7 @@ function makeFolders(tree: RootedTree, into: string, path: string, options: Unpa
     current = next;
   }
   if (found?.stats?.isDirectory() !== true || found.name !== '') {
-    throw new EnxameError('invalid-argument', `invalid archive: ${current} is not a directory`);
+    throw invalidArgument(`invalid archive: ${current} is not a directory`);
   }
   return found.folder;
 }

@@ -1,6 +1,6 @@
 /** `-v`, `--mount`, `--tmpfs`, `--volumes-from` and the image's volumes, as mounts of the runtime. */
 import type { ImageStore } from '#libs/images';
-import { EnxameError, plainVolumeLabel, type ContainerId } from '#libs/model';
+import { EnxameError, invalidArgument, plainVolumeLabel, type ContainerId } from '#libs/model';
 import { volumeSource, type ContainerConfig, type ContainerMount, type VolumeStore } from '#libs/runtime';
 import { refuseOldCopy } from '../../volumes/old-copy.js';
 import { createHash } from 'node:crypto';
@@ -41,15 +41,13 @@ export async function mountsOf(request: MountRequest): Promise<ContainerMount[]>
   for (const mount of host.Mounts ?? []) asked.push(await containerMountOf(mount, request));
   for (const [target, text] of Object.entries(host.Tmpfs ?? {})) {
     const wrong = wrongTarget(target);
-    if (wrong !== undefined)
-      throw new EnxameError('invalid-argument', `invalid mount config for type "tmpfs": ${wrong}`);
+    if (wrong !== undefined) throw invalidArgument(`invalid mount config for type "tmpfs": ${wrong}`);
     asked.push(tmpfsOf(target, text));
   }
   const taken = new Set<string>();
   for (const { target } of asked) {
     checkTarget(target);
-    if (taken.has(trimmed(target)))
-      throw new EnxameError('invalid-argument', `Duplicate mount point: ${target}`);
+    if (taken.has(trimmed(target))) throw invalidArgument(`Duplicate mount point: ${target}`);
     taken.add(trimmed(target));
   }
   const mounts = asked.map((mount) => withNodeRootPropagation(cleaned(mount), request.places.stateDir));
@@ -94,8 +92,7 @@ function withNodeRootPropagation(mount: ContainerMount, nodeRoot: string): Conta
   const { propagation } = mount;
   if (propagation === undefined) return { ...mount, propagation: 'rslave' };
   if (propagation === 'rslave' || propagation === 'rshared') return mount;
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     `invalid mount config: must use either propagation mode "rslave" or "rshared" when mount source is within the daemon root, daemon root: "${nodeRoot}", bind mount source: "${mount.source}", propagation: "${propagation}"`,
   );
 }
@@ -103,9 +100,8 @@ function withNodeRootPropagation(mount: ContainerMount, nodeRoot: string): Conta
 function mountsFrom(text: string, request: MountRequest): ContainerMount[] {
   const [reference = '', mode = 'rw', ...more] = text.split(':');
   if (reference === '' || more.length > 0)
-    throw new EnxameError('invalid-argument', `invalid volumes-from specification: ${text}`);
-  if (!['rw', 'ro', 'z', 'Z'].includes(mode))
-    throw new EnxameError('invalid-argument', `invalid mode: ${mode}`);
+    throw invalidArgument(`invalid volumes-from specification: ${text}`);
+  if (!['rw', 'ro', 'z', 'Z'].includes(mode)) throw invalidArgument(`invalid mode: ${mode}`);
   return named(reference, (name) => request.find(name))
     .mounts.filter((mount) => mount.type !== 'tmpfs')
     .map((mount) => ({
@@ -123,17 +119,16 @@ async function bindOf(
   const parts = text.split(':');
   const [source = '', target = '', mode = '', ...more] = parts;
   if (source === '' || target === '' || more.length > 0)
-    throw new EnxameError('invalid-argument', `invalid volume specification: '${text}'`);
+    throw invalidArgument(`invalid volume specification: '${text}'`);
   const asked = mode.split(',').filter((part) => part !== '');
   const unknown = asked.find(
     (part) =>
       !['ro', 'nocopy', idMapMode].includes(part) && !harmlessModes.has(part) && !propagations.has(part),
   );
-  if (unknown !== undefined) throw new EnxameError('invalid-argument', `invalid mode: ${mode}`);
+  if (unknown !== undefined) throw invalidArgument(`invalid mode: ${mode}`);
   const wrong = wrongTarget(target);
   if (wrong !== undefined) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `invalid volume specification: '${text}': invalid mount config for type "${source.startsWith('/') ? 'bind' : 'volume'}": ${wrong}`,
     );
   }
@@ -141,15 +136,14 @@ async function bindOf(
   const propagation = asked.find((part) => propagations.has(part));
   if (!source.startsWith('/')) {
     if (propagation !== undefined) {
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `invalid volume specification: '${text}': invalid mount config for type "volume": field BindOptions must not be specified`,
       );
     }
     const volume = await volumeOf(source, target, volumes, { driver });
     return { ...volume, readOnly, copyUp: !asked.includes('nocopy'), mode: mode || 'z' };
   }
-  if (asked.includes('nocopy')) throw new EnxameError('invalid-argument', `invalid mode: ${mode}`);
+  if (asked.includes('nocopy')) throw invalidArgument(`invalid mode: ${mode}`);
   const place = placeOf(trimmed(source), places);
   return {
     type: 'bind',
@@ -264,10 +258,7 @@ async function volumeOf(
   },
 ): Promise<Extract<ContainerMount, { type: 'volume' }>> {
   if (name.length === 1)
-    throw new EnxameError(
-      'invalid-argument',
-      'volume name is too short, names should be at least two alphanumeric characters',
-    );
+    throw invalidArgument('volume name is too short, names should be at least two alphanumeric characters');
   const volume = await volumes.create({
     name,
     ...(asked.driver ? { driver: asked.driver } : {}),
@@ -296,8 +287,7 @@ async function volumeOf(
 function checkTarget(target: string): void {
   const isClean = target.startsWith('/') && trimmed(target) !== '/' && !target.split('/').includes('..');
   if (!isClean) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `invalid mount target "${target}": must be an absolute path other than "/" and must not contain ".."`,
     );
   }

@@ -1,6 +1,6 @@
 /** Validates the mounts of `--mount` and of services, with Docker's messages. Source: moby `volume/mounts`. */
 import { requireAnswer } from '#libs/files';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { posix } from 'node:path';
 import type { MountDto } from './create-body.dto.js';
 import { placeOf, type EnginePlaces } from './docker-paths.js';
@@ -27,7 +27,7 @@ const foreignOptions: Readonly<Record<string, readonly OptionsField[]>> = {
 export function checkMount(mount: MountDto): void {
   const { Target: target = '', Type: type = '' } = mount;
   const wrong = (why: string): EnxameError =>
-    new EnxameError('invalid-argument', `invalid mount config for type "${type}": ${why}`);
+    invalidArgument(`invalid mount config for type "${type}": ${why}`);
   if (target === '') throw wrong('field Target must not be empty');
   const misplaced = wrongTarget(target);
   if (misplaced !== undefined) throw wrong(misplaced);
@@ -50,7 +50,7 @@ export function checkMount(mount: MountDto): void {
     case 'npipe':
       throw new EnxameError('not-implemented', `a mount of type ${type} is not available in this version`);
     default:
-      throw new EnxameError('invalid-argument', `mount type unknown: ${JSON.stringify(type)}`);
+      throw invalidArgument(`mount type unknown: ${JSON.stringify(type)}`);
   }
 }
 
@@ -91,8 +91,5 @@ export async function requireSource(
   if (Type !== 'bind') return;
   const kind = await requireAnswer(placeOf(Source!, places).source);
   if (BindOptions?.CreateMountpoint !== true && (kind === 'missing' || kind === 'unreadable'))
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid mount config for type "bind": bind source path does not exist: ${Source}`,
-    );
+    throw invalidArgument(`invalid mount config for type "bind": bind source path does not exist: ${Source}`);
 }

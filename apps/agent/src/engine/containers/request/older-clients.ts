@@ -1,5 +1,5 @@
 /** Converts the create request of an older API version to the current form. */
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import { hostConfigNames, type Shown } from './shown-config.js';
 
 /** Fields that may appear at the top level as well as in HostConfig. HostConfig takes precedence. */
@@ -20,8 +20,7 @@ function refuseManyNetworks(body: Shown, minor: number): void {
   const { EndpointsConfig: endpoints } = objectOf(body['NetworkingConfig']);
   const networks = Object.keys(objectOf(endpoints));
   if (minor >= 44 || networks.length <= 1) return;
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     `Container cannot be created with multiple network endpoints: ${networks.join(', ')}`,
   );
 }

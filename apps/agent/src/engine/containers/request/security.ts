@@ -1,5 +1,5 @@
 /** Privileges of a container: capabilities, `--security-opt`, devices. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { checkCapabilities, type ContainerConfig, type ContainerDevice } from '#libs/runtime';
 import { readdirSync, statSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
@@ -80,7 +80,7 @@ function optionsOf(list: readonly string[]): SecurityOptions {
 }
 
 function invalidOption(option: string): EnxameError {
-  return new EnxameError('invalid-argument', `invalid --security-opt 2: ${JSON.stringify(option)}`);
+  return invalidArgument(`invalid --security-opt 2: ${JSON.stringify(option)}`);
 }
 
 /**
@@ -92,8 +92,7 @@ export function devicesOf(asked: readonly DeviceDto[]): ContainerDevice[] {
     const from = device.PathOnHost ?? '';
     const to = device.PathInContainer || from;
     const access = device.CgroupPermissions || accessAll;
-    if (!/^[rwm]{1,3}$/.test(access))
-      throw new EnxameError('invalid-argument', `invalid device mode: ${access}`);
+    if (!/^[rwm]{1,3}$/.test(access)) throw invalidArgument(`invalid device mode: ${access}`);
     const stats = statOf(from);
     if (!stats.isDirectory()) return [deviceOf(to, stats, access, from)];
     const below = devicesBelow(from, to, access);
@@ -126,8 +125,7 @@ function devicesBelow(from: string, to: string, access: string): ContainerDevice
 }
 
 function notDevice(path: string): EnxameError {
-  return new EnxameError(
-    'invalid-argument',
+  return invalidArgument(
     `error gathering device information while adding custom device "${path}": not a device node`,
   );
 }
@@ -143,7 +141,7 @@ function deviceOf(path: string, stats: Stats, access: string, from: string): Con
 export function deviceRulesOf(rules: readonly string[]): string[] {
   for (const rule of rules) {
     if (!/^([acb]) ([0-9]+|\*):([0-9]+|\*) ([rwm]{1,3})$/.test(rule))
-      throw new EnxameError('invalid-argument', `invalid device cgroup rule format: '${rule}'`);
+      throw invalidArgument(`invalid device cgroup rule format: '${rule}'`);
   }
   return [...rules];
 }

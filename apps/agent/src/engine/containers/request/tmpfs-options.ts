@@ -1,6 +1,6 @@
 /** `--tmpfs /run:size=64k,mode=755,ro`. */
 import { sizeOf } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { invalidArgument } from '#libs/model';
 import type { ContainerMount } from '#libs/runtime';
 
 const flags = new Set([
@@ -39,7 +39,7 @@ export function tmpfsOf(target: string, text: string): ContainerMount {
     else if (name === 'private' || name === 'rprivate') delete mount.propagation;
     else if (propagations.some((word) => word === name))
       mount.propagation = name as (typeof propagations)[number];
-    else throw new EnxameError('invalid-argument', `invalid tmpfs option ["${option}"]`);
+    else throw invalidArgument(`invalid tmpfs option ["${option}"]`);
   }
   if (options.length > 0) mount.options = options;
   return mount;
