@@ -19,7 +19,9 @@ describe('a URL in the errors of a build', () => {
       'ftp://ana:secret@files.test/a.tar',
       'https://ana:secret@files.test/a.git?ref=a#b',
     ]) {
-      const error = await fetchContext({} as FetchParts, url).catch(String);
+      const error = await fetchContext({ signal: new AbortController().signal } as FetchParts, url).catch(
+        String,
+      );
       expect(error).to.include('files.test').and.not.include('secret');
     }
     expect(() => checkSum(Buffer.alloc(0), 'sha256:0', 'https://ana:secret@files.test/a?secret')).to.throw(
