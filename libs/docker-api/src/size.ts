@@ -1,4 +1,3 @@
-/** Parses the sizes in Docker's options. */
 import { invalidArgument, parseBytes } from '#libs/model';
 
 /** Converts a size such as `64m` to bytes. */

@@ -1,4 +1,6 @@
-/** Looks at users' paths. One on a network share that hangs must stop neither the process nor its other file calls. */
+/**
+ * Checks users' paths with a time limit, so that a hanging network share cannot block the process or its file calls.
+ */
 import { EnxameError } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { lstat, readFile, stat } from 'node:fs/promises';
@@ -14,7 +16,7 @@ const waitMsMin = 200;
 /** Enough for an automount, or for a disk that must spin up. */
 const answerMs = 20_000;
 
-/** A path is not asked again until it has answered. */
+/** Checks in progress, by path. Callers share one, so that checks of a hanging path do not pile up. */
 const pending = new Map<string, { answer: Promise<Kind>; sinceMs: number }>();
 
 export async function kindOf(path: string, waitMs = answerMs): Promise<Kind> {
@@ -26,7 +28,7 @@ export async function kindOf(path: string, waitMs = answerMs): Promise<Kind> {
   return within(Math.max(waitMsMin, asking.sinceMs + waitMs - performance.now()), asking.answer);
 }
 
-/** Call it before other file calls on the path. A missing or unreadable path is an answer too. */
+/** Throws if the path hangs, but not if it is missing or unreadable. Call it before other file calls on the path. */
 export async function requireAnswer(path: string, waitMs?: number): Promise<Kind> {
   const kind = await kindOf(path, waitMs);
   if (kind === 'silent')
@@ -34,7 +36,10 @@ export async function requireAnswer(path: string, waitMs?: number): Promise<Kind
   return kind;
 }
 
-/** A call that hangs would occupy one of Node.js's few threads and keep the process from exiting, so a program makes it. */
+/**
+ * Runs the `stat` program for a path that may be on a share, because a hanging call would occupy one of Node.js's few
+ * threads and keep the process from exiting.
+ */
 async function ask(path: string): Promise<Kind> {
   if (await mayBeOnShare(path))
     return new Promise((resolve, reject) => {
@@ -44,7 +49,7 @@ async function ask(path: string): Promise<Kind> {
         { env: { ...process.env, LC_ALL: 'C' } },
         (error, type, message) => {
           if (error === null) resolve(type.trim() === 'directory' ? 'directory' : 'file');
-          // A program that could not run has said nothing about the path.
+          // Only exit code 1 is about the path. Anything else means that `stat` could not run.
           else if (error.code !== 1) reject(error);
           else resolve(message.includes('No such file') ? 'missing' : 'unreadable');
         },
@@ -58,7 +63,7 @@ async function ask(path: string): Promise<Kind> {
   );
 }
 
-/** Touches nothing on a share. A link may lead anywhere. */
+/** Decides without accessing any share. A symbolic link counts as a share, because it may lead to one. */
 async function mayBeOnShare(path: string): Promise<boolean> {
   const shares = (await readFile('/proc/self/mounts', 'utf8')).split('\n').flatMap((line) => {
     const [, target = '', type = ''] = line.split(' ');

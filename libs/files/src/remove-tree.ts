@@ -5,7 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const leftoverWaitMs = 1_000;
 
-/** Node.js cannot remove paths of over 4,096 bytes, and reports an immutable file as ENOTDIR, so `rm` has the last word. */
+/**
+ * Falls back to `rm`, because Node.js cannot remove paths of over 4,096 bytes, and reports an immutable file as
+ * ENOTDIR.
+ */
 export async function removeAnyTree(path: string): Promise<void> {
   try {
     await rm(path, { recursive: true, force: true });
@@ -18,7 +21,7 @@ export async function removeAnyTree(path: string): Promise<void> {
   }
 }
 
-/** A leftover must neither prevent nor delay a node's start, so large ones are finished in the background. */
+/** Logs failures and continues in the background after a second, so that leftovers cannot hold up a node's start. */
 export async function removeLeftovers(
   paths: readonly string[],
   log?: (error: unknown, what: string) => void,

@@ -51,7 +51,7 @@ export const previewRemovalRoute = (deps: Dependencies): Route =>
     return null;
   });
 
-/** An image stays under the names that somebody else has given it, and while a container uses it. */
+/** Removes the preview's images. Tags that others have added stay, and so does an image that a container uses. */
 async function removeImages(
   { images, builds, inUse }: Dependencies,
   stack: string,

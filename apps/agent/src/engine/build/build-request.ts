@@ -15,7 +15,7 @@ import { buildkitRules, classicRules, type BuildRules } from './build-rules.js';
 
 export interface BuildRequest {
   rules: BuildRules;
-  /** `enxame deploy` asked for the build, so the image is removed once nothing needs it. */
+  /** Set for builds of `enxame deploy`, whose images are removed once nothing needs them. */
   forDeploy?: boolean;
   /** Path of the Dockerfile in the context. */
   dockerfile: string;

@@ -17,7 +17,7 @@ export async function readBuildCache({
   cluster,
 }: PruneDependencies): Promise<BuildCache & { lacksLeader: boolean }> {
   const all = images.list();
-  // An untagged image may be more than a cached step: after a rebuild moves the tag, a rollback still needs the image.
+  // Ask the leader about untagged images, because a rollback may still need one whose tag a rebuild has moved.
   const untagged = all.filter(({ tags }) => tags.length === 0);
   const isNeeded = await neededAmong({ cluster }, untagged);
   return {

@@ -174,7 +174,7 @@ async function runGit(
 ): Promise<string> {
   const env = {
     ...proxyVariables(outbound.proxies),
-    // A relative entry would find programs in the checkout.
+    // Drop relative entries, which would find programs in the checkout.
     PATH: process.env['PATH']?.split(':').filter(isAbsolute).join(':') || undefined,
     // Without a home there is no .gitconfig, .netrc or XDG directory. ssh takes its home from /etc/passwd.
     HOME: '/dev/null',

@@ -85,7 +85,7 @@ async function sourceOf(
   const [item, ...more] = await filesOf(deps, step, { verb: 'RUN', from, path: source });
   if (item === undefined || more.length > 0)
     throw invalidArgument(`RUN failed: the mount source ${source} must match exactly one file or directory`);
-  // The source is mounted by its path on the node, where a symbolic link would lead to the node's own files.
+  // Refuse symbolic links: the source is mounted by its path on the node, where a link would lead to the node's files.
   if (!item.isFolder && item.entries[0]?.entry.type !== 'file')
     throw invalidArgument(`RUN failed: the mount source ${source} is not a regular file or a directory`);
   return { ...item, keepsOwner: true };

@@ -22,7 +22,7 @@ export async function keepStepContainer(
   await runtime.rename(id, `${nameDuringStep(id)}-ended`).catch(() => undefined);
 }
 
-/** Call it before the first build starts. */
+/** Removes the containers of steps that a killed agent left behind. Call it before the first build starts. */
 export async function removeInterruptedSteps(deps: {
   runtime: Pick<ContainerRuntime, 'list'>;
   remove(id: ContainerId): Promise<void>;

@@ -268,7 +268,7 @@ export function createBuilderServices(
       const { mode, sizeBytes } = fileIn(buildOf(call).filesAt(ref), path);
       return { stat: { path, mode, size: sizeBytes } };
     }),
-    // Solved references are evaluated already.
+    // Nothing is left to do, because `solve` evaluates at once.
     evaluate: unary(() => ({})),
     return: unary(async ({ result, error }, call) => {
       await buildOf(call).finish(

@@ -169,7 +169,7 @@ class CacheWriter {
       : {};
   }
 
-  /** Returns an empty list if the image has been removed meanwhile. */
+  /** Packs the step's layers. Returns an empty list if the image has been removed meanwhile. */
   async #stepOf({ key, before, image }: DoneStep, compression: Compression): Promise<CachedStep[]> {
     const { images, work } = this.#parts;
     const found = images.find(image);

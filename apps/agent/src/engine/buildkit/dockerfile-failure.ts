@@ -23,7 +23,7 @@ export class DockerfileFailure extends EnxameError {
 /** gRPC's trailer for the details of a status. */
 const detailsHeader = 'grpc-status-details-bin';
 const sourceType = 'github.com/moby/buildkit/errdefs.Source+json';
-/** Trailers must fit an HTTP/2 header block. */
+/** The location is left out for a larger Dockerfile or message, because trailers must fit an HTTP/2 header block. */
 const textBytesMax = 4096;
 
 /** Returns the line numbers of the instruction that starts at line `first`. */

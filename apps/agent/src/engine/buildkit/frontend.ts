@@ -168,7 +168,7 @@ export function isQuestion(options: FrontendOptions): boolean {
   return Object.hasOwn(answers, options['requestid'] ?? '');
 }
 
-/** Reads the Dockerfile, and answers what the client asks about it. */
+/** Reads the Dockerfile and answers a subrequest about it. */
 export async function describedDockerfile(
   deps: BuildDependencies,
   parts: FrontendParts,

@@ -79,7 +79,10 @@ export function changeRoutes(deps: ContainerRouteDependencies): Route[] {
   ];
 }
 
-/** A node that is starting or locked does not know yet how its tasks ended, so it keeps all their containers. */
+/**
+ * True while the container's task is unfinished. A node that is starting or locked cannot tell, so it keeps all task
+ * containers.
+ */
 function isNeededByTask({ cluster }: ContainerRouteDependencies, { id, labels }: ContainerConfig): boolean {
   if (cluster === undefined || cluster.isAlone()) return false;
   return cluster.runs?.isUnfinished(id) ?? 'com.docker.swarm.task.id' in labels;
@@ -109,7 +112,7 @@ const changeable: readonly string[] = [
 function changeOf(config: ContainerConfig, body: ContainerUpdateDto): ContainerChange {
   const host = (config.inspect?.hostConfig ?? olderHostConfig(config)) as Shown;
   const { RestartPolicy: policy } = body;
-  // Some clients send back all limits that they have read.
+  // Refuse only block rates that differ, because some clients send back all limits that they have read.
   const changedRate = Object.entries(body).find(
     ([name, rates]) =>
       name.startsWith('Blkio') &&

@@ -132,7 +132,7 @@ export async function createContainer(
   const exposedBy = (config: ContainerConfig): string[] => exposedPorts(deps, config);
   const links = isOfBridge(host.NetworkMode ?? '') ? linksOf(host.Links ?? [], find, exposedBy) : [];
   const id = options.id ?? (randomBytes(idBytes).toString('hex') as ContainerId);
-  // For a task, the leader knows where the data is.
+  // Skip the check for a task, because the leader places it where its data is.
   const requireHere = (source: string): void => {
     if (body.Labels?.['com.docker.swarm.task.id'] === undefined) refuseDeparted(volumes, source);
   };
@@ -168,7 +168,7 @@ export async function createContainer(
     throw withFailureKind('volume', error);
   });
   try {
-    // If a volume has left meanwhile, Docker's path to it was not mapped.
+    // Check again: if a volume has left meanwhile, a bind mount of its Docker path points nowhere on this node.
     requireAllHere();
     const base = {
       body,

@@ -263,7 +263,7 @@ async function endAndRemove(
 async function endByForce(runtime: ContainerRuntime, id: ContainerId): Promise<void> {
   try {
     await runtime.kill(id, 'SIGKILL');
-    // The restart policy may run a killed container again; `stop` keeps it down.
+    // Stop it too, so that its restart policy does not start it again.
     await runtime.stop(id, { signal: 'SIGKILL', graceMs: -1 });
   } catch (error) {
     const hasEnded = isEnxameError(error) && (error.code === 'conflict' || error.code === 'not-found');

@@ -1,4 +1,4 @@
-/** `GET /containers/:id/stats`: one sample a second, or one. */
+/** `GET /containers/:id/stats`: a single sample, or a stream with one sample per second. */
 import { queryFlag, zeroTime, type Route } from '#libs/docker-api';
 import { isEnxameError, type ContainerId } from '#libs/model';
 import type { BlockCount, ContainerRuntime, ContainerState, ContainerStats } from '#libs/runtime';

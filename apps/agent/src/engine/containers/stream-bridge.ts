@@ -54,7 +54,7 @@ export async function bridge(options: BridgeOptions): Promise<'ended' | 'left'> 
   const outcome = await Promise.race([ended, left]);
   for (const stop of stops) stop();
   connection.end();
-  // Unread input would hold the connection open.
+  // Discard further input, which would otherwise hold the connection open.
   connection.resume();
   return outcome;
 }

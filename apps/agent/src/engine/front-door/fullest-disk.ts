@@ -17,7 +17,7 @@ export async function fullestDisk(stateDir: string): Promise<NodeHealth['disk']>
     const other = await measure(path);
     return other.freeBytes < own.freeBytes ? other : own;
   } catch {
-    // A failed disk must not fail the node's whole report.
+    // Fall back to the state directory's disk, so that a failed volumes disk does not fail the whole report.
     return own;
   }
 }

@@ -51,7 +51,7 @@ export function healthRoutes(
   const { config, forward, links, probeStart, nowMs } = options;
   const forecast = new DiskForecast();
   let apiFault: string | undefined;
-  /** Keeps the last answer while the manager is busy or restarting, because silence does not mean that the port is open. */
+  /** Asks the manager whether its API port is open. Keeps the last answer while the manager is busy or restarting. */
   async function askForApiFault(): Promise<void> {
     if (!forward.hasManager()) return void (apiFault = undefined);
     const answer = await forward.read(managerApiFault, apiFaultWaitMs).catch(() => undefined);
@@ -90,7 +90,7 @@ export function healthRoutes(
         response.json(200, health);
       },
     },
-    // Not a part of `nodeHealth`, which viewers may call: a request can have effects.
+    // This is separate from `nodeHealth`, which viewers may call, because a check's request can have side effects.
     {
       method: 'POST',
       path: taskCheckPath,

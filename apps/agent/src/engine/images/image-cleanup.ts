@@ -62,7 +62,7 @@ export class ImageCleanup {
     this.#unwatch?.();
   }
 
-  /** Never rejects. */
+  /** Cleans up unless a cleanup is already running. Logs errors instead of rejecting. */
   async run(): Promise<void> {
     if (this.#isRunning) return;
     this.#isRunning = true;

@@ -1,6 +1,6 @@
 /**
- * Removes the images that `enxame deploy` built for earlier deployments, once no history leads back to them. Every
- * deployment from CI adds one, so they are removed however empty the disk is.
+ * Removes the images that `enxame deploy` built, once no deployment in the history refers to them. Every deployment
+ * from CI adds one, so they are removed even if the disk has room.
  */
 import type { Image, ImageStore, ImageUse } from '#libs/images';
 import type { Log } from '#libs/log';
@@ -21,9 +21,9 @@ export interface OldBuildsOptions {
   log: Log;
 }
 
-/** A job may still be about to deploy its image, although a second job's build has already taken the tag. */
+/** How long an untagged build is kept. A job may be about to deploy it, although another job's build took its tag. */
 export const oldBuildKeptMs = 5 * 60_000;
-/** A deployment enters the history only when all its images are built, which may take long. */
+/** How long a tagged build is kept. Its deployment enters the history only after all its images are built. */
 export const taggedBuildKeptMs = 60 * 60_000;
 
 const repositoryOf = (tag: string): string => tag.slice(0, tag.lastIndexOf(':'));
@@ -31,7 +31,9 @@ const namedAtMs = ({ createdAtMs, lastTaggedAtMs }: Image): number => lastTagged
 
 export class OldBuilds {
   readonly #options: OldBuildsOptions;
-  /** For each image, since when the leader has called it an old build in every answer, and its names during that time. */
+  /**
+   * By image: when the leader began to report it as an old build, and its names. The time restarts if the names change.
+   */
   #old = new Map<string, { sinceMs: number; names: string }>();
 
   constructor(options: OldBuildsOptions) {
@@ -66,7 +68,10 @@ export class OldBuilds {
     }
   }
 
-  /** Only the leader knows that a task's image is a build, and it forgets that with the service. */
+  /**
+   * Marks the builds that were fetched for tasks. Only the leader can identify them, and only while their service
+   * exists.
+   */
   async #markCopies(): Promise<void> {
     const { images, cluster } = this.#options;
     for (const image of images.list()) {
@@ -87,7 +92,7 @@ export class OldBuilds {
   }
 }
 
-/** Changes when a build returns the image from its cache, as for a deployment of an earlier commit. */
+/** The image's tags and the time of tagging. They change when a build returns the image from its cache again. */
 const namesOf = ({ tags, lastTaggedAtMs }: Image): string => [lastTaggedAtMs, ...tags].join();
 
 /** The latest image of a name stays while there is room, so that a removed stack can be deployed again without a build. */

@@ -191,7 +191,7 @@ export class ContainerNetworks {
     isTask = false,
   ): Promise<ContainerInterface | undefined> {
     const { network: reference } = request;
-    // A node that has just started may not have received the cluster's networks yet.
+    // Wait, because a node that has just started may not have received the cluster's networks yet.
     await this.#options.network.ready();
     // Skip the lookup for tasks. The cluster assigns their networks, including non-attachable ones, and those exist by
     // now.
@@ -381,7 +381,7 @@ export class ContainerNetworks {
     return this.#update(config, { interfaces: withDefaultRoutes(joined) });
   }
 
-  /** A restarted container keeps its interfaces. */
+  /** Keeps the container's attachments to cluster networks during its restart. */
   beforeRestart(config: ContainerConfig): void {
     this.#options.cluster.hold(config);
   }

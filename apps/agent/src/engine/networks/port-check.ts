@@ -51,7 +51,7 @@ export function placeOf({ hostAddress = '0.0.0.0', hostPort }: HostPort): string
   return isIpv6(hostAddress) ? `[${hostAddress}]:${hostPort}` : `${hostAddress}:${hostPort}`;
 }
 
-/** Error of a container whose ports cannot be published, so that it does not start. */
+/** Docker's error for a container whose ports cannot be published. */
 export function publishingFailure({ id, name }: ContainerConfig, why: string): EnxameError {
   return new EnxameError(
     'internal',

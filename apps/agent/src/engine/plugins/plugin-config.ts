@@ -125,7 +125,7 @@ export function readPluginConfig(bytes: Buffer): PluginConfig {
   const given = validateBody(PluginConfigDto, document);
   const { Interface: face = {}, Linux: linux = {}, Args: args = {} } = given;
   const socket = face.Socket ?? '';
-  // The name becomes part of a path on the node.
+  // Refuse a path, because the name becomes part of a path on the node.
   if (socket.includes('/') || socket === '..')
     throw invalidArgument('invalid plugin config: Interface.Socket must be a file name, not a path');
   return {

@@ -112,7 +112,7 @@ export class Plugins {
     }
   }
 
-  /** Leaves the plugins running. */
+  /** Stops retrying failed starts, and leaves the plugins running. */
   close(): void {
     this.#isClosed = true;
   }

@@ -1,6 +1,6 @@
 /**
- * Pauses the writers of a home that is cut off, because a failover would lose whatever they acknowledge. This only limits
- * the loss: the kill at the lease's end is what rules out two writers.
+ * Pauses the writers of a volume's home node while it is cut off, because a failover would lose whatever they
+ * acknowledge. The pause only limits the loss. Two writers are ruled out by the kill at the end of the lease.
  */
 
 import { connect } from 'node:net';
@@ -21,17 +21,17 @@ export interface PauseDependencies {
 
 const lookEveryMs = 1_000;
 /**
- * The writers are paused after half of the lease even if other machines answer, because the leader then counts this node
- * as down. This counts looks instead of time, so that a stall of this process does not use it up.
+ * The writers are paused after half of the lease even if other machines answer, because the leader then counts this
+ * node as down. Checks are counted instead of time, so that a stall of this process does not cause a pause.
  */
 const looksMax = leaseMs / 2 / lookEveryMs;
 const pollMs = 100;
-/** A frozen process may die only when it is thawed, so its guard must have sent the signal by then. */
+/** The pause lasts this long past the deadline, so that the guard has sent its kill before a writer is thawed. */
 const killMs = 1_000;
 
 export class CutOffPause {
   readonly #deps: PauseDependencies;
-  /** By lease: those that nobody has renewed since they were last asked for. */
+  /** The leases, by ID, whose last request for a renewal is still unanswered. */
   readonly #silences = new Map<string, { isRefused?: true; isCutOff?: true }>();
   #isPausing = false;
   #isStopped = false;
@@ -49,17 +49,20 @@ export class CutOffPause {
     this.#silences.delete(leaseId);
   }
 
-  /** The witness has answered that it renews no more. */
+  /** Call it when the witness refuses to renew the lease. */
   refused(leaseId: string): void {
     Object.assign(this.#silences.get(leaseId) ?? {}, { isRefused: true });
   }
 
-  /** A machine that shuts down loses its network too, and its tasks must still be able to stop. */
+  /** Ends all pausing. A machine that shuts down loses its network too, and its tasks must still be able to stop. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** A kernel answers however busy its machine is, and also while its daemon restarts or the managers elect a leader. */
+  /**
+   * Pauses the writers once the node is cut off. It tests TCP connections, because a kernel answers them even while its
+   * machine is busy, its daemon restarts or the managers elect a leader.
+   */
   async #watch(lease: LeaseTerms): Promise<void> {
     const { leases, sleep, reachesAnyPeer } = this.#deps;
     const silence: { isRefused?: true; isCutOff?: true } = {};
@@ -74,7 +77,7 @@ export class CutOffPause {
     if (!this.#isPausing) await this.#pause();
   }
 
-  /** No failover follows a lease whose deadline has not begun. */
+  /** Returns the volumes to pause. Those without a deadline are left out, because they cannot fail over. */
   #volumes(): string[] {
     const { leases, leftMs } = this.#deps;
     return leases()
@@ -83,7 +86,7 @@ export class CutOffPause {
       .filter((volume) => leftMs(volume) <= longLeaseMs && leftMs(volume) > -killMs);
   }
 
-  /** A node has one pause at a time, so it begins again when other volumes need it. */
+  /** Freezes all cut-off volumes in one pause, and starts a new one when that set changes. */
   async #pause(): Promise<void> {
     const { freeze, sleep, log } = this.#deps;
     this.#isPausing = true;
@@ -100,7 +103,7 @@ export class CutOffPause {
   }
 }
 
-/** Time for a second attempt, which Linux makes after a second. */
+/** Long enough for Linux's second connection attempt, which follows after one second. */
 const connectMs = 1_500;
 
 /** True if any of the machines accepts or refuses a TCP connection. */
@@ -111,7 +114,7 @@ export async function isAnyReachable(addresses: readonly { host: string; port: n
       socket
         .once('connect', () => resolve(true))
         .on('error', ({ code }: NodeJS.ErrnoException) => code === 'ECONNREFUSED' && resolve(true));
-    // If this process has stalled, answers are waiting, and Node.js reads them only after its timers.
+    // Wait one more turn, because after a stall Node.js runs its timers before it reads the waiting answers.
     setTimeout(() => setImmediate(resolve, false), connectMs).unref();
   });
   return answered.finally(() => sockets.forEach((socket) => socket.destroy()));

@@ -1,9 +1,11 @@
 /** Decides how long a machine that shuts down waits for its standbys to take over. Pure. */
 import type { MachineStop } from '#libs/model';
 
-/** The usual time does not run while a handover does that no failover could replace. */
+/** Only `max` limits the wait while a handover runs that no failover could replace. */
 const waitsMs = { usual: 60_000, max: 300_000 };
-/** Then the leases are left to run out, so that a failover need not wait for them if the handover fails. */
+/**
+ * After this time the leases are no longer renewed, so that a failover need not wait for them if the handover fails.
+ */
 const renewedMs = 20_000;
 /** Longer than an election. */
 export const leaderWaitMs = 10_000;
@@ -19,7 +21,7 @@ export class HandoverWait {
     this.#isPoweroff = stop === 'poweroff';
   }
 
-  /** Without a leader, `isOnlyWay` is what the last one said. */
+  /** Counts `ms` of waiting. While there is no leader, pass the last leader's `isOnlyWay`. */
   add(
     ms: number,
     {

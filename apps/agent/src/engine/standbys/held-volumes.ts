@@ -4,15 +4,15 @@ import { execFile } from 'node:child_process';
 import { constants, lstat, readdir, readlink } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
-/** A share that is mounted in the volume may hang. */
+/** Limits the search, because a share that is mounted in the volume may hang. */
 const searchMsMax = 30_000;
 
-/** True if any process has a mount of the directory, or in it its working directory, its root or a file open for writing. */
+/** True if any process has mounted the directory, or has its working directory, its root or a writable file in it. */
 export async function isHeldOpen(directory: string): Promise<boolean> {
   const place = originOf(await readMounts(), directory);
   const tables = new Map<string, Awaited<ReturnType<typeof readMounts>>>();
   const holds = async (pid: string): Promise<boolean> => {
-    // A process sees only the mounts below its root.
+    // Key the mount tables by root too, because a process sees only the mounts below its root.
     const key = `${await readlink(`/proc/${pid}/ns/mnt`)} ${await readlink(`/proc/${pid}/root`)}`;
     const isOwn = key.startsWith(await readlink('/proc/self/ns/mnt'));
     const mounts = tables.get(key) ?? (await readMounts(isOwn ? 'self' : pid));
@@ -33,7 +33,7 @@ export async function isHeldOpen(directory: string): Promise<boolean> {
   return false;
 }
 
-/** Unlike the other times of a file, no program can set the time of its last change. */
+/** Compares ctime, which is the only time of a file that programs cannot set. */
 export async function hasChangedSince(directory: string, atMs: number): Promise<boolean> {
   const args = [directory, '-newerct', `@${(atMs + 1) / 1_000}`, '-print', '-quit'];
   return (

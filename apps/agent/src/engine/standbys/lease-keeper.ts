@@ -30,18 +30,21 @@ interface KeeperOptions {
 const witnessWaitMs = 5_000;
 /** Enough for an election on an idle machine. */
 const restartWaitMsMin = 5_000;
-/** A leader sends no answer to a renewal that it cannot store, and the session then waits 10 seconds before the next. */
+/**
+ * Leaves time for a second renewal: a leader does not answer one that it cannot store, and the session waits 10
+ * seconds.
+ */
 const restartWaitMsMax = 15_000;
 const stopQueries = { reboot: '?rebooting=1', poweroff: '?poweroff=1' };
 const pollMs = 250;
-/** No failover is possible until a new lease is confirmed, and a container that is starting can hold that up. */
+/** Quick retries to confirm a new lease, which a starting container can delay. No failover is possible until then. */
 const confirmation = { everyMs: 100, triesMax: 50 };
 
 export class LeaseKeeper {
   readonly #options: KeeperOptions;
   readonly #renewals = new Turns();
   readonly #saves = new Turns();
-  /** What is under way, and what has failed since it last succeeded. */
+  /** The steps that are running, and those that have failed since they last succeeded. */
   readonly #busy = new Set<string>();
   readonly #failing = new Set<string>();
   readonly #pause: CutOffPause;
@@ -51,10 +54,10 @@ export class LeaseKeeper {
   #isStopped = false;
   #machineStop: MachineStop | undefined;
   #isLapsing = false;
-  /** An ordinary renewal tells the leader that the restart is over. */
+  /** Marks all further renewals as part of the restart, because an ordinary one tells the leader that it is over. */
   #isRestarting = false;
   #diskFault: string | undefined;
-  /** The leader and the standbys wait for a machine that reboots, so they must hear from it even if its disk has failed. */
+  /** Renewals to send after a reboot even if the disk has failed, because the leader and the standbys wait for them. */
   #renewalsOwed = 0;
   /** Counts the changes of the leader's list, because a renewal that is on its way may miss one. */
   #offers = 0;
@@ -83,7 +86,7 @@ export class LeaseKeeper {
     this.renewNow();
   }
 
-  /** The deadlines stay. */
+  /** Stops renewing. The volumes keep their deadlines. */
   stop(): void {
     this.#isStopped = true;
     this.#pause.stop();
@@ -119,7 +122,7 @@ export class LeaseKeeper {
     return [...new Set([...this.volumes, ...this.#expected.flatMap(({ volumes }) => volumes)])];
   }
 
-  /** A slow leader, standby or disk holds up only its own step. */
+  /** Starts each step of a renewal separately, so that a slow leader, standby or disk does not hold up the others. */
   renewNow(): void {
     clearTimeout(this.#timer);
     this.#options.reportDisk?.(this.diskFault !== undefined);
@@ -139,8 +142,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Asks for leases that last through a slow restart. It tries again, because the leader's daemon may be restarting too.
-   * If it throws, the ordinary leases must do.
+   * Asks for leases that last through a slow restart. Retries, because the leader's daemon may be restarting too. If it
+   * throws, the node still has its ordinary leases.
    */
   async beforeRestart(): Promise<void> {
     if (this.#holder.leases.length === 0) return;
@@ -160,7 +163,7 @@ export class LeaseKeeper {
 
   /** Set while a node with leases cannot write to its disk. It must then count as lost, so that the standbys take over. */
   get diskFault(): string | undefined {
-    // No standby takes over from a lease that could never be saved, and so has no deadline.
+    // Ignore leases without a deadline: they were never saved, so no standby would take over.
     const isFenced = (volume: string): boolean => this.#options.fences.get(volume) !== undefined;
     return this.#diskFault !== undefined && this.#renewalsOwed <= 0 && this.volumes.some(isFenced)
       ? `${this.#diskFault}. This node stays out of its cluster until that is repaired, so that the standbys of its volumes take over`
@@ -184,7 +187,9 @@ export class LeaseKeeper {
     this.renewNow();
   }
 
-  /** An agent that has just started has its leases from the disk, but no session in which to announce a shutdown. */
+  /**
+   * Waits for the leader's list of leases. A newly started agent has no session yet in which to announce a shutdown.
+   */
   async untilOffered(): Promise<void> {
     for (
       let waitedMs = 0;
@@ -214,7 +219,7 @@ export class LeaseKeeper {
     return false;
   }
 
-  /** For a node that has left its cluster and removed its tasks. */
+  /** Drops all leases. Call it once the node has left its cluster and removed its tasks. */
   async clear(): Promise<void> {
     this.#isOffered = false;
     this.#expected = [];
@@ -225,7 +230,10 @@ export class LeaseKeeper {
     await this.#save();
   }
 
-  /** A long wait is free only while the standbys renew. Otherwise it uses up the leases that the restart then needs. */
+  /**
+   * Allows the longer wait only while the standbys renew the leases. Otherwise waiting uses up the time for the
+   * restart.
+   */
   #mayDelayRestart(startedAtMs: number): boolean {
     const { fences } = this.#options;
     const nowMs = fences.nowMs();
@@ -251,7 +259,7 @@ export class LeaseKeeper {
       .finally(() => this.#busy.delete(what));
   }
 
-  /** The volumes may be on another disk than the containers. */
+  /** Checks both directories, because the volumes may be on another disk than the containers. */
   async #checkDisk(): Promise<void> {
     const { stateDir } = this.#options;
     this.#diskFault = (await faultOfDisk(join(stateDir, 'volumes'))) ?? (await faultOfDisk(stateDir));

@@ -18,7 +18,7 @@ const pollMs = 250;
 /** Throws if leaving would lose writes, unless forced. */
 export async function handOverBeforeLeaving(node: LeavingNode, force: boolean): Promise<void> {
   const { leases } = node;
-  // An agent that has just started has no session yet, and an election may be under way.
+  // Wait for a leader, because the agent may have just started, or an election may be under way.
   for (let ms = 0; ms < leaderWaitMs && leases.isRunning && !node.hasLeader(); ms += pollMs)
     await node.sleep(pollMs);
   const volumes = leases.leavingVolumes;

@@ -1,4 +1,4 @@
-/** Finds out whether this node could give a task the volumes with options that it mounts beside its standby's. */
+/** Tests whether a standby's node can mount the task's other volumes, those that have driver options. */
 import { describeError } from '#libs/model';
 import { mountedPaths, probeMount, sameOrConflict, volumeSource, type VolumeStore } from '#libs/runtime';
 
@@ -8,7 +8,7 @@ export interface WantedVolume {
   options: Record<string, string>;
 }
 
-/** A disk is never tried, because its home may have it mounted too. */
+/** Only these types are test-mounted. A disk is not, because the volume's home node may have it mounted too. */
 const withoutDisk = /^(nfs|cifs|smb|ceph|9p|virtiofs|overlay)/;
 const trustMs = 600_000;
 

@@ -1,10 +1,10 @@
-/** Finds what keeps this node from running any container, before a database depends on it. */
+/** Detects faults that keep this node from running any container, before a failover depends on the node. */
 import { describeError } from '#libs/model';
 import { statfsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { writeErrorOf } from '../volumes/host-volumes.js';
 
-/** With less than this, only a test start can tell. */
+/** With less free space or fewer free inodes, a test container is started to see whether containers still run. */
 const ampleBytes = 16 * 2 ** 20;
 const ampleFiles = 100;
 
@@ -13,7 +13,9 @@ export async function faultOfDisk(directory: string): Promise<string | undefined
   return code && `the disk of ${directory} has failed or is read-only (${code})`;
 }
 
-/** A test start writes too much to follow every round, so it runs only if it is demanded or there is a doubt. */
+/**
+ * Starts a test container only on demand, after a failure or on a nearly full disk, because each start writes a lot.
+ */
 export function startCheck(
   stateDir: string,
   probeStart: () => Promise<void>,
@@ -25,7 +27,7 @@ export function startCheck(
     const { bavail, bsize, files, ffree } = await statfs(stateDir);
     const isTight = bavail * bsize < ampleBytes || (files > 0 && ffree < ampleFiles);
     if (isDemanded || fault !== undefined || isTight)
-      // One failure may be chance, and would end the leases and refuse a shutdown's handover.
+      // Try twice, because a chance failure would end the leases and refuse a shutdown's handover.
       fault = await probeStart()
         .catch(probeStart)
         .then(

@@ -24,7 +24,7 @@ export function replicaRoutes(deps: Omit<TransferDependencies, 'log'>): Route[] 
       );
   return [
     slowRoute('GET', '/:name/replica-volumes', async (serviceId) => volumesOf(serviceId)),
-    // The volumes stay until a prune.
+    // Detaches the volumes from their replicas. They stay until a prune.
     slowRoute('POST', '/:name/disown-replica-volumes', async (serviceId) => {
       for (const { name } of volumesOf(serviceId)) await volumes.note(name, { replica: undefined });
       return null;

@@ -1,6 +1,6 @@
 /**
- * Counts each standby's rounds in the state directory. A node that starts without its volumes' disk gets its copies
- * again, and that disk later brings back older ones under the same IDs. Only their lower count gives them away.
+ * Counts each standby's rounds in the state directory, to detect outdated copies. A node that starts without its
+ * volumes' disk receives new copies. If that disk returns, it has older copies with the same IDs and a lower count.
  */
 import { makeFolderSync, replaceDurably } from '#libs/files';
 import { readFile, rm } from 'node:fs/promises';
@@ -17,7 +17,10 @@ export class RoundCounts {
     return Number(await readFile(join(this.#folder, id), 'utf8').catch(() => 0)) || 0;
   }
 
-  /** Call it once the copy has that count. A full state disk must not fail the round: a count that is too low refuses nothing. */
+  /**
+   * Call it once the copy has that count. Errors are ignored, so that a full state disk does not fail the round. A
+   * count that is too low never causes a copy to be refused.
+   */
   async set(id: string, count: number): Promise<void> {
     try {
       makeFolderSync(this.#folder);

@@ -32,7 +32,7 @@ export interface State {
   count?: number;
   /** Set while a committed journal may not have been fully applied to the copy. */
   hasJournal?: true | undefined;
-  /** What the copy looked like after its last round. The source knows only what it has sent, not what is still here. */
+  /** A summary of the copy after its last round. It reveals changes made on this node, which the source cannot see. */
   outline?: string | undefined;
   /** Set once the promotion of the copy to real volumes has begun. */
   isPromoted?: true;
@@ -45,9 +45,12 @@ function lateWriter(deed: string): EnxameError {
   return new EnxameError('conflict', what, { fault: { kind: 'late-writer', what } });
 }
 
-/** Rounds overwrite a standby and may delete it, which must never reach a user's other file system. */
+/**
+ * Prepares a former volume to become a standby. Throws if it is still in use, is a link or has a mount in it, because
+ * rounds overwrite a standby and may delete it.
+ */
 export async function makeReusable({ name, source }: LocalVolume): Promise<void> {
-  // An earlier attempt has moved it.
+  // An earlier attempt has already moved the directory.
   if (!existsSync(source)) return;
   const path = await realpath(source);
   const hasMount = [...(await mountedPaths())].some((each) => `${each}/`.startsWith(`${path}/`));
@@ -87,7 +90,7 @@ export async function settle(folder: string, { isFirstTry = false } = {}): Promi
       );
     });
     state.outline = await outlineOf(folder);
-    // No outline covers the time since a crash, so the next round must compare the files.
+    // Make the next round compare all files, because changes to the copy since the crash cannot be detected.
     if (!isFirstTry) state.roundId = undefined;
     await writeState(folder, state);
   }
@@ -98,17 +101,20 @@ export async function settle(folder: string, { isFirstTry = false } = {}): Promi
 export async function outlineOf(folder: string): Promise<string> {
   const program = spawn(defaultUnpackProgram(), ['outline', folder], { env: {} });
   const outline = text(program.stdout);
-  // A failure also closes the output, and only the program's own message tells the leader of a failed disk.
+  // Ignore errors of the output, and report the program's own message, which tells the leader of a failed disk.
   outline.catch(() => undefined);
   await finished(program, new AbortController().signal);
   return outline;
 }
 
-/** A stored copy may have no outline until its next round. */
+/** True if the copy no longer matches the outline. A stored copy may have none until its next round. */
 export const isDamaged = async (folder: string, outline: string | undefined): Promise<boolean> =>
   outline !== undefined && !(await outlineOf(folder)).startsWith(outline);
 
-/** The numbered links matter only to a round that continues from the last one. */
+/**
+ * The outline's part about the data. The rest, about the numbered links, matters only to a round that continues the
+ * last.
+ */
 export const ofData = (outline: string | undefined): string | undefined => outline?.split(' ')[0];
 
 export async function apply(
@@ -161,14 +167,14 @@ export async function* withinSpace(
   }
 }
 
-/** It makes the leader choose another node. */
+/** An error that makes the leader choose another node for the standby. */
 export const diskRefusal = (problem: DiskProblem, message: string): EnxameError =>
   new EnxameError('resource-exhausted', message, { fault: { kind: 'disk', problem } });
 
 export const noSpace = (bytes: number): EnxameError =>
   diskRefusal('full', `not enough disk space for ${formatBytes(bytes)} or more of changes`);
 
-/** A promotion renames the copy, which works only within one mount.  */
+/** Throws unless the standbys are on the same mount as the volumes, because a promotion renames the copy. */
 export async function requireVolumesMount(standbys: string): Promise<void> {
   const mounted = [...(await mountedPaths())].sort((a, b) => b.length - a.length);
   const placeOf = async (directory: string): Promise<string> => {

@@ -100,7 +100,7 @@ class TakeOverDto {
  * link.
  */
 const keepAliveMs = 10_000;
-/** A host path that hangs must not hold up the rounds. */
+/** Limits the check of a host path, so that one that hangs does not hold up the rounds. */
 const pathWaitMs = 5_000;
 
 /** In these paths, `:name` is the standby's ID. */

@@ -67,7 +67,7 @@ interface Sender {
 }
 
 const ticketLifeMs = 3_600_000;
-/** For larger volumes, a round costs little more than the look. */
+/** Limits the search for changes. If it takes longer, a whole round costs little more. */
 const lookMsMax = 1_000;
 const tmpfsMagic = 0x01021994;
 
@@ -93,10 +93,10 @@ export class StandbySource {
     this.#offers.delete(standbyId);
   }
 
-  /** For a takeover from a failed disk, or from a node that has lost some of the data. */
+  /** Seals the volumes and kills their containers, for a takeover from a failed disk or a node that has lost data. */
   async killUsers(volumes: readonly string[]): Promise<void> {
     const { runtime } = this.#deps;
-    // A supervisor would start them again.
+    // Seal first, so that a supervisor cannot start the containers again.
     for (const volume of volumes.flatMap((name) => this.#deps.volumes.get(name) ?? []))
       if ((await sealedAtMs(volume)) === undefined) await setSealed(volume, true);
     const users = runtime
@@ -142,7 +142,7 @@ export class StandbySource {
     return offer;
   }
 
-  /** The ID of the last round, if nothing has changed since. It pauses nothing. Anything unusual is left to a round. */
+  /** Returns the ID of the last round if nothing has changed since, without pausing the writers. Null in any doubt. */
   async unchangedSince(
     standbyId: string,
     originals: Record<string, number>,
@@ -187,13 +187,17 @@ export class StandbySource {
       this.#send(offer, description, output, signal);
   }
 
-  /** A round must not overwrite the copy with a bare mount point, nor with an empty disk that hides the files. */
+  /**
+   * Records the disks that are mounted in the volume. Throws if one is gone, or if an empty one hides the files,
+   * because a round would then overwrite the copy with nothing.
+   */
   async #followMounts(volume: LocalVolume, isCopied: boolean): Promise<void> {
     const { name, source, notes: { mounts: known = {} } = {} } = volume;
     if (await lacksItsData(volume))
       throw new EnxameError('not-found', `a disk of volume ${name} is no longer mounted`);
     const mounts = await mountsIn(source);
-    // A mount that was read-only from the start may go again, and scratch space in memory is new after each boot.
+    // Do not record a mount that was read-only from the start, which may go again, or a tmpfs, which is new after each
+    // boot.
     for (const path of Object.keys(mounts).filter((each) => !(each in known)))
       if (
         (await faultOfDisk(source + path)) ||
@@ -247,7 +251,7 @@ export class StandbySource {
 
   async #start({ standbyId, names }: Offer): Promise<Sender> {
     const volumes = names.map((name) => this.#volumeOf(name, false));
-    // The sender's files have no names, and a full disk has no room for a directory of their own.
+    // Put the sender's unnamed files in the volumes' directory, because a full disk has no room for a new directory.
     const scratch = dirname(dirname(volumes[0]!.source));
     const reserveBytes = await reserveBytesOf(scratch);
     this.forget(standbyId);

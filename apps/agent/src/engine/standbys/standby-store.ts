@@ -74,7 +74,7 @@ export class StandbyStore {
   readonly #copiedAtMs = new Map<string, number>();
   /** How many rounds in a row have found the copy changed. */
   readonly #repairs = new Map<string, number>();
-  /** Counts the starts and ends of work on a copy, so it is odd meanwhile. */
+  /** Counts the starts and ends of work on a copy. The count is odd while work is in progress. */
   readonly #changes = new Map<string, number>();
   readonly #witness = new Witness(new Grants(performance.now()));
   #renewedAtMs = -Infinity;
@@ -96,7 +96,7 @@ export class StandbyStore {
     const receiving = this.#inTurn(id, async (folder) => {
       signal.throwIfAborted();
       this.#received.delete(id);
-      // The disk would hide the copy when it returns.
+      // Refuse while the volumes' disk is missing, because it would hide the copy when it is mounted again.
       const noDisk = await this.#deps.volumes.whyNoDisk();
       if (noDisk !== undefined) throw diskRefusal('unmounted', noDisk);
       const state = await settle(folder);
@@ -108,7 +108,7 @@ export class StandbyStore {
       await requireVolumesMount(dirname(folder));
       const outline = await outlineOf(folder);
       const isChanged = state.outline !== undefined && ofData(outline) !== ofData(state.outline);
-      // Without a round's ID, the last repair has not finished.
+      // Count only if there is a round's ID. Without one, the last repair has not finished.
       if (state.roundId !== undefined)
         this.#repairs.set(id, isChanged ? (this.#repairs.get(id) ?? 0) + 1 : 0);
       const goesOn = follows !== undefined && follows === state.roundId && outline === state.outline;
@@ -182,7 +182,7 @@ export class StandbyStore {
       (await this.#isOutdated(id, state))
     )
       return false;
-    // If a power cut loses this, the copy only seems older.
+    // This needs no sync: if a power cut loses it, the copy only seems older.
     await writeFile(join(folder, 'confirmed'), `${roundId} ${atMs}`);
     this.#witness.resume(id);
     this.#copiedAtMs.set(id, beganAtMs);
@@ -199,7 +199,9 @@ export class StandbyStore {
     return count < (await this.#counts.of(id));
   }
 
-  /** Null while the copy is changing. It takes no turn, so that it cannot delay a promotion. */
+  /**
+   * Whether the copy is intact, or null while it changes. It bypasses the queue, so that it cannot delay a promotion.
+   */
   async isWhole(id: string): Promise<boolean | null> {
     const [folder, changes] = [this.#folderOf(id), this.#changes.get(id) ?? 0];
     const state = await readState(folder);
@@ -214,7 +216,7 @@ export class StandbyStore {
     return changes === (this.#changes.get(id) ?? 0) ? isWhole : null;
   }
 
-  /** Such a copy is whole only for a moment after each round. */
+  /** True if something on this node changes the copy between rounds, so that it is intact only briefly after each. */
   keepsChanging(id: string): boolean {
     return (this.#repairs.get(id) ?? 0) > 1;
   }
@@ -226,7 +228,7 @@ export class StandbyStore {
     const [confirmed, confirmedAtMs] = (
       await readFile(join(this.#folderOf(id), 'confirmed'), 'utf8').catch(() => '')
     ).split(' ');
-    // A time in the future is from a wrong clock. All that is known then is that the copy is no older than its volumes.
+    // Skip times in the future, which come from a wrong clock. The volumes' creation times then bound the copy's age.
     const times = [
       (confirmed === roundId && Number(confirmedAtMs)) || copiedAtMs,
       ...volumes.map(({ createdAtMs }) => createdAtMs),
@@ -235,9 +237,10 @@ export class StandbyStore {
     return { ageMs: nowMs - (times.find((each) => each <= nowMs) ?? 0), isCounted: false };
   }
 
-  /** Lets the source go on writing. It takes no turn, because a round may run for longer than a lease. */
+  /** Lets the source go on writing. It bypasses the queue, because a round may run for longer than a lease. */
   async renewLease(id: string, stop?: MachineStop): Promise<void> {
-    // Machines that are switched off together, as before a power cut, are likely to return together.
+    // If both machines shut down, as before a power cut, treat it as a reboot, because they are likely to return
+    // together.
     const isRebooting = stop === 'reboot' || (stop !== undefined && this.#isShuttingDown);
     this.#renewedAtMs = performance.now();
     const { volumes, isPromoted } = await readState(this.#folderOf(id));
@@ -245,7 +248,7 @@ export class StandbyStore {
       throw new EnxameError('conflict', 'the standby is gone, or is taking over');
     if (isRebooting) this.#witness.expectReboot(id, performance.now());
     const marker = this.#rebootMarkerOf(id);
-    // A full disk must not fail the renewal.
+    // Ignore errors, so that a full disk does not fail the renewal.
     if (isRebooting !== existsSync(marker))
       await (isRebooting ? replaceDurably(marker, '') : rm(marker)).catch(() => undefined);
   }
@@ -256,14 +259,14 @@ export class StandbyStore {
     if (performance.now() - this.#renewedAtMs < leaseMs) await sleep(1.5 * renewEveryMs);
   }
 
-  /** Renews the source's lease no more. Returns how long the source may still write. */
+  /** Stops renewing the source's lease. Returns how long the source may still write. */
   revokeLease(id: string, { isAutomatic = false } = {}): number {
     if (isAutomatic)
       this.#witness.requireNoReboot(id, performance.now(), existsSync(this.#rebootMarkerOf(id)));
     return Math.ceil(this.#witness.revoke(id, performance.now()));
   }
 
-  /** Exists while the source reboots, because this node may reboot too and be back first. */
+  /** A file that exists while the source reboots. It is on disk because this node may reboot too and be back first. */
   #rebootMarkerOf(id: string): string {
     return join(this.#folderOf(id), 'source-reboots');
   }
@@ -318,7 +321,7 @@ export class StandbyStore {
       if (left.length === 0) return;
       if (only === undefined)
         return this.#makeVolumes(id, folder, { ...state, isPromoted: true }, left, suffix);
-      // The outline is about to change, but a damaged copy must go on counting as damaged.
+      // Drop the outline, which is about to change, unless the copy is damaged and must still count as damaged.
       const outline = (await isDamaged(folder, ofData(state.outline))) ? state.outline : undefined;
       const rest = { ...state, roundId: undefined, outline };
       await this.#makeVolumes(id, folder, rest, left, suffix);
@@ -377,7 +380,7 @@ export class StandbyStore {
       for (const { name, isOriginal } of copies) if (isOriginal) await makeReusable(volumes.get(name)!);
       makeFolderSync(join(folder, '_data'));
       for (const { name, isOriginal } of copies) if (isOriginal) await volumes.takeOut(name, copyOf(name));
-      // The last writes of the tasks may still be in memory only.
+      // Sync, because the tasks' last writes may still be only in memory.
       await syncTree(folder);
       await this.#writeCounted(id, {
         volumes: copies.map(({ name, createdAtMs, labels }) => ({ name, createdAtMs, labels })),
@@ -392,7 +395,8 @@ export class StandbyStore {
       this.#copiedAtMs.delete(id);
       this.#repairs.delete(id);
       this.#received.delete(id);
-      // A copy that is partly removed must not count as complete. This must work on a full disk.
+      // Remove the state first, so that a partly removed copy does not count as complete. Removal works on a full disk
+      // too.
       await rm(join(folder, 'state.json'), { force: true });
       if (existsSync(folder)) await syncFolder(folder);
       await removeVolumeTree(folder);

@@ -28,7 +28,7 @@ export class TreeFollower {
   /** The passes that were asked for, and those that have ended. */
   #asked = 0;
   #ended = 0;
-  /** The output so far of a pass that `isUnchanged` has begun. That is then the first pass of the next round. */
+  /** The output of a pass that `isUnchanged` began. The next round sends it as its first pass. */
   #begun: Buffer[] | undefined;
 
   constructor({ volumes, scratch, reserveBytes }: FollowerOptions) {

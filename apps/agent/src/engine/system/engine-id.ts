@@ -13,7 +13,7 @@ export function engineIdOf(stateDir: string): string {
   try {
     return readFileSync(file, 'utf8').trim();
   } catch (error) {
-    // `docker info` must still answer if the disk has failed, because it reports that.
+    // Return an empty ID, because `docker info` must still answer on a failed disk to report it.
     if (!isMissing(error)) return '';
   }
   const id = randomUUID();

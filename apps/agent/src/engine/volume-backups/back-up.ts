@@ -155,7 +155,7 @@ async function lostBackupsAfter({ source, id }: Upload): Promise<string[]> {
   return damaged;
 }
 
-/** A backup counts only once the target lists it. */
+/** Checks that the target lists the new backup, which does not count until then. */
 async function confirm(
   { source, atMs, kind, sizeBytes, addedBytes, pauseMs }: Upload,
   setId: string,
@@ -166,7 +166,7 @@ async function confirm(
   const backups = backupsIn(snapshots);
   const made = backups.find(({ set }) => set?.id === setId);
   if (made === undefined) throw refusal(`the target does not list the new backup of volume ${volume}`);
-  // The leader has given this job up, so it must remove nothing.
+  // A later backup means that the leader has given this job up. Stop, so that this job removes nothing.
   if (
     backups.some(
       ({ writer, sequence = 0 }) => writer?.id === made.writer?.id && sequence > (made.sequence ?? Infinity),

@@ -3,7 +3,10 @@ import { EnxameError, formatDuration } from '#libs/model';
 import type { ContainerConfig, ContainerRuntime, ExecSession } from '#libs/runtime';
 import { Readable } from 'node:stream';
 
-/** Without pipefail, `pg_dump | gzip` succeeds when pg_dump fails. Older versions of dash lack the option. */
+/**
+ * Turns pipefail on, or `pg_dump | gzip` would succeed when pg_dump fails. Uses bash if sh lacks it, as older dash
+ * does.
+ */
 const script = `if (set -o pipefail) 2>/dev/null; then set -o pipefail
 elif command -v bash >/dev/null; then exec bash -o pipefail -c "$1"; fi
 eval "$1"`;

@@ -25,7 +25,7 @@ export function archiveRoutes({
   return [
     slowRoute('PUT', '/:name/import', (name, { raw }) =>
       staging.fill(name, (directory) =>
-        // The request must stay open after a failure, or the sender would not get the reason.
+        // Keep the request open after a failure, so that the sender gets the reason.
         unpackImport(directory, raw.iterator({ destroyOnReturn: false }), volumes.sourceOf(name)),
       ),
     ),

@@ -16,7 +16,10 @@ import { dirname } from 'node:path';
 const unowned =
   /^(nfs|cifs|smb|ceph|gfs2|ocfs2|lustre|gpfs|beegfs|glusterfs|9p|virtiofs|autofs|tmpfs|fuse(\.|$))/;
 
-/** For a volume with a plugin or options. It reads the mount table, because `statfs` hangs with a lost NFS server. */
+/**
+ * True if a volume with a plugin or options is on this node's own disks. Reads the mount table, because `statfs` hangs
+ * with a lost NFS server.
+ */
 export function isOnHost(
   { source, filesystem, driver }: ReturnType<typeof volumeSource>,
   readMounts = (): string => readFileSync('/proc/self/mounts', 'utf8'),
@@ -42,8 +45,8 @@ export async function hasOwnMount(source: string): Promise<boolean> {
 }
 
 /**
- * Where a plain volume has other disks, such as `/wal`. The empty path is its directory itself. Each is identified by the
- * creation time of its root, because device numbers change with a reboot.
+ * Returns the paths at which disks are mounted in a plain volume, such as `/wal`, or the empty path for the volume
+ * itself. Each disk is identified by the creation time of its root, because device numbers change with a reboot.
  */
 export async function mountsIn(source: string): Promise<Record<string, number>> {
   await requireAnswers(source);
@@ -55,7 +58,10 @@ export async function mountsIn(source: string): Promise<Record<string, number>> 
   return mounts;
 }
 
-/** A disk that is not mounted, or was replaced, leaves a bare directory, on which a database would start afresh. */
+/**
+ * True if the volume's directory is missing, or one of its disks is unmounted or replaced. A database would start
+ * afresh on the bare directory.
+ */
 export const lacksItsData = async (volume: Parameters<typeof isUnderMountPoint>[0]): Promise<boolean> =>
   (await requireAnswer(volume.source)) !== 'directory' ||
   (await isUnderMountPoint(volume)) ||
@@ -71,13 +77,15 @@ export async function lostMountOf({
   return lost && source + lost[0];
 }
 
-/** A change of owner that changes nothing still writes the inode, needs no free space, and keeps a user's times. */
+/** Tests for writability with a chown that changes nothing. It writes the inode, needs no space and keeps the mtime. */
 export async function writeErrorOf(directory: string): Promise<'EROFS' | 'EIO' | undefined> {
   const code = await chown(directory, -1, -1).catch((error: NodeJS.ErrnoException) => error.code);
   return code === 'EROFS' || code === 'EIO' ? code : undefined;
 }
 
-/** The worst state of the volume's own disks, which have all been writable. */
+/**
+ * Returns the worst fault among the disks mounted in the volume, all of which were writable when they were recorded.
+ */
 export async function diskFaultOf({
   source,
   notes,

@@ -178,13 +178,13 @@ export async function requestCopy(request: HttpRequest): Promise<IncomingMessage
   throw sourceFailure((JSON.parse(await readText(input, refusalBytesMax)) as Error).message);
 }
 
-/** Any code but `unavailable` would read as a failure of this node rather than of the source. */
+/** Wraps an error of the source. It uses `unavailable`, because other codes would read as a failure of this node. */
 export function sourceFailure(
   reason: string,
   { code, fault }: { code?: ErrorCode; fault?: Fault } = {},
 ): EnxameError {
   return new EnxameError(
-    // The leader waits longer before it retries a round whose pause hit its limit.
+    // Keep this code, so that the leader waits longer before it retries a round whose pause hit its limit.
     code === 'deadline-exceeded' ? code : 'unavailable',
     `cannot read from the source node: ${reason}`,
     { fault: { kind: 'source', reason, disk: fault?.kind === 'disk' ? fault.problem : undefined } },

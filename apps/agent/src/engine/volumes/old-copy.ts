@@ -14,7 +14,10 @@ export function refuseOldCopy(volume: LocalVolume | undefined): void {
   );
 }
 
-/** A script on a volume's former home would get a new, empty one. `source` is a volume's name or a host path. */
+/**
+ * Throws if the volume has moved away, so that a script on this node does not get a new, empty one. `source` is a
+ * volume's name or a host path.
+ */
 export function refuseDeparted(volumes: Pick<VolumeStore, 'hasLeft'>, source: string): void {
   const name = /^\/var\/lib\/docker\/volumes\/([^/]+)/.exec(source)?.[1] ?? source;
   if (volumes.hasLeft(name))
@@ -24,7 +27,9 @@ export function refuseDeparted(volumes: Pick<VolumeStore, 'hasLeft'>, source: st
     );
 }
 
-/** Whoever mounts such a name wants the data that was set aside, and would take an empty volume for it. */
+/**
+ * Refuses to create a volume with the name of a kept copy, because the user would mistake it for the data set aside.
+ */
 export function refuseNewKeptCopy(name: string): void {
   if (/-(diverged|replaced|standby)-(\d{14}|\d{17})$/.test(name))
     throw new EnxameError(

@@ -26,7 +26,7 @@ export function slowRoute(
       );
       clearInterval(keepAlive);
       output.write(`${JSON.stringify(answer)}\n`);
-      // Closing a connection with unread input resets it, and the sender would lose the answer.
+      // Drain the input first. Closing a connection with unread input resets it, and the sender would lose the answer.
       await finished(request.raw.resume(), { signal: request.signal }).catch(() => undefined);
       output.end();
     },

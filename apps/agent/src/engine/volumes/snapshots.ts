@@ -29,7 +29,7 @@ export interface SnapshotRequest {
 export interface VolumeSnapshot extends TreeSize {
   name: string;
   directory: string;
-  /** restic leaves out the top directory. `attributes` are those of `readTopAttributes`. */
+  /** The top directory's metadata, which restic leaves out. `attributes` are those of `readTopAttributes`. */
   root: { uid: number; gid: number; mode: number; attributes: string | undefined };
 }
 

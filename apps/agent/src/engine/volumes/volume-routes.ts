@@ -70,7 +70,7 @@ export function volumeRoutes(deps: VolumeRouteDependencies): Route[] {
         }
         const name = body.Name || randomBytes(anonymousNameBytes).toString('hex');
         const isNew = volumes.get(name) === undefined;
-        // Compose creates a missing volume without asking, which is no consent to an empty one.
+        // Refuse Compose a volume that has moved away, because it would create an empty one without asking the user.
         if (isNew && body.Labels?.['com.docker.compose.volume'] !== undefined) refuseDeparted(volumes, name);
         const volume = await volumes.create({
           name,

@@ -183,7 +183,7 @@ async function putArchive(
       }),
     ]);
   });
-  // Nothing stops a copy whose volume leaves meanwhile, so it must not count as a success.
+  // Check again, because a volume may have left this node during the copy, and the copy must then fail.
   await requireLiveVolumes();
 }
 

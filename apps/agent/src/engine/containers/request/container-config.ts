@@ -64,7 +64,7 @@ export function configOf(input: CreateInput): ContainerConfig {
   const argv = [...(shown.Entrypoint ?? []), ...(shown.Cmd ?? [])];
   if (argv.length === 0) throw invalidArgument('no command specified');
   const health = containerHealthOf(shown['Healthcheck'] as ContainerCreateDto['Healthcheck']);
-  // A task takes no connections until it is healthy. Other containers keep Docker's schedule.
+  // Probe a task early, because it takes no connections until it is healthy. Other containers keep Docker's schedule.
   if (health && body.Labels?.['com.docker.swarm.task.id']) health.probesEarly = true;
   const runtime = otherRuntimeOf(host);
   const restart = restartOf(host.RestartPolicy);

@@ -33,7 +33,7 @@ export function placeOf(
     return { source: api.socketOfContainers, shown: path, isRemade: true };
   if (path !== dockerRoot && !path.startsWith(`${dockerRoot}/`)) return { source: path };
   const own = join(stateDir, path.slice(dockerRoot.length));
-  // A new directory in one of this node's volumes belongs there too.
+  // Also map a directory that does not exist yet, if it is inside one of this node's volumes.
   const volume = /^\/volumes\/[^/]+\/_data\//.exec(path.slice(dockerRoot.length))?.[0];
   const isNew = volume !== undefined && !existsSync(path) && existsSync(join(stateDir, volume));
   return existsSync(own) || isNew ? { source: own, shown: path } : { source: path };

@@ -83,7 +83,7 @@ export function wrongTarget(target: string): string | undefined {
   return undefined;
 }
 
-/** The mount must have passed `checkMount`. A path that cannot be read cannot be mounted either. */
+/** Throws if a bind mount's source is missing or unreadable. The mount must have passed `checkMount`. */
 export async function requireSource(
   { Type, Source, BindOptions }: MountDto,
   places: EnginePlaces,

@@ -33,7 +33,7 @@ const configDefaults: Shown = {
   Labels: {},
 };
 
-/** Shown only when they are set. */
+/** Fields that are shown only if they are set. */
 const configOptional = [
   'Healthcheck',
   'ArgsEscaped',
