@@ -1,25 +1,7 @@
 /** The query and response of `GET /events`, for both a node's own events and the whole cluster's. */
-import { EnxameError, type ClusterEvent } from '#libs/model';
+import { invalidArgument, type ClusterEvent } from '#libs/model';
 import { anyValue, labelsMatch, parseFilters } from './filters.js';
 import type { Filters } from './contract.js';
-
-export const eventFilterNames = [
-  'config',
-  'container',
-  'daemon',
-  'event',
-  'image',
-  'label',
-  'network',
-  'node',
-  'plugin',
-  'scope',
-  'secret',
-  'service',
-  'task',
-  'type',
-  'volume',
-] as const;
 
 /** Filters that name an object of their type, by id or name. */
 const objectFilters = [
@@ -34,6 +16,7 @@ const objectFilters = [
   'task',
   'volume',
 ] as const;
+const eventFilterNames = [...objectFilters, 'event', 'image', 'label', 'scope', 'type'];
 
 export interface EventQuery {
   sinceNano?: bigint;
@@ -50,19 +33,13 @@ export function parseEventQuery(query: URLSearchParams, nowMs: number): EventQue
   const isFromTheFirst = query.get('since') === '0' || (!query.get('since') && untilNano !== undefined);
   const sinceNano = isFromTheFirst ? 0n : parseTimestamp(query.get('since'), 'since');
   if (untilNano !== undefined && sinceNano !== undefined && sinceNano > untilNano) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `\`since\` time (${query.get('since')}) cannot be after \`until\` time (${query.get('until')})`,
     );
   }
   const follow = untilNano === undefined || untilNano > BigInt(nowMs) * 1_000_000n;
   const filters = parseFilters(query.get('filters'), eventFilterNames);
-  return {
-    ...(sinceNano === undefined ? {} : { sinceNano }),
-    ...(untilNano === undefined ? {} : { untilNano }),
-    follow,
-    filters,
-  };
+  return { sinceNano, untilNano, follow, filters };
 }
 
 /**
@@ -77,10 +54,7 @@ export function parseTimestamp(text: string | null, field: string): bigint | und
   }
   const milliseconds = Date.parse(text);
   if (Number.isNaN(milliseconds)) {
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid ${field}: must be seconds since the epoch or an RFC 3339 time`,
-    );
+    throw invalidArgument(`invalid ${field}: must be seconds since the epoch or an RFC 3339 time`);
   }
   return BigInt(milliseconds) * 1_000_000n;
 }

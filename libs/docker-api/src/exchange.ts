@@ -2,7 +2,7 @@
  * An exchange is one request on a connection, before routing. Plain requests and upgrade requests have the same shape,
  * so routing, error handling and proxying are written once.
  */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable, type Duplex } from 'node:stream';
@@ -33,12 +33,7 @@ const upgradeBodyBytesMax = 1024 * 1024;
 const upgradeBodyWaitMs = 30_000;
 const firstChunkWaitMs = 200;
 
-export interface RequestTarget {
-  version: readonly [number, number];
-  path: string;
-  query: URLSearchParams;
-  caller: Caller;
-}
+export type RequestTarget = Pick<Exchange, 'version' | 'path' | 'query' | 'caller'>;
 
 /** Owner of the abort signal, and of connections that are taken over. */
 export interface ExchangeOwner {
@@ -123,18 +118,14 @@ export async function readUpgradeBody(
   socket: Duplex,
   head: Buffer,
 ): Promise<Buffer> {
-  if (request.headers['transfer-encoding'] !== undefined) {
-    if (head.length > 0) socket.unshift(head);
-    return readChunked(socket);
-  }
+  if (head.length > 0) socket.unshift(head);
+  if (request.headers['transfer-encoding'] !== undefined) return readChunked(socket);
   const length = Number(request.headers['content-length'] ?? 0);
   if (!Number.isSafeInteger(length) || length < 0 || length > upgradeBodyBytesMax) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `the body of a request with an Upgrade header must not exceed ${upgradeBodyBytesMax} bytes`,
     );
   }
-  if (head.length > 0) socket.unshift(head);
   if (length === 0) return Buffer.alloc(0);
   return readExactly(socket, length);
 }
@@ -201,9 +192,7 @@ function readUntil<T>(socket: Duplex, waitMs: number, take: () => T | undefined)
       }
     }
     function onClose(): void {
-      finish(
-        new EnxameError('invalid-argument', 'the connection closed before the request body was complete'),
-      );
+      finish(invalidArgument('the connection closed before the request body was complete'));
     }
     socket.on('readable', onReadable);
     socket.on('close', onClose);

@@ -1,5 +1,5 @@
 /** Docker's `filters` query parameter in both encodings that clients use. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { Filters } from './contract.js';
 
 /**
@@ -14,7 +14,7 @@ export function parseFilters(text: string | null | undefined, allowed: readonly 
   if (typeof parsed !== 'object' || Array.isArray(parsed)) throw invalid('not a JSON object');
   for (const [name, values] of Object.entries(parsed)) {
     if (!allowed.includes(name)) {
-      throw new EnxameError('invalid-argument', `invalid filter '${name}'`);
+      throw invalidArgument(`invalid filter '${name}'`);
     }
     const list = valuesOf(name, values);
     // Docker treats a filter without values as no filter.
@@ -47,13 +47,23 @@ function valuesOf(name: string, values: unknown): string[] {
 }
 
 function invalid(why: string): EnxameError {
-  return new EnxameError('invalid-argument', `invalid filters: ${why}`);
+  return invalidArgument(`invalid filters: ${why}`);
 }
 
 /** True when the filter is absent or one of its values satisfies `accepts`. */
 export function anyValue(filters: Filters, name: string, accepts: (value: string) => boolean): boolean {
   const values = filters.get(name);
   return values === undefined || values.some(accepts);
+}
+
+/** As in Docker, the pattern is a regular expression. An invalid one is matched literally. */
+export function patternMatches(text: string, pattern: string): boolean {
+  if (pattern.length > 200) return false;
+  try {
+    return new RegExp(pattern).test(text);
+  } catch {
+    return text.includes(pattern);
+  }
 }
 
 /** Docker's label filter: every `key` must be present, and every `key=value` must match. */

@@ -1,5 +1,5 @@
 /** Listens on unix sockets, where an earlier process may have left a stale socket file. */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import {
   chmodSync,
   chownSync,
@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { createConnection, type Server } from 'node:net';
 import { dirname } from 'node:path';
+import { once } from 'node:events';
 
 /** The kernel's limit for a socket address, without the terminating zero. */
 const socketPathBytesMax = 107;
@@ -25,10 +26,7 @@ export interface SocketAccess {
 /** Replaces a stale socket file. Throws `conflict` if another process is listening on it. */
 export async function listenUnix(server: Server, path: string, { mode, group }: SocketAccess): Promise<void> {
   if (Buffer.byteLength(path) > socketPathBytesMax) {
-    throw new EnxameError(
-      'invalid-argument',
-      `socket path ${path} is longer than ${socketPathBytesMax} bytes`,
-    );
+    throw invalidArgument(`socket path ${path} is longer than ${socketPathBytesMax} bytes`);
   }
   mkdirSync(dirname(path), { recursive: true });
   if (existsSync(path)) {
@@ -37,19 +35,14 @@ export async function listenUnix(server: Server, path: string, { mode, group }: 
     }
     rmSync(path, { force: true });
   }
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    // The file exists as soon as it is bound, so the umask keeps other users out until its mode is set.
-    const mask = process.umask(0o177);
-    try {
-      server.listen(path, () => {
-        server.off('error', reject);
-        resolve();
-      });
-    } finally {
-      process.umask(mask);
-    }
-  });
+  // The file exists as soon as it is bound, so the umask keeps other users out until its mode is set.
+  const mask = process.umask(0o177);
+  try {
+    server.listen(path);
+  } finally {
+    process.umask(mask);
+  }
+  await once(server, 'listening');
   const groupId = group === undefined ? undefined : groupIdOf(group, readFileSync('/etc/group', 'utf8'));
   if (groupId !== undefined) chownSync(path, 0, groupId);
   chmodSync(path, mode);

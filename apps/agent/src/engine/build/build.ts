@@ -13,7 +13,7 @@ import {
   type StageInstruction,
   type StoredLayer,
 } from '#libs/images';
-import { EnxameError, type Digest, type ImageId } from '#libs/model';
+import { EnxameError, invalidArgument, type Digest, type ImageId } from '#libs/model';
 import { BaseImages } from './base-images.js';
 import type { BuildContext } from './build-client.js';
 import type { BuildPlan } from './build-plan.js';
@@ -28,6 +28,7 @@ import type { SourceStep } from './cache-sources.js';
 import { StepCache, stepKey } from './step-cache.js';
 import { StepPlans } from './step-plans.js';
 import type { BuildParts } from './build-parts.js';
+import type { FileStep } from './file-step.js';
 
 /** https://reproducible-builds.org/specs/source-date-epoch */
 function epochIn({ buildArgs }: BuildRequest): string | undefined {
@@ -125,19 +126,18 @@ export class Build {
     let last: ImageId | undefined;
     for (const stage of stages) {
       const name = stage.from.stageName;
-      const named = name === undefined ? {} : { name };
+
       this.#place = this.#built.length;
       const isLeft = needed?.has(stage) === false || (this.#plans !== undefined && stage !== stages.at(-1));
       const built: BuiltStage = isLeft
-        ? { ...named, imageId: undefined, left: stage }
-        : { ...named, ...(await this.#stage(stage)) };
+        ? { name, imageId: undefined, left: stage }
+        : { name, ...(await this.#stage(stage)) };
       last = built.imageId;
       this.#built.push(built);
       if (last !== undefined) output.progress({ aux: { ID: last } });
     }
     if (last === undefined && request.rules.emptyIsAnImage) last = await this.#nothing({});
-    if (last === undefined)
-      throw new EnxameError('invalid-argument', 'No image was generated. Is your Dockerfile empty?');
+    if (last === undefined) throw invalidArgument('No image was generated. Is your Dockerfile empty?');
     const unused = this.#args.unused();
     if (unused.length > 0) {
       output.note(`[Warning] One or more build-args [${unused.join(' ')}] were not consumed\n`);
@@ -211,8 +211,7 @@ export class Build {
     if (!from.image.includes('$')) await this.#buildSources([from.image]);
     output.step(from, { number: ++this.#step, total: this.#steps });
     const name = substitute(from.image, this.#args.globalVariables(), escape);
-    if (name === '')
-      throw new EnxameError('invalid-argument', `base name (${from.image}) should not be blank`);
+    if (name === '') throw invalidArgument(`base name (${from.image}) should not be blank`);
     const platform = from.platform && substitute(from.platform, this.#args.globalVariables(), escape);
     const before = await this.#knownImage(name, platform);
     const base =
@@ -326,16 +325,7 @@ export class Build {
         });
       case 'COPY':
       case 'ADD': {
-        const imageFrom = (name: string): Promise<ImageId | undefined> => this.#imageFrom(name);
-        const copy = await prepareCopy(this.#deps, {
-          ...this.#parts,
-          rules,
-          instruction,
-          state,
-          escape,
-          imageFrom,
-          folderFrom: (name) => this.#folderFrom(name),
-        });
+        const copy = await prepareCopy(this.#deps, { ...this.#fileStep(state, escape), rules, instruction });
         return this.#commit(
           state,
           { createdBy: noOperation(state, copy.comment), told: copy.told },
@@ -346,6 +336,16 @@ export class Build {
       case 'RUN':
         return this.#runInstruction(state, instruction, escape);
     }
+  }
+
+  #fileStep(state: StageState, escape: string): BuildParts & FileStep {
+    return {
+      ...this.#parts,
+      state,
+      escape,
+      imageFrom: (name) => this.#imageFrom(name),
+      folderFrom: (name) => this.#folderFrom(name),
+    };
   }
 
   /** Returns the client directory that has this name, or that replaces the stage with this number. */
@@ -360,20 +360,15 @@ export class Build {
     const stage = await this.#knownImage(name);
     if (stage !== undefined) return stage.imageId;
     if (rules.copiesFreely && name.toLowerCase() === this.#stageName)
-      throw new EnxameError('invalid-argument', `circular dependency detected on stage: ${name}`);
+      throw invalidArgument(`circular dependency detected on stage: ${name}`);
     if (rules.copiesFreely && this.#stageNames.has(name.toLowerCase()))
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `cannot copy from stage "${name}", it needs to be defined before current stage "${this.#stageName ?? `stage-${this.#place}`}"`,
       );
     if (name === String(this.#place)) {
-      throw new EnxameError(
-        'invalid-argument',
-        `invalid from flag value ${name}: refers to current build stage`,
-      );
+      throw invalidArgument(`invalid from flag value ${name}: refers to current build stage`);
     }
-    if (rules.copiesFreely && /^\d+$/.test(name))
-      throw new EnxameError('invalid-argument', `invalid stage index ${name}`);
+    if (rules.copiesFreely && /^\d+$/.test(name)) throw invalidArgument(`invalid stage index ${name}`);
     const image = await this.#bases.find(name, undefined).catch((error: unknown) => {
       if (this.#parts.signal.aborted || !(error instanceof EnxameError)) throw error;
       throw new EnxameError(error.code, `invalid from flag value ${name}: ${error.message}`, {
@@ -390,10 +385,7 @@ export class Build {
       const { path, existing } = await this.#parts.work.lookUp(layers, volume);
       const place = existing.find((there) => there.path === path);
       if (place === undefined || place.type === 'folder') continue;
-      throw new EnxameError(
-        'invalid-argument',
-        `cannot mount volume over existing file, file exists ${volume}`,
-      );
+      throw invalidArgument(`cannot mount volume over existing file, file exists ${volume}`);
     }
   }
 
@@ -413,15 +405,7 @@ export class Build {
     instruction: Extract<StageInstruction, { kind: 'RUN' }>,
     escape: string,
   ): Promise<void> {
-    const imageFrom = (name: string): Promise<ImageId | undefined> => this.#imageFrom(name);
-    const run = await prepareRun(this.#deps, {
-      ...this.#parts,
-      instruction,
-      state,
-      escape,
-      imageFrom,
-      folderFrom: (name) => this.#folderFrom(name),
-    });
+    const run = await prepareRun(this.#deps, { ...this.#fileStep(state, escape), instruction });
     const layer = async (): Promise<StoredLayer> =>
       run.layer(state.imageId ?? (await this.#nothing(state.config)));
     const told = `${run.told} # buildkit`;

@@ -1,5 +1,6 @@
 /** Reads content that a user supplies into memory, up to a limit, so that it cannot exhaust the agent's memory. */
-import { EnxameError } from '#libs/model';
+import { readBytes } from '#libs/http';
+import { EnxameError, invalidArgument } from '#libs/model';
 
 export interface WholeFile {
   /** The name in errors. */
@@ -19,15 +20,10 @@ export async function readWhole(
   open: () => AsyncIterable<Uint8Array>,
 ): Promise<Buffer> {
   const tooLarge = (): EnxameError =>
-    new EnxameError('invalid-argument', `${name} is larger than the limit of ${bytesMax / 1024 ** 2} MiB`);
-  if (type !== 'file') throw new EnxameError('invalid-argument', `${name} is not a regular file`);
+    invalidArgument(`${name} is larger than the limit of ${bytesMax / 1024 ** 2} MiB`);
+  if (type !== 'file') throw invalidArgument(`${name} is not a regular file`);
   if (sizeBytes > bytesMax) throw tooLarge();
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of open()) {
-    length += chunk.length;
-    if (length > bytesMax) throw tooLarge();
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const bytes = await readBytes(open(), bytesMax);
+  if (bytes === undefined) throw tooLarge();
+  return bytes;
 }

@@ -1,7 +1,7 @@
 /** Files from git: a build context by `URL#REF:FOLDER`, and `ADD` of one. The node's own `git` fetches them. */
 import { proxyVariables } from '#libs/http';
-import { type ImageWork, type Outbound, type SourceTree } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import type { ImageWork, Outbound, SourceTree } from '#libs/images';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -34,13 +34,12 @@ export function gitPlaceOf(text: string): GitPlace | undefined {
   const [before = '', fragment = ''] = text.split('#', 2);
   const [address = '', query] = before.split('?', 2);
   if (query !== undefined && fragment !== '')
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `invalid repository URL ${shownUrl(text)}: select a revision with either "?" or "#", not both`,
     );
   const [inFragment = '', folderInFragment = ''] = fragment.split(':', 2);
   const { ref = inFragment, folder = folderInFragment, commit } = placeInQuery(query ?? '');
-  if (ref.startsWith('-')) throw new EnxameError('invalid-argument', `invalid refspec: ${ref}`);
+  if (ref.startsWith('-')) throw invalidArgument(`invalid refspec: ${ref}`);
   const url = address.startsWith('github.com/') ? `https://${address}` : address;
   return { url, ref: ref || defaultRef, folder, ...(commit === undefined ? {} : { commit }) };
 }
@@ -53,21 +52,32 @@ function placeInQuery(query: string): Partial<Pick<GitPlace, 'ref' | 'folder' | 
   for (const [name, value] of new URLSearchParams(query)) {
     const prefix = Object.hasOwn(refsOf, name) ? refsOf[name] : undefined;
     if (prefix !== undefined && place.ref !== undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        'a repository URL may have only one of the parameters "ref", "tag" and "branch"',
-      );
+      throw invalidArgument('a repository URL may have only one of the parameters "ref", "tag" and "branch"');
     if (prefix !== undefined) place.ref = value.startsWith('refs/') ? value : prefix + value;
     else if (name === 'subdir') place.folder = value.replace(/^\/+/, '');
     else if (name === 'checksum' || name === 'commit') place.commit = value;
     else
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `unknown parameter "${name}" in a repository URL: use ref, tag, branch, subdir or checksum`,
       );
   }
   // If only a commit is given, use it as the ref.
   return place.ref === undefined && place.commit !== undefined ? { ...place, ref: place.commit } : place;
+}
+
+/** A source that a build fetched, other than an image from a registry. */
+export interface FetchedSource {
+  uri: string;
+  digest: Readonly<Record<string, string>>;
+}
+
+export interface FetchParts {
+  work: ImageWork;
+  outbound: Outbound;
+  signal: AbortSignal;
+  onSource?(source: FetchedSource): void;
+  /** Provides the credentials for private repositories. */
+  client?: RepositoryKeys;
 }
 
 export type RepositoryKeys = Pick<BuildClient, 'secret' | 'sshAgent'>;
@@ -112,33 +122,29 @@ async function access(
 
 /** Fetches a single commit with its submodules. The `.git` directory is included only with `keepGitDir`. */
 export async function fetchRepository(
-  work: ImageWork,
+  { work, outbound, signal, onSource, client }: FetchParts,
   { url, ref, folder, commit: wanted }: GitPlace,
   options: {
+    /** The name under which `onSource` reports the repository. */
+    uri: string;
     keepGitDir?: boolean;
     /** The required commit, as a prefix of its hash. Empty allows any commit. */
     commit?: string;
-    outbound: Outbound;
-    signal: AbortSignal;
-    /** Called with the commit that was checked out. */
-    onCommit?(commit: string): void;
-    /** Provides the credentials for private repositories. */
-    client?: RepositoryKeys | undefined;
   },
 ): Promise<SourceTree> {
-  const { env, end } = await access(url, options.client);
+  const { env, end } = await access(url, client);
   const checkout = await mkdtemp(join(tmpdir(), 'enxame-git-')).catch((error: unknown) => {
     end();
     throw error;
   });
-  const git = (...args: string[]): Promise<string> => runGit(checkout, args, { ...options, env });
+  const git = (...args: string[]): Promise<string> => runGit(checkout, args, { outbound, signal, env });
   try {
     await git('init', '--quiet');
     await git('remote', 'add', 'origin', url);
     try {
       await git('fetch', '--quiet', '--depth', '1', 'origin', ref);
     } catch (error) {
-      if (options.signal.aborted || isWithoutGit(error)) throw error;
+      if (signal.aborted || isWithoutGit(error)) throw error;
       // Fall back to a full fetch: plain HTTP servers do not support shallow fetches, and few servers accept an
       // abbreviated commit hash.
       await git('fetch', '--quiet', '--tags', 'origin', '+refs/heads/*:refs/remotes/origin/*');
@@ -148,11 +154,8 @@ export async function fetchRepository(
     const commit = (await git('rev-parse', 'HEAD')).trim();
     const other = [options.commit, wanted].find((each = '') => !commit.startsWith(each));
     if (other !== undefined)
-      throw new EnxameError(
-        'invalid-argument',
-        `expected checksum to match ${other}, got ${commit} for ${ref}`,
-      );
-    options.onCommit?.(commit);
+      throw invalidArgument(`expected checksum to match ${other}, got ${commit} for ${ref}`);
+    onSource?.({ uri: options.uri, digest: { sha1: commit } });
     if (existsSync(join(checkout, '.gitmodules')))
       await git('submodule', '--quiet', 'update', '--init', '--recursive', '--depth=1');
     if (options.keepGitDir !== true) await rm(join(checkout, '.git'), { recursive: true });
@@ -167,15 +170,11 @@ export async function fetchRepository(
 async function runGit(
   folder: string,
   args: readonly string[],
-  {
-    outbound,
-    signal,
-    env: further,
-  }: { outbound: Outbound; signal: AbortSignal; env: Record<string, string> },
+  { outbound, signal, env: further }: Pick<FetchParts, 'outbound' | 'signal'> & { env: object },
 ): Promise<string> {
   const env = {
     ...proxyVariables(outbound.proxies),
-    // A relative entry would find programs in the checkout.
+    // Drop relative entries, which would find programs in the checkout.
     PATH: process.env['PATH']?.split(':').filter(isAbsolute).join(':') || undefined,
     // Without a home there is no .gitconfig, .netrc or XDG directory. ssh takes its home from /etc/passwd.
     HOME: '/dev/null',

@@ -1,6 +1,6 @@
 /** Serves BuildKit's control and gateway APIs on a client's connection. */
 import { hostPlatform, type SourceEntry, type SourceTree } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { buildkit } from '#libs/rpc';
 import {
   Server,
@@ -196,14 +196,13 @@ export function createBuilderServices(
       const exporterResponse = await build.run({
         session,
         entitlements,
-        ...(frontend === ''
-          ? {}
-          : {
-              frontend: {
+        frontend:
+          frontend === ''
+            ? undefined
+            : {
                 name: frontend,
                 input: { options, inputs: {}, cacheImports: cacheImportsOf(options, cache?.imports) },
               },
-            }),
         exporters: request.exporters.length > 0 ? request.exporters : older,
         cacheExports: cache?.exports ?? [],
         signal: signalOf(call),
@@ -262,17 +261,14 @@ export function createBuilderServices(
       const left = file.sizeBytes - start;
       const sizeBytes = length > 0 ? Math.min(length, left) : left;
       if (sizeBytes > messageBytesMax)
-        throw new EnxameError(
-          'invalid-argument',
-          `${filePath}: cannot read more than ${messageBytesMax} bytes at once`,
-        );
+        throw invalidArgument(`${filePath}: cannot read more than ${messageBytesMax} bytes at once`);
       return { data: await buffer(files.content({ ...file, offset: file.offset + start, sizeBytes })) };
     }),
     statFile: unary(({ ref, path }, call) => {
       const { mode, sizeBytes } = fileIn(buildOf(call).filesAt(ref), path);
       return { stat: { path, mode, size: sizeBytes } };
     }),
-    // Solved references are evaluated already.
+    // Nothing is left to do, because `solve` evaluates at once.
     evaluate: unary(() => ({})),
     return: unary(async ({ result, error }, call) => {
       await buildOf(call).finish(

@@ -1,6 +1,6 @@
 /** Turns the options of BuildKit's Dockerfile frontend into a request to our builder. Pure. */
 import { familiarString, parseReference, platformOf, withDefaultTag } from '#libs/images';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { BuildRequest } from '../build/build-request.js';
 import { buildkitRules } from '../build/build-rules.js';
 import type { CacheEntry } from './cache-imports.js';
@@ -31,7 +31,9 @@ function withPrefix(options: FrontendOptions, prefix: string): [string, string][
 
 /** Throws `invalid-argument` or `not-implemented`, naming the invalid or unsupported option. */
 export function buildRequestFrom(options: FrontendOptions): BuildRequest {
-  refuseMissing(options);
+  // Clients match this exact message.
+  if (options['requestid'])
+    throw new EnxameError('not-implemented', `unsupported request ${options['requestid']}`);
   const hostConfig: Record<string, unknown> = {};
   const network = options['force-network-mode'] ?? '';
   if (!['', 'sandbox'].includes(network)) hostConfig['NetworkMode'] = network;
@@ -125,12 +127,6 @@ function spellingsOf(name: string): string[] {
   return /^(?:https?|ftp|no|all)_proxy$/i.test(name) ? [name.toUpperCase(), name.toLowerCase()] : [name];
 }
 
-function refuseMissing(options: FrontendOptions): void {
-  const asked = options['requestid'] ?? '';
-  // Clients match this exact message.
-  if (asked !== '') throw new EnxameError('not-implemented', `unsupported request ${asked}`);
-}
-
 function listOf(text = ''): string[] {
   return text.split(',').filter((entry) => entry !== '');
 }
@@ -139,7 +135,7 @@ function listOf(text = ''): string[] {
 function ulimitsOf(text: string | undefined): { Name: string; Soft: number; Hard: number }[] {
   return listOf(text).map((entry) => {
     const [, name, soft, hard] = /^([a-z]+)=(-?\d+)(?::(-?\d+))?$/.exec(entry) ?? [];
-    if (name === undefined) throw new EnxameError('invalid-argument', `invalid ulimit: ${entry}`);
+    if (name === undefined) throw invalidArgument(`invalid ulimit: ${entry}`);
     return { Name: name, Soft: Number(soft), Hard: Number(hard ?? soft) };
   });
 }

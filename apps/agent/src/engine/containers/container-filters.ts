@@ -1,8 +1,8 @@
 /** The filters of `docker ps`. */
-import { anyValue, labelsMatch, type Filters } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { anyValue, labelsMatch, patternMatches, type Filters } from '#libs/docker-api';
+import { EnxameError, invalidArgument } from '#libs/model';
 import type { ContainerState } from '#libs/runtime';
-import { findContainer } from '../events/container-lookup.js';
+import { findContainer, isUp } from '../events/container-lookup.js';
 import type { UnnamedNetworks } from '../networks/container-networks.js';
 import { networkModeOf, networksOf } from './view/network-view.js';
 import { stateWord } from './view/state-view.js';
@@ -51,18 +51,17 @@ export function selectContainers(all: readonly ContainerState[], options: Select
   const { filters, limit } = options;
   for (const health of filters.get('health') ?? []) {
     if (!healthWords.includes(health))
-      throw new EnxameError('invalid-argument', `Unrecognised filter value for health: ${health}`);
+      throw invalidArgument(`Unrecognised filter value for health: ${health}`);
   }
   for (const code of filters.get('exited') ?? []) {
-    if (!/^-?\d+$/.test(code)) throw new EnxameError('invalid-argument', `invalid filter 'exited=${code}'`);
+    if (!/^-?\d+$/.test(code)) throw invalidArgument(`invalid filter 'exited=${code}'`);
   }
   for (const flag of filters.get('is-task') ?? []) {
     if (!['true', 'false', '1', '0'].includes(flag))
-      throw new EnxameError('invalid-argument', `invalid filter 'is-task=${flag}'`);
+      throw invalidArgument(`invalid filter 'is-task=${flag}'`);
   }
   for (const status of filters.get('status') ?? []) {
-    if (!statuses.includes(status))
-      throw new EnxameError('invalid-argument', `invalid filter 'status=${status}'`);
+    if (!statuses.includes(status)) throw invalidArgument(`invalid filter 'status=${status}'`);
   }
   const asksForEnded = ['status', 'exited'].some((name) => filters.has(name));
   const showAll = options.showAll || limit > 0 || asksForEnded;
@@ -79,7 +78,7 @@ export function selectContainers(all: readonly ContainerState[], options: Select
   const before = edge('before');
   const since = edge('since');
   const chosen = all
-    .filter((state) => showAll || state.phase === 'running' || state.restarting === true)
+    .filter((state) => showAll || isUp(state))
     .filter((state) => before === undefined || state.config.createdAtMs < before)
     .filter((state) => since === undefined || state.config.createdAtMs > since)
     .filter((state) => matches(state, options))
@@ -92,7 +91,7 @@ function matches(state: ContainerState, options: SelectOptions): boolean {
   const { filters } = options;
   return (
     anyValue(filters, 'id', (value) => patternMatches(config.id, value)) &&
-    anyValue(filters, 'name', (value) => nameMatches(config.name, value)) &&
+    anyValue(filters, 'name', (value) => patternMatches(config.name, value.replace(/^(\^?)\//, '$1'))) &&
     anyValue(filters, 'status', (value) => stateWord(state) === value) &&
     anyValue(filters, 'health', (value) => state.health.status === value) &&
     anyValue(
@@ -141,7 +140,7 @@ function isOfNetwork(state: ContainerState, value: string, unnamed: UnnamedNetwo
 /** `80`, `80/tcp`, `8000-8080`, `8000-8080/tcp`. */
 function isPort(port: string, wanted: string): boolean {
   const match = /^(\d{1,5})(?:-(\d{1,5}))?(?:\/(\w+))?$/.exec(wanted);
-  if (match === null) throw new EnxameError('invalid-argument', `invalid filter: invalid port: ${wanted}`);
+  if (match === null) throw invalidArgument(`invalid filter: invalid port: ${wanted}`);
   const [number = '', protocol = 'tcp'] = port.split('/');
   const [, from = '', to = from, wantedProtocol = 'tcp'] = match;
   return Number(number) >= Number(from) && Number(number) <= Number(to) && protocol === wantedProtocol;
@@ -149,20 +148,6 @@ function isPort(port: string, wanted: string): boolean {
 
 function trimmed(path: string): string {
   return path.length > 1 ? path.replace(/\/+$/, '') : path;
-}
-
-/** As in Docker, the pattern is a regular expression. An invalid one is matched literally. */
-function nameMatches(name: string, pattern: string): boolean {
-  return patternMatches(name, pattern.replace(/^(\^?)\//, '$1'));
-}
-
-function patternMatches(text: string, pattern: string): boolean {
-  if (pattern.length > 200) return false;
-  try {
-    return new RegExp(pattern).test(text);
-  } catch {
-    return text.includes(pattern);
-  }
 }
 
 function isOfImage(image: { id: string; reference: string }, wanted: string): boolean {

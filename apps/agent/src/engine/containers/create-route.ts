@@ -1,6 +1,6 @@
 /** `POST /containers/create`. */
 import type { Route } from '#libs/docker-api';
-import { EnxameError, isEnxameError, withFailureKind, type ContainerId } from '#libs/model';
+import { EnxameError, invalidArgument, isEnxameError, withFailureKind, type ContainerId } from '#libs/model';
 import type { ContainerConfig, ContainerMount, ContainerNetwork } from '#libs/runtime';
 import { randomBytes } from 'node:crypto';
 import { availableParallelism, hostname } from 'node:os';
@@ -30,6 +30,7 @@ import { containerOf, namespacesOf } from './request/namespaces.js';
 import { forBuildSteps, hostAsSaid, withNodeDefaults } from './request/node-defaults.js';
 import { checkPlatform, platformIn, platformWarnings } from '../images/platform.js';
 import { warningsOf } from './request/resources.js';
+import { volumeNotice } from '../volumes/volume-events.js';
 
 const idBytes = 32;
 const nameAttemptsMax = 8;
@@ -89,7 +90,7 @@ export interface CreateOptions {
 /** Runs the checks that do not need the image, and returns the validated body. */
 export async function checkedRequest(places: EnginePlaces, raw: unknown): Promise<ContainerCreateDto> {
   if (raw === undefined || raw === null || isEmptyConfig(raw))
-    throw new EnxameError('invalid-argument', 'config cannot be empty in order to create a container');
+    throw invalidArgument('config cannot be empty in order to create a container');
   const body = checkedBody(raw);
   checkRequest(body);
   try {
@@ -122,7 +123,7 @@ export async function createContainer(
   const host = body.HostConfig ?? {};
   const reference = body.Image ?? '';
   const hasProgram = [body.Cmd, body.Entrypoint].some((argv) => argv?.some((word) => word !== ''));
-  if (reference === '' && !hasProgram) throw new EnxameError('invalid-argument', 'no command specified');
+  if (reference === '' && !hasProgram) throw invalidArgument('no command specified');
   const image = images.find(reference, platformIn(options.platform));
   if (image === undefined) throw new EnxameError('not-found', `No such image: ${withTag(reference)}`);
   checkPlatform(options.platform ?? '', reference, image);
@@ -131,7 +132,7 @@ export async function createContainer(
   const exposedBy = (config: ContainerConfig): string[] => exposedPorts(deps, config);
   const links = isOfBridge(host.NetworkMode ?? '') ? linksOf(host.Links ?? [], find, exposedBy) : [];
   const id = options.id ?? (randomBytes(idBytes).toString('hex') as ContainerId);
-  // For a task, the leader knows where the data is.
+  // Skip the check for a task, because the leader places it where its data is.
   const requireHere = (source: string): void => {
     if (body.Labels?.['com.docker.swarm.task.id'] === undefined) refuseDeparted(volumes, source);
   };
@@ -167,7 +168,7 @@ export async function createContainer(
     throw withFailureKind('volume', error);
   });
   try {
-    // If a volume has left meanwhile, Docker's path to it was not mapped.
+    // Check again: if a volume has left meanwhile, a bind mount of its Docker path points nowhere on this node.
     requireAllHere();
     const base = {
       body,
@@ -201,13 +202,7 @@ export async function createContainer(
     deps.networks?.settled(id);
   }
   for (const mount of mounts) {
-    if (mount.type === 'volume' && !before.has(mount.name))
-      deps.notify({
-        type: 'volume',
-        action: 'create',
-        id: mount.name,
-        attributes: { driver: mount.driver ?? 'local' },
-      });
+    if (mount.type === 'volume' && !before.has(mount.name)) deps.notify(volumeNotice('create', mount));
   }
   const warnings = [
     ...platformWarnings(options.platform ?? '', image),
@@ -277,17 +272,9 @@ async function networkOf(
       ...links.map((link) => linkedHost(link)),
     ],
   };
-  if (isAlone) {
-    return {
-      mode: mode === 'host' ? 'host' : 'none',
-      interfaces: [],
-      nameservers: host.Dns ?? [],
-      ...names,
-    };
-  }
   const nameservers = host.Dns ?? [];
-  if (attached === undefined || networks === undefined)
-    throw new EnxameError('invalid-argument', `network ${mode} not found`);
+  if (isAlone) return { mode: mode === 'host' ? 'host' : 'none', interfaces: [], nameservers, ...names };
+  if (attached === undefined || networks === undefined) throw invalidArgument(`network ${mode} not found`);
   if (places !== undefined) return { mode: 'routed', names: 'networks', ...attached, nameservers, ...names };
   return {
     mode: 'routed',

@@ -1,6 +1,6 @@
 /** Starting, stopping, waiting for and removing a container. */
 import { queryFlag, type Route } from '#libs/docker-api';
-import { EnxameError, isEnxameError, type ContainerId } from '#libs/model';
+import { EnxameError, invalidArgument, isEnxameError, type ContainerId } from '#libs/model';
 import {
   volumesReachedBy,
   type ContainerConfig,
@@ -9,7 +9,7 @@ import {
   type ContainerState,
 } from '#libs/runtime';
 import type { AutoRemover } from './auto-remover.js';
-import { existingContainer } from '../events/container-lookup.js';
+import { existingContainer, isUp } from '../events/container-lookup.js';
 import { refuseOldCopy } from '../volumes/old-copy.js';
 import type { ContainerRouteDependencies } from './dependencies.js';
 import { settleNetworkOwner } from './network-owner.js';
@@ -144,8 +144,7 @@ export function lifecycleRoutes(deps: ContainerRouteDependencies, remover: AutoR
         const { query } = request;
         const state = existingContainer(runtime, request.params['id']);
         if (queryFlag(query, 'link'))
-          throw new EnxameError(
-            'invalid-argument',
+          throw invalidArgument(
             `cannot remove the default link name of the container: name a link as CONTAINER/ALIAS`,
           );
         await endAndRemove(runtime, state, queryFlag(query, 'force'));
@@ -203,8 +202,7 @@ async function removeLink(runtime: ContainerRuntime, owner: string, alias: strin
   const { config } = existingContainer(runtime, owner);
   const { links = [] } = config.network;
   const link = links.find((each) => each.alias === alias);
-  if (link === undefined)
-    throw new EnxameError('invalid-argument', `Cannot get parent ${owner} for link /${owner}/${alias}`);
+  if (link === undefined) throw invalidArgument(`Cannot get parent ${owner} for link /${owner}/${alias}`);
   const address = runtime.get(link.container)?.config.network.interfaces[0]?.address;
   const host = config.inspect?.hostConfig as { Links?: string[] | null } | undefined;
   const shown = (host?.Links ?? []).filter((text) => !text.endsWith(`/${alias}`));
@@ -227,8 +225,7 @@ function refusePrivateIpc(runtime: ContainerRuntime, config: ContainerConfig): v
   if (mode === undefined || typeof mode === 'string') return;
   const shown = runtime.get(mode.container)?.config.inspect?.hostConfig as { IpcMode?: string } | undefined;
   if (shown?.IpcMode !== 'private' && shown?.IpcMode !== 'none') return;
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     `can't join IPC of container ${mode.container}: non-shareable IPC (hint: use IpcMode:shareable for the donor container)`,
   );
 }
@@ -266,17 +263,12 @@ async function endAndRemove(
 async function endByForce(runtime: ContainerRuntime, id: ContainerId): Promise<void> {
   try {
     await runtime.kill(id, 'SIGKILL');
-    // The restart policy may run a killed container again; `stop` keeps it down.
+    // Stop it too, so that its restart policy does not start it again.
     await runtime.stop(id, { signal: 'SIGKILL', graceMs: -1 });
   } catch (error) {
     const hasEnded = isEnxameError(error) && (error.code === 'conflict' || error.code === 'not-found');
     if (!hasEnded) throw error;
   }
-}
-
-/** Also true while the container waits to be restarted by its restart policy. */
-export function isUp({ phase, restarting }: Pick<ContainerState, 'phase' | 'restarting'>): boolean {
-  return phase === 'running' || restarting === true;
 }
 
 function stopOptionsOf(query: URLSearchParams): { signal?: string; graceMs?: number } {
@@ -286,17 +278,9 @@ function stopOptionsOf(query: URLSearchParams): { signal?: string; graceMs?: num
 }
 
 function conditionOf(text: string | null): Condition {
-  switch (text) {
-    case null:
-    case '':
-    case 'not-running':
-      return 'not-running';
-    case 'next-exit':
-    case 'removed':
-      return text;
-    default:
-      throw new EnxameError('invalid-argument', `invalid condition: ${JSON.stringify(text)}`);
-  }
+  if (!text) return 'not-running';
+  if (text === 'not-running' || text === 'next-exit' || text === 'removed') return text;
+  throw invalidArgument(`invalid condition: ${JSON.stringify(text)}`);
 }
 
 /**
@@ -336,7 +320,7 @@ function secondsOf(text: string | null): number | undefined {
   if (text === null || text === '') return undefined;
   const seconds = Number(text);
   if (!Number.isInteger(seconds))
-    throw new EnxameError('invalid-argument', 'invalid "t" parameter: must be a whole number of seconds');
+    throw invalidArgument('invalid "t" parameter: must be a whole number of seconds');
   return seconds < 0 ? -1 : seconds * 1_000;
 }
 
@@ -347,8 +331,7 @@ export function sizeOf(query: URLSearchParams): { rows: number; columns: number 
   const side = (name: string): number => {
     const value = Number(query.get(name) || Number.NaN);
     if (!Number.isInteger(value) || value < 0 || value > terminalSideMax) {
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `invalid resize ${name === 'h' ? 'height' : 'width'} ${JSON.stringify(query.get(name) ?? '')}: value out of range or not a number`,
       );
     }

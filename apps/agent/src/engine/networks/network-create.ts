@@ -1,5 +1,5 @@
 /** `docker network create` for a local network: converts the request into the network's record. */
-import { EnxameError, isEnxameError } from '#libs/model';
+import { EnxameError, invalidArgument, isEnxameError } from '#libs/model';
 import {
   checkAddresses,
   requireApart,
@@ -13,13 +13,7 @@ import {
 import type { NodePlugins, PluginScope } from '#libs/runtime';
 import { newNetworkId, type LocalNetworkRecord, type LocalNetworks } from './local-networks.js';
 import { checkLocalRequest, isPluginDriver, type LocalNetworkCreateDto } from './network-create.dto.js';
-import {
-  asksForIpv4,
-  asksForIpv6,
-  bridgeOptionsOf,
-  parentOptionsOf,
-  type ParentOptions,
-} from './network-options.js';
+import { asksForIpv4, asksForIpv6, bridgeOptionsOf, parentOptionsOf } from './network-options.js';
 import { bridgeOf, parentOf } from './network-parent.js';
 
 /** The number of /16 subnets in class E, excluding 255.0.0.0/8, which contains the broadcast address. */
@@ -46,12 +40,12 @@ export async function recordOf(
   const driver = isPluginDriver(body.Driver) ? plugins.managed.nameOf(body.Driver) : undefined;
   if (driver !== undefined && (pluginScope ?? (await plugins.networks.scopeOf(driver))) === 'global')
     requireOwnRange(driver, body, isOfCluster);
-  const parent = parentAsked(body.Driver, options);
+  const parent =
+    body.Driver === 'macvlan' || body.Driver === 'ipvlan' ? parentOptionsOf(body.Driver, options) : undefined;
   const hasIpv6 = body.EnableIPv6 ?? asksForIpv6(options);
   const hasIpv4 = body.EnableIPv4 ?? asksForIpv4(options);
   // A network on a parent device may have neither, because its containers can obtain addresses themselves.
-  if (!hasIpv4 && !hasIpv6 && parent === undefined)
-    throw new EnxameError('invalid-argument', 'IPv4 or IPv6 must be enabled');
+  if (!hasIpv4 && !hasIpv6 && parent === undefined) throw invalidArgument('IPv4 or IPv6 must be enabled');
   const bridgeOptions = parent === undefined && driver === undefined ? bridgeOptionsOf(options) : undefined;
   const asked = addressesAsked(body, { hasIpv4, hasIpv6 });
   const further = asked.further.map((config) => planOf(config, config.Subnet ?? ''));
@@ -150,13 +144,6 @@ async function poolOf(
     options: IPAM.Options ?? {},
   });
   return { plan, place: { driver, id: poolId } };
-}
-
-function parentAsked(
-  driver: string | undefined,
-  options: Readonly<Record<string, string>>,
-): ParentOptions | undefined {
-  return driver === 'macvlan' || driver === 'ipvlan' ? parentOptionsOf(driver, options) : undefined;
 }
 
 /** Returns the requested addresses. As in Docker, those of a disabled address family are ignored. */

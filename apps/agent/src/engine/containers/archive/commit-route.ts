@@ -1,12 +1,13 @@
 /** `POST /commit`: creates an image from a container's current state. */
 import { queryFlag, validateBody, type Route } from '#libs/docker-api';
 import { applyChanges, type ImageRunConfig } from '#libs/images';
-import { EnxameError, type ContainerId, type ImageId } from '#libs/model';
+import { invalidArgument, type ContainerId, type ImageId } from '#libs/model';
 import type { ContainerConfig, ContainerRuntime } from '#libs/runtime';
 import { existingContainer } from '../../events/container-lookup.js';
 import type { ContainerRouteDependencies } from '../dependencies.js';
 import { ContainerCreateDto } from '../request/create-body.dto.js';
 import { shownConfig, type Shown } from '../request/shown-config.js';
+import { repositoryAndTag } from '../../images/image-names.js';
 
 export function commitRoute(deps: ContainerRouteDependencies): Route {
   const { runtime } = deps;
@@ -17,13 +18,12 @@ export function commitRoute(deps: ContainerRouteDependencies): Route {
       const { query } = request;
       const raw = await request.json();
       const reference = query.get('container') ?? '';
-      if (reference === '')
-        throw new EnxameError('invalid-argument', 'cannot commit: the "container" parameter is required');
+      if (reference === '') throw invalidArgument('cannot commit: the "container" parameter is required');
       const { config } = existingContainer(runtime, reference);
       const body = validateBody(ContainerCreateDto, raw ?? {});
       const changes = query.getAll('changes').filter((change) => change !== '');
       const made = applyChanges(runConfigOf(config, body), changes);
-      const name = nameOf(query);
+      const name = repositoryAndTag(query);
       const id = await withPause(runtime, config.id, queryFlag(query, 'pause', true), () =>
         makeImage(deps, config, {
           config: made,
@@ -41,13 +41,6 @@ export function commitRoute(deps: ContainerRouteDependencies): Route {
       response.json(201, { Id: id });
     },
   };
-}
-
-function nameOf(query: URLSearchParams): string | undefined {
-  const repository = query.get('repo') ?? '';
-  const tag = query.get('tag') ?? '';
-  if (repository === '') return undefined;
-  return tag === '' ? repository : `${repository}:${tag}`;
 }
 
 async function makeImage(
