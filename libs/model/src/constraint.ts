@@ -10,14 +10,18 @@ export interface Constraint {
   value: string;
 }
 
-const plainKeys = [
-  'node.id',
-  'node.hostname',
-  'node.ip',
-  'node.role',
-  'node.platform.os',
-  'node.platform.arch',
-] as const;
+/** For each key other than a label's: whether the node has the value. */
+const plainKeys = new Map<string, (node: Readonly<Node>, value: string) => boolean>([
+  ['node.id', (node, value) => sameText(node.id, value)],
+  ['node.hostname', (node, value) => sameText(node.description.hostname, value)],
+  ['node.ip', (node, value) => addressWithin(node.status.address, value)],
+  ['node.role', (node, value) => sameText(node.spec.Role, value)],
+  ['node.platform.os', (node, value) => sameText(node.description.platform.os, value)],
+  [
+    'node.platform.arch',
+    (node, value) => normalArchitecture(node.description.platform.architecture) === normalArchitecture(value),
+  ],
+]);
 const labelPrefixes = ['node.labels.', 'engine.labels.'] as const;
 const keyPattern = /^[a-z_][a-z0-9\-_./]+$/i;
 const valuePattern = /^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i;
@@ -43,14 +47,14 @@ export function constraintWarning(text: string): string | undefined {
   if ('error' in constraint || isKnownKey(constraint.key)) return undefined;
   return (
     `constraint '${text}' can never match: '${constraint.key}' is not one of ` +
-    `${plainKeys.join(', ')}, node.labels.* and engine.labels.*`
+    `${[...plainKeys.keys()].join(', ')}, node.labels.* and engine.labels.*`
   );
 }
 
 function isKnownKey(key: string): boolean {
   const lowerKey = key.toLowerCase();
   const isLabel = labelPrefixes.some((prefix) => lowerKey.startsWith(prefix) && key.length > prefix.length);
-  return isLabel || plainKeys.some((known) => known === lowerKey);
+  return isLabel || plainKeys.has(lowerKey);
 }
 
 /** Returns whether the node satisfies all constraints. No node satisfies a constraint that does not parse. */
@@ -73,22 +77,7 @@ function holdsEqual(node: Readonly<Node>, key: string, value: string): boolean {
     // The label's name is case-sensitive, unlike the rest of the key.
     return sameText(labels?.[key.slice(prefix.length)] ?? '', value);
   }
-  switch (lowerKey) {
-    case 'node.id':
-      return sameText(node.id, value);
-    case 'node.hostname':
-      return sameText(node.description.hostname, value);
-    case 'node.ip':
-      return addressWithin(node.status.address, value);
-    case 'node.role':
-      return sameText(node.spec.Role, value);
-    case 'node.platform.os':
-      return sameText(node.description.platform.os, value);
-    case 'node.platform.arch':
-      return normalArchitecture(node.description.platform.architecture) === normalArchitecture(value);
-    default:
-      return false;
-  }
+  return plainKeys.get(lowerKey)?.(node, value) ?? false;
 }
 
 function sameText(a: string, b: string): boolean {

@@ -1,28 +1,28 @@
 /**
- * The catalogue of errors that cross a boundary. The error code alone determines the HTTP status, the gRPC status and
- * whether a retry can help, regardless of where the error is thrown.
+ * The catalogue of errors that cross a boundary. The error code alone determines the HTTP status and the gRPC status,
+ * regardless of where the error is thrown.
  */
 import type { Fault } from './faults.js';
 export const errorCatalogue = {
-  'invalid-argument': { http: 400, grpc: 3, retry: false },
-  unauthorized: { http: 401, grpc: 16, retry: false },
-  forbidden: { http: 403, grpc: 7, retry: false },
-  'not-found': { http: 404, grpc: 5, retry: false },
-  conflict: { http: 409, grpc: 6, retry: false },
+  'invalid-argument': { http: 400, grpc: 3 },
+  unauthorized: { http: 401, grpc: 16 },
+  forbidden: { http: 403, grpc: 7 },
+  'not-found': { http: 404, grpc: 5 },
+  conflict: { http: 409, grpc: 6 },
   /** The object changed since the caller read it: "update out of sequence". */
-  'version-mismatch': { http: 500, grpc: 9, retry: false },
-  'failed-precondition': { http: 400, grpc: 9, retry: false },
+  'version-mismatch': { http: 500, grpc: 9 },
+  'failed-precondition': { http: 400, grpc: 9 },
   /** This node is not a manager, or the cluster has no leader now. */
-  'not-manager': { http: 503, grpc: 14, retry: false },
-  unavailable: { http: 503, grpc: 14, retry: true },
-  'deadline-exceeded': { http: 504, grpc: 4, retry: true },
-  'resource-exhausted': { http: 500, grpc: 8, retry: true },
+  'not-manager': { http: 503, grpc: 14 },
+  unavailable: { http: 503, grpc: 14 },
+  'deadline-exceeded': { http: 504, grpc: 4 },
+  'resource-exhausted': { http: 500, grpc: 8 },
   /** A part of Docker's API that this version does not have yet. The message names it. */
-  'not-implemented': { http: 501, grpc: 12, retry: false },
+  'not-implemented': { http: 501, grpc: 12 },
   /** Stored data does not match its checksum. The message says which file and offset. */
-  'data-damaged': { http: 500, grpc: 15, retry: false },
-  internal: { http: 500, grpc: 13, retry: false },
-} as const satisfies Record<string, { http: number; grpc: number; retry: boolean }>;
+  'data-damaged': { http: 500, grpc: 15 },
+  internal: { http: 500, grpc: 13 },
+} as const satisfies Record<string, { http: number; grpc: number }>;
 
 export type ErrorCode = keyof typeof errorCatalogue;
 

@@ -47,8 +47,6 @@ export const backup = {
         "Back up the service's named local volumes on this schedule, written as for `enxame.cron`. It is in UTC unless it starts with `TZ=ZONE`. `off` says that they need no backup.",
       parse: unlessOff,
       samples: ['@hourly', '30 3 * * *'],
-      scope: 'service',
-      role: 'deployer',
     }),
     keep: label({
       name: 'enxame.backup.keep',
@@ -57,8 +55,6 @@ export const backup = {
       parse: retention,
       default: '24h,7d,4w,6m',
       samples: ['7d,12m', '10'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.backup',
     }),
     command: label({
@@ -66,8 +62,6 @@ export const backup = {
       summary: 'Run this shell command in the running task, and store its output instead of the files.',
       parse: (text) => (text === '' || text.includes('\0') ? expected('a command such as pg_dumpall') : text),
       samples: ['pg_dumpall -U postgres'],
-      scope: 'service',
-      role: 'deployer',
       isSensitive: true,
     }),
     exclude: label({
@@ -76,8 +70,6 @@ export const backup = {
         'Files and directories to leave out, by their paths in the container, separated by commas. A restore does not bring them back.',
       parse: paths,
       samples: ['/data/cache,/data/tmp'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.backup',
     }),
     maxPauseMs: label({
@@ -86,8 +78,6 @@ export const backup = {
       parse: duration({ min: '1ms', max: '10m' }),
       default: '10s',
       samples: ['30s'],
-      scope: 'service',
-      role: 'deployer',
     }),
     drill: label({
       name: 'enxame.backup.drill',
@@ -95,8 +85,6 @@ export const backup = {
       parse: unlessOff,
       default: '@weekly',
       samples: ['@daily', 'off'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.backup',
     }),
   },

@@ -12,8 +12,6 @@ export const balance = {
       parse: oneOf('all', 'local'),
       default: 'all',
       samples: ['local', 'all'],
-      scope: 'service',
-      role: 'deployer',
     }),
   },
 } satisfies LabelGroup;

@@ -12,8 +12,6 @@ export const certificate = {
         "The name of the secret that holds your own PEM certificate and key for the service's host names. If the certificate and key are in separate secrets, give both names, separated by a comma.",
       parse: parseSecrets,
       samples: ['shop_tls', 'shop_chain,shop_key'],
-      scope: 'service',
-      role: 'deployer',
       isSensitive: true,
     }),
   },

@@ -38,7 +38,6 @@ export const check = {
       parse: parseTarget,
       samples: [':8000/ready', 'none', ':80/'],
       scope: 'revision',
-      role: 'deployer',
     }),
     statuses: label({
       name: 'enxame.check.status',
@@ -47,7 +46,6 @@ export const check = {
       default: '200-399',
       samples: ['200-299,401', '204'],
       scope: 'revision',
-      role: 'deployer',
       needs: 'enxame.check',
     }),
   },

@@ -14,8 +14,6 @@ export const compose = {
         'Additional DNS names for the service on all its networks. `enxame deploy` sets this label from `container_name` and `links` in the Compose file.',
       parse: hostNames,
       samples: ['postgres,database'],
-      scope: 'service',
-      role: 'deployer',
     }),
     ownNames: label({
       name: 'enxame.own-names',
@@ -24,7 +22,6 @@ export const compose = {
       parse: (text) => (text === '' ? [] : hostNames(text)),
       samples: ['web'],
       scope: 'revision',
-      role: 'deployer',
     }),
     restart: label({
       name: 'enxame.restart',
@@ -32,8 +29,6 @@ export const compose = {
         'With `unless-done`, a task whose program exits with code 0 by itself is not restarted. One that is stopped, or goes down with its node, is. `enxame deploy` sets this label on [some services without `restart`](../deploy/deploy.md#safe-defaults).',
       parse: oneOf('unless-done'),
       samples: ['unless-done'],
-      scope: 'service',
-      role: 'deployer',
     }),
     build: label({
       name: 'enxame.build',
@@ -42,7 +37,6 @@ export const compose = {
       parse: parseBuild,
       samples: ['HASH@sha256:DIGEST'],
       scope: 'revision',
-      role: 'deployer',
     }),
   },
 } satisfies LabelGroup;

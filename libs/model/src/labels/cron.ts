@@ -14,8 +14,6 @@ export const cron = {
         'Run the service on this schedule instead of continuously. Accepts five cron fields, six fields (seconds first), or a shorthand such as `@daily` or `@every 90s`. With `@manual`, it runs only with `enxame cron run`.',
       parse: String,
       samples: ['30 3 * * *', '@every 20s', '* * * * *'],
-      scope: 'service',
-      role: 'deployer',
     }),
     timezone: label({
       name: 'enxame.cron.timezone',
@@ -23,8 +21,6 @@ export const cron = {
       parse: String,
       default: 'UTC',
       samples: ['Europe/Lisbon', 'UTC'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.cron',
     }),
     timeoutMs: label({
@@ -32,8 +28,6 @@ export const cron = {
       summary: 'Stop a run that takes longer than this, and record it as failed.',
       parse: duration({ min: '1s' }),
       samples: ['30m', '15s'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.cron',
     }),
     overlap: label({
@@ -43,8 +37,6 @@ export const cron = {
       parse: oneOf(...overlapPolicies),
       default: 'skip',
       samples: ['replace', 'skip', 'allow'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.cron',
     }),
   },

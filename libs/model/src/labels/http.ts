@@ -41,7 +41,6 @@ export const http = {
       // Tasks of an older revision keep the ports that this label had then. The host names always come from the current
       // spec.
       scope: 'revision',
-      role: 'deployer',
     }),
     port: label({
       name: 'enxame.http.port',
@@ -49,7 +48,6 @@ export const http = {
       parse: portNumber,
       samples: ['8080', '80'],
       scope: 'revision',
-      role: 'deployer',
     }),
     protocol: label({
       name: 'enxame.http.protocol',
@@ -58,7 +56,6 @@ export const http = {
       default: 'http',
       samples: ['h2c', 'http', 'https'],
       scope: 'revision',
-      role: 'deployer',
     }),
     redirects: label({
       name: 'enxame.http.redirect',
@@ -66,8 +63,6 @@ export const http = {
       parse: flag,
       default: 'true',
       samples: ['false', 'true'],
-      scope: 'service',
-      role: 'deployer',
     }),
     isSticky: label({
       name: 'enxame.http.sticky',
@@ -75,8 +70,6 @@ export const http = {
       parse: flag,
       default: 'false',
       samples: ['true', 'false'],
-      scope: 'service',
-      role: 'deployer',
     }),
     timeoutMs: label({
       name: 'enxame.http.timeout',
@@ -85,8 +78,6 @@ export const http = {
       parse: duration({ min: '1ms', max: '7d' }),
       default: '60s',
       samples: ['5m', '30'],
-      scope: 'service',
-      role: 'deployer',
     }),
     redirectFrom: label({
       name: 'enxame.http.redirect-from',
@@ -94,8 +85,6 @@ export const http = {
       parse: (text): readonly string[] =>
         names('host names', /./, 100)(text).map((each) => hostName(each.replace(/^https?:\/\/|\/$/gi, ''))),
       samples: ['www.example.com'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.http',
     }),
     auth: label({
@@ -108,8 +97,6 @@ export const http = {
       isSensitive: true,
       samples: ['shop_users'],
 
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.http',
     }),
     login: label({
@@ -118,8 +105,6 @@ export const http = {
         "Who may visit after a login at the cluster's provider: `group:NAME` and `user:MAIL`, separated by commas. `off` removes the login.",
       parse: orOff((text): readonly string[] => text.split(',').map(principal)),
       samples: ['group:staff,user:anna@example.com'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.http',
     }),
     allow: label({
@@ -131,8 +116,6 @@ export const http = {
       ),
       samples: ['10.0.0.0/8,2001:db8::/32'],
 
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.http',
     }),
     compresses: label({
@@ -141,8 +124,6 @@ export const http = {
       parse: flag,
       default: 'false',
       samples: ['true', 'false'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.http',
     }),
     hasHsts: label({
@@ -151,8 +132,6 @@ export const http = {
       parse: flag,
       default: 'false',
       samples: ['true', 'false'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.http',
     }),
     limitedMiddlewares: label({
@@ -161,8 +140,6 @@ export const http = {
         'Set by the cluster when a token that is limited to stacks deploys the service. These Traefik middlewares cannot come from other stacks.',
       parse: (text): readonly string[] => text.split(','),
       samples: ['login'],
-      scope: 'service',
-      role: 'deployer',
     }),
   },
 } satisfies LabelGroup;

@@ -20,11 +20,11 @@ interface Declaration<Value> {
   samples: readonly [string, ...string[]];
   /**
    * A `revision` label describes one version of the program, so old tasks keep its old value (see
-   * `withRevisionLabels`). A `service` label applies to all tasks at once.
+   * `withRevisionLabels`). Any other label applies to all tasks at once.
    */
-  scope: 'service' | 'revision';
-  /** The lowest role that may set, change or remove the label. */
-  role: 'deployer' | 'admin';
+  scope?: 'revision';
+  /** Only admins may set, change or remove the label. By default, deployers may too. */
+  role?: 'admin';
   /**
    * What a rollback does with the current value. By default it restores the earlier one. `keep`: the value stays,
    * unless only labels are rolled back. `keep-limit`: the label is not removed, so that a rollback never lifts a

@@ -15,8 +15,6 @@ export const ports = {
         "The only IPv4 and IPv6 addresses and ranges that may connect to the service's published ports. An update that would remove a port's limit is refused: to open the port, set `0.0.0.0/0,::/0`.",
       parse: (text): readonly string[] => names('addresses or ranges', /./, 256)(text).map(canonicalRange),
       samples: ['10.0.0.0/8,203.0.113.7', '2001:db8::/32'],
-      scope: 'service',
-      role: 'deployer',
       onRollback: 'keep-limit',
     }),
     bindings: label({
@@ -25,8 +23,6 @@ export const ports = {
         'Publishes ports only on these addresses of the nodes: `ADDRESS:PUBLISHED[/udp]`, or `ADDRESS::TARGET` if the cluster chooses the number. `enxame deploy` sets it from `ports`. To remove the addresses, set `any`.',
       parse: parseBindings,
       samples: ['100.64.0.1:5432', '[fd00::1]:8080,10.8.0.1::53/udp'],
-      scope: 'service',
-      role: 'deployer',
       onRollback: 'keep-limit',
     }),
   },

@@ -10,8 +10,6 @@ export const preview = {
       summary: 'With `skip`, previews leave the service out, and get no copy of its volumes.',
       parse: oneOf('skip'),
       samples: ['skip'],
-      scope: 'service',
-      role: 'deployer',
     }),
     data: label({
       name: 'enxame.preview.data',
@@ -19,8 +17,6 @@ export const preview = {
       parse: oneOf('copy', 'empty'),
       default: 'copy',
       samples: ['empty'],
-      scope: 'service',
-      role: 'deployer',
     }),
     isScrub: label({
       name: 'enxame.preview.scrub',
@@ -29,8 +25,6 @@ export const preview = {
       parse: flag,
       default: 'false',
       samples: ['true'],
-      scope: 'service',
-      role: 'deployer',
     }),
   },
 } satisfies LabelGroup;

@@ -18,8 +18,6 @@ export const scale = {
       summary: 'The minimum and maximum number of replicas. With a minimum of 0, an idle service stops.',
       parse: parseRange,
       samples: ['2..20', '0..3', '1..4', '0..1'],
-      scope: 'service',
-      role: 'deployer',
     }),
     cpu: label({
       name: 'enxame.scale.cpu',
@@ -28,8 +26,6 @@ export const scale = {
       parse: parsePercent,
       default: '70',
       samples: ['50', '90%'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale',
     }),
     memory: label({
@@ -38,8 +34,6 @@ export const scale = {
         "Target memory use per task, as a percentage of the task's memory reservation. If the task has no reservation, the percentage refers to its memory limit.",
       parse: parsePercent,
       samples: ['80'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale',
     }),
     requests: label({
@@ -47,8 +41,6 @@ export const scale = {
       summary: 'Target number of concurrent requests per task, as counted by the gateway.',
       parse: parseAmount,
       samples: ['10', '0.5'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale',
     }),
     url: label({
@@ -57,8 +49,6 @@ export const scale = {
         'The port and path of an HTTP endpoint in your service that returns a number to scale on, such as a queue length. The number must be the total for the whole service.',
       parse: parseUrl,
       samples: [':8080/queue'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale',
     }),
     urlTarget: label({
@@ -68,8 +58,6 @@ export const scale = {
       parse: parseAmount,
       default: '1',
       samples: ['100'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale.url',
     }),
     warmUpMs: label({
@@ -79,8 +67,6 @@ export const scale = {
       parse: duration(),
       default: '30s',
       samples: ['2m', '0'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale',
     }),
     downAfterMs: label({
@@ -89,8 +75,6 @@ export const scale = {
       parse: duration(),
       default: '5m',
       samples: ['1m', '0', '10s'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale',
     }),
     idleMs: label({
@@ -100,8 +84,6 @@ export const scale = {
       parse: duration({ min: '1s' }),
       default: '5m',
       samples: ['30m', '5s'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.scale',
     }),
   },

@@ -72,7 +72,7 @@ export function settingsOf({ Labels }: Labelled): ServiceSettings {
  */
 export const withRevisionLabels = memoized((spec: ServiceSpec): ServiceSpec => {
   const Labels = { ...spec.Labels };
-  for (const { name, scope } of declaredLabels) if (scope === 'service') delete Labels[name];
+  for (const { name, scope } of declaredLabels) if (scope !== 'revision') delete Labels[name];
   return { ...spec, Labels };
 });
 

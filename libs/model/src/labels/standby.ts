@@ -13,8 +13,6 @@ export const standby = {
         "Pins the service's named local volumes, and keeps a copy of them on another node that is at most this old. `off` keeps none.",
       parse: (text) => (/^(off|false)$/i.test(text) ? undefined : interval(text)),
       samples: ['1m', '15m'],
-      scope: 'service',
-      role: 'deployer',
     }),
     failover: label({
       name: 'enxame.failover',
@@ -23,8 +21,6 @@ export const standby = {
       parse: oneOf('manual', 'auto'),
       default: 'manual',
       samples: ['auto', 'manual'],
-      scope: 'service',
-      role: 'deployer',
     }),
     maxLossMs: label({
       name: 'enxame.failover.max-loss',
@@ -32,8 +28,6 @@ export const standby = {
       parse: duration({ min: '1m' }),
       default: '5m',
       samples: ['30m', '1h'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.failover',
     }),
   },

@@ -21,8 +21,6 @@ export const startOrder = {
         'Services that must be ready before this service starts. Each name can be followed by a condition: `started` (the default), `healthy` or `completed`. While this service has a running task, additional tasks start without waiting.',
       parse: parseDependencies,
       samples: ['db:healthy,migrate:completed', 'db'],
-      scope: 'service',
-      role: 'deployer',
     }),
   },
 } satisfies LabelGroup;

@@ -11,8 +11,6 @@ export const volumes = {
         "`pinned` gives each of the service's local volumes one node: every task that mounts the volume runs there or waits. `per-node` gives this service a separate directory on each node, and lets a sole replica start elsewhere without its data.",
       parse: oneOf('pinned', 'per-node'),
       samples: ['pinned', 'per-node'],
-      scope: 'service',
-      role: 'deployer',
     }),
     together: label({
       name: 'enxame.volumes.together',
@@ -20,8 +18,6 @@ export const volumes = {
         "Volumes that must get the same node as this service's, because a service that is created later mounts both. `enxame deploy` sets it.",
       parse: names('volume names', /^[a-zA-Z0-9][\w.-]*$/, 256),
       samples: ['shop_db,shop_uploads'],
-      scope: 'service',
-      role: 'deployer',
       needs: 'enxame.volumes',
     }),
     isExclusive: label({
@@ -30,8 +26,6 @@ export const volumes = {
         'With `true`, every directory that the service writes to has one writer: tasks are updated stop-first, and a second replica, another writer and canary or blue-green rollouts are refused. Without the label, that holds for well-known database directories. `false` allows sharing.',
       parse: flag,
       samples: ['true'],
-      scope: 'service',
-      role: 'deployer',
     }),
     stopsFirst: label({
       name: 'enxame.volumes.stop-first',
@@ -40,8 +34,6 @@ export const volumes = {
       parse: flag,
       default: 'false',
       samples: ['true'],
-      scope: 'service',
-      role: 'deployer',
     }),
     takesSnapshot: label({
       name: 'enxame.snapshot',
@@ -50,8 +42,6 @@ export const volumes = {
       parse: flag,
       default: 'false',
       samples: ['true'],
-      scope: 'service',
-      role: 'deployer',
     }),
   },
 } satisfies LabelGroup;
