@@ -33,11 +33,10 @@ export function createLog(
   output.on('error', () => undefined);
   const forJournal = isJournal();
   const isForPeople = forJournal || isatty(1);
-  const logger = pino({ level: config.logLevel, base: { process, node: config.nodeName } }, output);
+  const logger = pino({ level: 'debug', base: { process, node: config.nodeName } }, output);
   return (level, message, fields = {}) => {
+    // Filter here instead of in pino, because the configured level may change while the node runs.
     if (levels.indexOf(level) < levels.indexOf(config.logLevel)) return;
-    // A node's configuration may change while it runs.
-    if (logger.level !== config.logLevel) logger.level = config.logLevel;
     const { error, ...rest } = fields;
     const stack = error instanceof Error ? { stack: sourcePositions(error.stack ?? '') } : {};
     const described = error === undefined ? {} : { error: describeError(error), ...stack };

@@ -13,8 +13,8 @@ import {
 } from 'node:http2';
 import type { Duplex } from 'node:stream';
 import { fromServiceError } from './errors.js';
+import { messageBytesMax } from './client.js';
 
-const messageBytesMax = 16 * 1024 * 1024;
 const windowBytes = 4 * 1024 * 1024;
 const frameHeadBytes = 5;
 

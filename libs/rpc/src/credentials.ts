@@ -37,21 +37,12 @@ export function channelCredentials(tls: ClientTls): {
 } {
   switch (tls.kind) {
     case 'mutual':
-      return {
-        credentials: ChannelCredentials.createSsl(
-          Buffer.from(tls.rootCertificatePem),
-          Buffer.from(tls.keyPem),
-          Buffer.from(tls.certificatePem),
-          checking(tls.refuseServer),
-        ),
-        options: { 'grpc.ssl_target_name_override': tls.serverName },
-      };
     case 'server-only':
       return {
         credentials: ChannelCredentials.createSsl(
           Buffer.from(tls.rootCertificatePem),
-          null,
-          null,
+          tls.kind === 'mutual' ? Buffer.from(tls.keyPem) : null,
+          tls.kind === 'mutual' ? Buffer.from(tls.certificatePem) : null,
           checking(tls.refuseServer),
         ),
         options: { 'grpc.ssl_target_name_override': tls.serverName },

@@ -12,6 +12,7 @@ import {
   type ServiceDefinition,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
+import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer, type Server as TlsServer, type TLSSocket } from 'node:tls';
 import type { ServerTls } from './credentials.js';
@@ -99,16 +100,8 @@ export class RpcServer {
     tls.on('tlsClientError', (error, socket) => {
       this.#options.log?.(`connection from ${socket.remoteAddress ?? 'unknown'} refused: ${error.message}`);
     });
-    await new Promise<void>((resolve, reject) => {
-      tls.once('error', reject);
-      tls.listen(address.port, address.host, () => {
-        tls.off('error', reject);
-        tls.on('error', (error) =>
-          this.#options.log?.(`the gRPC listener reported an error: ${error.message}`),
-        );
-        resolve();
-      });
-    });
+    await once(tls.listen(address.port, address.host), 'listening');
+    tls.on('error', (error) => this.#options.log?.(`the gRPC listener reported an error: ${error.message}`));
     this.#grpc = grpc;
     this.#injector = injector;
     this.#tls = tls;

@@ -5,11 +5,10 @@ import { defaultLimits, type TelemetryLimits } from './limits.js';
 import type { HistoryRange, Telemetry, TelemetryHealth, UsagePoint } from './contract.js';
 import { type EventRange, isInRange, type PublishedEvent } from './published.js';
 import { ReaderQueue } from './reader-queue.js';
-import { Ring } from './ring.js';
 import { UsageHistory } from './usage-history.js';
 
 export class MemoryTelemetry implements Telemetry {
-  readonly #recent: Ring<PublishedEvent>;
+  readonly #recent: PublishedEvent[] = [];
   readonly #usage: UsageHistory;
   readonly #readers = new Set<ReaderQueue<PublishedEvent>>();
   readonly #processMark = randomBytes(8).toString('hex');
@@ -17,7 +16,6 @@ export class MemoryTelemetry implements Telemetry {
   protected dropped = 0;
 
   constructor(protected readonly limits: TelemetryLimits) {
-    this.#recent = new Ring(limits.eventsMax);
     this.#usage = new UsageHistory(limits.usageSubjectsMax);
   }
 
@@ -90,11 +88,11 @@ export class MemoryTelemetry implements Telemetry {
   }
 
   protected history(range: EventRange): Promise<PublishedEvent[]> {
-    return Promise.resolve(this.#recent.toArray().filter((published) => isInRange(published, range)));
+    return Promise.resolve(this.#recent.filter((published) => isInRange(published, range)));
   }
 
   protected deliver(published: PublishedEvent): void {
-    this.#recent.add(published);
+    if (this.#recent.push(published) > this.limits.eventsMax) this.#recent.shift();
     for (const reader of this.#readers) reader.push(published);
   }
 }

@@ -71,15 +71,13 @@ class Evaluation {
   body(nodes: readonly Node[], scope: Scope): 'break' | 'continue' | undefined {
     this.#count(nodes.length);
     const outer = scope.variables.length;
+    let left: 'break' | 'continue' | undefined;
     for (const node of nodes) {
-      const left = this.#node(node, scope);
-      if (left !== undefined) {
-        scope.variables.length = outer;
-        return left;
-      }
+      left = this.#node(node, scope);
+      if (left !== undefined) break;
     }
     scope.variables.length = outer;
-    return undefined;
+    return left;
   }
 
   #node(node: Node, scope: Scope): 'break' | 'continue' | undefined {
@@ -113,8 +111,8 @@ class Evaluation {
   }
 
   #range(node: Node & { kind: 'range' }, scope: Scope): 'break' | 'continue' | undefined {
-    const { variables, commands, at } = node.pipeline;
-    const over = this.#pipeline({ ...node.pipeline, variables: [], commands }, scope);
+    const { variables, at } = node.pipeline;
+    const over = this.#pipeline({ ...node.pipeline, variables: [] }, scope);
     const items = this.#itemsOf(over, at);
     this.#count(items.length);
     const outer = scope.variables.length;

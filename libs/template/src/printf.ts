@@ -1,5 +1,5 @@
 /** Go's fmt.Sprintf for template values, including its output for mismatched verbs and arguments. */
-import { floatText, goExponent, isMap, Struct, textOf, typeOf, type Value } from './values.js';
+import { floatText, goExponent, textOf, typeOf, type Value } from './values.js';
 
 const widthMax = 10_000;
 const verbPattern = /%([-+# 0]*)(\*|\d+)?(?:\.(\*|\d+)?)?([\s\S])?/gu;
@@ -59,8 +59,7 @@ function formatted(verb: string, value: Value, format: Format): string {
               ? `[${value.map((member) => formatted(verb, member, format)).join(' ')}]`
               : undefined;
   if (text !== undefined) return text;
-  const isPlain = value === null || isMap(value) || value instanceof Struct;
-  return isPlain && value === null ? `%!${verb}(<nil>)` : `%!${verb}(${typeOf(value)}=${textOf(value)})`;
+  return value === null ? `%!${verb}(<nil>)` : `%!${verb}(${typeOf(value)}=${textOf(value)})`;
 }
 
 function stringText(verb: string, value: string, { flags, precision }: Format): string | undefined {
