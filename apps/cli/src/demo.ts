@@ -6,7 +6,7 @@ import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { socketClient } from './api.js';
-import { callEngine, readEngine, waitFor } from './dev/engine-client.js';
+import { readEngine, waitFor } from './dev/engine-client.js';
 import type { DevNode } from './dev/layout.js';
 
 const projectRoot = fileURLToPath(new URL('../../', import.meta.url));
@@ -37,16 +37,11 @@ const demoService = {
 
 /** Idempotent: a cluster whose state already holds the demo keeps it as it is. */
 export async function deployDemo(socketPath: string): Promise<void> {
-  const found = await callEngine({ socketPath, method: 'GET', path: '/services/demo', timeoutMs: 10_000 });
+  const client = socketClient(socketPath);
+  const found = await client.text('GET', '/services/demo');
   for (const file of demoArchives()) await loadImage(socketPath, file);
   if (found.status === 404) {
-    const answer = await callEngine({
-      socketPath,
-      method: 'POST',
-      path: '/services/create',
-      body: demoService,
-      timeoutMs: 10_000,
-    });
+    const answer = await client.text('POST', '/services/create', { body: demoService });
     if (answer.status !== 201)
       throw new Error(`cannot create the demo service: ${answer.status} ${answer.body}`);
   }

@@ -2,11 +2,11 @@
  * Removes the kernel state that nodes left behind after a kill -9, a crash or a power failure during clean-up. Every
  * step is idempotent.
  */
+import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeConfig } from '#libs/model';
 import { createNodeNetwork } from '#libs/network';
-import { tryCommand } from './dev/command.js';
 import { waitFor } from './dev/engine-client.js';
 
 /** Identifies the processes, mounts and cgroups that belong to one or more nodes. */
@@ -33,7 +33,13 @@ export async function terminateContainersOf(traces: Traces, graceMs: number): Pr
 }
 
 export async function endProcessesOf(traces: Traces): Promise<void> {
-  await endProcesses(() => [...processesOf(traces), ...cgroupFolders(traces).flatMap(processesIn)]);
+  const find = (): number[] => [...processesOf(traces), ...cgroupFolders(traces).flatMap(processesIn)];
+  for (const pid of find()) signal(pid, 'SIGKILL');
+  await waitFor("the cluster's processes to exit", 10_000, async () => {
+    const left = find();
+    for (const pid of left) signal(pid, 'SIGKILL');
+    return left.length === 0 ? true : undefined;
+  });
 }
 
 /** Removes a node's network objects from the network namespace that this process is in. */
@@ -80,22 +86,13 @@ export function isOwnProgram([program = '', ...args]: readonly string[]): boolea
   );
 }
 
-function readProcessFile(pid: number, file: string): string {
+export function readProcessFile(pid: number, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch {
-    // The process exited while /proc was being scanned.
+    // The process has exited.
     return '';
   }
-}
-
-async function endProcesses(find: () => number[]): Promise<void> {
-  for (const pid of find()) signal(pid, 'SIGKILL');
-  await waitFor("the cluster's processes to exit", 10_000, async () => {
-    const left = find();
-    for (const pid of left) signal(pid, 'SIGKILL');
-    return left.length === 0 ? true : undefined;
-  });
 }
 
 function signal(pid: number, name: NodeJS.Signals): void {
@@ -152,5 +149,5 @@ function unmountBelow({ places }: Traces): void {
     .split('\n')
     .map((line) => line.split(' ')[4] ?? '')
     .filter((target) => places.some((place) => target.startsWith(place)));
-  for (const target of targets.reverse()) tryCommand('umount', ['-l', target]);
+  for (const target of targets.reverse()) spawnSync('umount', ['-l', target]);
 }

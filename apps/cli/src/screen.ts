@@ -3,10 +3,12 @@ import type { DockerNode } from '#libs/api-client';
 import { demoGatewayProblem, demoHost, demoPort } from './demo.js';
 import { socketClient } from './api.js';
 import { readEngine } from './dev/engine-client.js';
-import type { DevLayout } from './dev/layout.js';
-import { readyMark } from './dev/up.js';
+import { stopCommandOf, type DevLayout } from './dev/layout.js';
 import { columns } from './output.js';
 import { createLoginLink } from './tokens/dashboard.js';
+
+/** Marks the last line of the start screen. A detached start waits for it to know that the cluster is ready. */
+export const readyMark = 'Stop it with:';
 
 interface TaskAnswer {
   Slot: number;
@@ -17,7 +19,7 @@ interface TaskAnswer {
 
 export async function printScreen(
   layout: DevLayout,
-  options: { demo: boolean; dashboard: boolean; foreground: boolean },
+  options: { demo: boolean; dashboard?: boolean },
 ): Promise<void> {
   const socketPath = layout.nodes[0]!.config.apiSocket;
   const nodes = await readEngine<DockerNode[]>(socketPath, '/nodes');
@@ -50,8 +52,8 @@ export async function printScreen(
       ];
   console.log('Try next');
   printTable(tries.map(([command, meaning]) => [command!, `# ${meaning}`]));
-  const stop = layout.name === 'dev' ? 'npm stop' : `npx enxame dev down --name ${layout.name}`;
-  console.log(`\n${readyMark} ${options.foreground ? 'Ctrl-C, or ' : ''}${stop}`);
+  const isDetached = process.env.ENXAME_DETACHED === '1';
+  console.log(`\n${readyMark} ${isDetached ? '' : 'Ctrl-C, or '}${stopCommandOf(layout.name)}`);
 }
 
 /** Prints the start screen for nodes that are not in a cluster yet. */

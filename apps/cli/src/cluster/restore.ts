@@ -34,7 +34,7 @@ import {
 } from '#libs/pki';
 import { createGroupFrom, nodeDisk } from '#libs/raft';
 import { applyChanges, decodeSnapshot, encodeSnapshot, type StoreState } from '#libs/store';
-import { callEngine } from '../dev/engine-client.js';
+import { socketClient } from '../api.js';
 import { offer } from '../machines/prompts.js';
 import { UserError } from '../user-error.js';
 import { parseBackup } from './backup-file.js';
@@ -193,7 +193,7 @@ export async function writeState(
 
 export async function isRunning({ apiSocket: socketPath }: Pick<NodeConfig, 'apiSocket'>): Promise<boolean> {
   try {
-    await callEngine({ socketPath, method: 'GET', path: '/_ping', timeoutMs: pingWaitMs });
+    await socketClient(socketPath, pingWaitMs).text('GET', '/_ping');
     return true;
   } catch (error) {
     // A daemon that hangs also counts as running.

@@ -1,7 +1,7 @@
 /** Commands for alerts and for the cluster's history. */
 import { parseDurationMs } from '#libs/model';
 import { InvalidArgumentError, Option } from 'commander';
-import { wholeNumber, type CliCommand } from './command.js';
+import { repeated, wholeNumber, type CliCommand } from './command.js';
 import { parseDuration } from './duration.js';
 import { lazy } from './lazy.js';
 import { parseSince } from './since.js';
@@ -56,11 +56,7 @@ export function addAlertCommands(program: CliCommand): void {
     .option('--smtp <url>', 'Mail server, as smtp://USER:PASSWORD@HOST:PORT or smtps://...')
     .option('--from <address>', 'Sender of the mail (default: the SMTP user, or else the recipient)')
     .option('--heartbeat <url>', 'Request this URL every minute, so that a monitor notices a dead cluster')
-    .option(
-      '--stack <name>',
-      'Send only what affects this stack. Can be repeated',
-      (name, names: string[] = []) => [...names, name],
-    )
+    .option('--stack <name>', 'Send only what affects this stack. Can be repeated', repeated)
     .option('--after <duration>', 'How long a problem must last (default: 1m)', upToDays(1))
     .option('--with-logs', "Quote a failed task's last log line, which the destination's provider then sees")
     .option('--json', 'Print JSON', false)

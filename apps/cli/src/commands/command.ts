@@ -34,3 +34,6 @@ export function wholeNumber(text: string): number {
   if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError('It must be a whole number.');
   return Number(text);
 }
+
+/** Collects the values of an option that can be repeated. */
+export const repeated = (value: string, earlier: string[] = []): string[] => [...earlier, value];

@@ -2,9 +2,7 @@
 import { Option } from 'commander';
 import type { DeployOptions } from '../deploy/options.js';
 import { parseDuration } from './duration.js';
-import type { CliCommand } from './command.js';
-
-const repeated = (value: string, earlier: string[] = []): string[] => [...earlier, value];
+import { repeated, type CliCommand } from './command.js';
 
 export function addDeployCommand(program: CliCommand): void {
   program

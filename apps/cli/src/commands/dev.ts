@@ -1,27 +1,11 @@
 /** Commands for local clusters: several nodes on one machine. */
-import type { Supervisor } from '../dev/supervisor.js';
+import type { UpOptions } from '../dev/up.js';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
-const { deployDemo } = lazy(() => import('../demo.js'));
 const { down } = lazy(() => import('../dev/down.js'));
 const { list } = lazy(() => import('../dev/list.js'));
 const { up } = lazy(() => import('../dev/up.js'));
-const { printBareScreen, printScreen } = lazy(() => import('../screen.js'));
-
-interface DevUpOptions {
-  name: string;
-  managers: number;
-  workers: number;
-  heartbeatMs: number;
-  telemetry?: string;
-  usernsRemap?: string;
-  bare: boolean;
-  demo: boolean;
-  /** Print a login link. The link is an API token, so creating it opens the HTTPS port. */
-  dashboard?: boolean;
-  detach: boolean;
-}
 
 const detachHelp = 'Run in the background and return once the cluster is ready';
 const telemetryHelp = 'Redis server for events and stats, as redis://HOST:PORT';
@@ -33,8 +17,8 @@ export function addDevCommands(program: CliCommand): void {
     .option('-d, --detach', detachHelp, false)
     .option('--telemetry <url>', telemetryHelp)
     .example('enxame start --detach')
-    .action((options: Pick<DevUpOptions, 'detach' | 'telemetry'>) =>
-      start({
+    .action((options: Pick<UpOptions, 'detach' | 'telemetry'>) =>
+      up({
         name: 'dev',
         managers: 1,
         workers: 2,
@@ -68,7 +52,7 @@ export function addDevCommands(program: CliCommand): void {
     .option('--demo', 'Deploy the demo service', false)
     .option('-d, --detach', detachHelp, false)
     .example('enxame dev up --name test --managers 3 --workers 0 --detach')
-    .action(start);
+    .action(up);
 
   dev
     .command('down')
@@ -84,16 +68,4 @@ export function addDevCommands(program: CliCommand): void {
     .option('--json', 'Print JSON', false)
     .example('enxame dev ls')
     .action(list);
-}
-
-function start(options: DevUpOptions): Promise<void> {
-  const { bare, demo, dashboard = false } = options;
-  return up({
-    ...options,
-    afterReady: async ({ layout }: Supervisor) => {
-      if (bare) return printBareScreen(layout);
-      if (demo) await deployDemo(layout.nodes[0]!.config.apiSocket);
-      await printScreen(layout, { demo, dashboard, foreground: process.env.ENXAME_DETACHED !== '1' });
-    },
-  });
 }

@@ -1,5 +1,5 @@
 /** The subcommands of `enxame gateway failover`. */
-import type { CliCommand } from './command.js';
+import { repeated, type CliCommand } from './command.js';
 import { parseDuration } from './duration.js';
 import { lazy } from './lazy.js';
 
@@ -17,11 +17,7 @@ export function addFailoverCommands(gateway: CliCommand): void {
     .description(
       'Replace the settings, and publish the healthy gateways. Exits 1 if they could not be published',
     )
-    .option(
-      '--dns <name>',
-      'Name whose A and AAAA records to replace. Can be repeated',
-      (name: string, earlier: string[] = []) => [...earlier, name],
-    )
+    .option('--dns <name>', 'Name whose A and AAAA records to replace. Can be repeated', repeated)
     .option(
       '--cloudflare-token-file <file>',
       'File with an API token for Cloudflare, or - for standard input',

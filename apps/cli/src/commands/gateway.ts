@@ -1,11 +1,9 @@
 /** Commands for the HTTPS gateway. */
 import { disableGateway, enableGateway, listRoutes, showGateway } from '../gateway/routes.js';
 import { showOrChangeTraefik } from '../gateway/traefik.js';
-import type { CliCommand } from './command.js';
+import { repeated, type CliCommand } from './command.js';
 import { addCertificateCommands } from './gateway-certificates.js';
 import { addFailoverCommands } from './gateway-failover.js';
-
-const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
 
 export function addGatewayCommands(program: CliCommand): void {
   program

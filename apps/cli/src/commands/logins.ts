@@ -1,6 +1,6 @@
 /** Commands for logins through OpenID Connect. */
 import { Option } from 'commander';
-import type { CliCommand } from './command.js';
+import { repeated, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
 const { addRule, disableSso, enableSso, grant, listRules, removeRule, revoke, showSso } = lazy(
@@ -8,8 +8,6 @@ const { addRule, disableSso, enableSso, grant, listRules, removeRule, revoke, sh
 );
 
 export const roles = ['viewer', 'operator', 'deployer', 'admin'];
-const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
-
 export function withRightsOptions(command: CliCommand): CliCommand {
   return command
     .addOption(

@@ -1,7 +1,7 @@
 /** Commands for previews. `enxame deploy --preview` creates one. */
 import { parseBytes, previewAllowances } from '#libs/model';
 import { InvalidArgumentError, Option } from 'commander';
-import { wholeNumber, type CliCommand } from './command.js';
+import { repeated, wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
 const { disablePreviews, enablePreviews, listPreviews, removePreviews, resetPreview } = lazy(
@@ -47,7 +47,7 @@ export function addPreviewCommands(program: CliCommand): void {
     .option(
       '--scrub-volume <key>',
       'Volume to copy and mount in /volumes for that scrub. The others start empty. Can be repeated',
-      (key: string, earlier: string[] = []) => [...earlier, key],
+      repeated,
     )
     .example('enxame preview enable shop --domain preview.example.net --data-from shop')
     .action(enablePreviews);

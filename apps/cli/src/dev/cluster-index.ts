@@ -1,20 +1,12 @@
 /** Assigns each local cluster a small unique index, from which its kernel object names and subnets are derived. */
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readIfPresent, replaceDurablySync } from '#libs/files';
-import { dataPathPortOf, devClusterIndexMax, runRoot, stateRoot } from './layout.js';
+import { dataPathPortOf, devClusterIndexMax, runRoot, stateRoot, type DevClusterOptions } from './layout.js';
 
-export interface ClusterRecord {
-  name: string;
+export interface ClusterRecord extends DevClusterOptions {
   index: number;
-  managers: number;
-  workers: number;
   /** The nodes do not form a cluster automatically. */
   bare?: boolean;
-  heartbeatPeriodMs: number;
-  telemetryUrl?: string;
-  usernsRemap?: string;
-  /** The machine had a node of its own when the cluster last started. */
-  isBesideNode?: boolean;
 }
 
 const claimGraceMs = 60_000;

@@ -2,9 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { removeClusterData } from './cluster-data.js';
 import { readClusterRecord, releaseClusterIndex } from './cluster-index.js';
-import { waitFor } from './engine-client.js';
-import { clusterNamePattern, layOutDevCluster, runRoot } from './layout.js';
-import { shutDownNode } from './node-process.js';
+import { shutDownNode, waitFor } from './engine-client.js';
+import { checkClusterName, layOutDevCluster, runRoot, stopCommandOf } from './layout.js';
 import { lockCluster } from './supervisor.js';
 import { sweep } from './sweep.js';
 import { UserError } from '../user-error.js';
@@ -12,15 +11,9 @@ import { UserError } from '../user-error.js';
 const supervisorStopTimeoutMs = 90_000;
 
 export async function down(options: { name: string; purge: boolean }): Promise<void> {
-  if (process.getuid?.() !== 0) {
-    const command = options.name === 'dev' ? 'npm stop' : `npx enxame dev down --name ${options.name}`;
-    throw new UserError(`stopping a cluster needs root. Use: sudo ${command}`);
-  }
-  if (!clusterNamePattern.test(options.name)) {
-    throw new UserError(
-      `--name "${options.name}": must start with a lowercase letter, contain only lowercase letters, digits and "-", and be at most 20 characters long`,
-    );
-  }
+  if (process.getuid?.() !== 0)
+    throw new UserError(`stopping a cluster needs root. Use: sudo ${stopCommandOf(options.name)}`);
+  checkClusterName(options.name);
   const record = readClusterRecord(options.name);
   if (!record) {
     console.log(`there is no cluster "${options.name}"`);
@@ -36,7 +29,7 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
     );
   } else if (existsSync(layout.runDir)) {
     // The supervisor was killed: its daemons may still run.
-    await Promise.all(layout.nodes.map((node) => shutDownNode(node)));
+    await Promise.all(layout.nodes.map((node) => shutDownNode(node.config.apiSocket)));
     await sweep(layout);
   }
   if (options.purge) {

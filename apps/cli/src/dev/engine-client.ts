@@ -1,17 +1,13 @@
 /** Helpers that call a node's Docker API on its local socket. */
-import type { TextResponse } from '#libs/api-client';
 import { socketClient } from '../api.js';
 import { UserError } from '../user-error.js';
 
-export function callEngine(options: {
-  socketPath: string;
-  method: string;
-  path: string;
-  body?: unknown;
-  timeoutMs: number;
-}): Promise<TextResponse> {
-  const { socketPath, method, path, body, timeoutMs } = options;
-  return socketClient(socketPath, timeoutMs).text(method, path, { body });
+/** Asks a node's daemon to stop its containers and exit. */
+export async function shutDownNode(socketPath: string, timeoutMs = 40_000): Promise<void> {
+  // Ignore a failure: the daemon may have exited already, and the caller then removes what it has left behind.
+  await socketClient(socketPath, timeoutMs)
+    .text('POST', '/_enxame/shutdown?containers=stop')
+    .catch(() => undefined);
 }
 
 export function readEngine<T>(socketPath: string, path: string): Promise<T> {

@@ -1,4 +1,5 @@
 import { publicApiPort, type NodeConfig } from '#libs/model';
+import { UserError } from '../user-error.js';
 
 /**
  * Computes the paths, addresses and device names of a local cluster from its name and index alone. Node 1 uses the
@@ -11,7 +12,7 @@ export interface DevClusterOptions {
   telemetryUrl?: string;
   usernsRemap?: string;
   heartbeatPeriodMs: number;
-  /** The machine has a node of its own. */
+  /** The machine had a node of its own when the cluster last started. */
   isBesideNode?: boolean;
 }
 
@@ -33,7 +34,6 @@ export interface DevLayout {
   index: number;
   stateDir: string;
   runDir: string;
-  recordFile: string;
   bridge: string;
   bridgeAddress: string;
   underlaySubnet: string;
@@ -51,6 +51,17 @@ export interface DevLayout {
 }
 
 export const clusterNamePattern = /^[a-z][a-z0-9-]{0,19}$/;
+
+export function checkClusterName(name: string): void {
+  if (!clusterNamePattern.test(name))
+    throw new UserError(
+      `--name "${name}": must start with a lowercase letter, contain only lowercase letters, digits and "-", and be at most 20 characters long`,
+    );
+}
+
+export const stopCommandOf = (name: string): string =>
+  name === 'dev' ? 'npm stop' : `npx enxame dev down --name ${name}`;
+
 /**
  * Names that a local cluster cannot have, because the machine's own node uses them in the same parent directories.
  * e2e/growth.spec.ts checks this list against the code.
@@ -185,7 +196,6 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
     index,
     stateDir,
     runDir,
-    recordFile: `${stateDir}/cluster.json`,
     bridge: `enx${index}br`,
     bridgeAddress: `${underlay}.1`,
     underlaySubnet: `${underlay}.0/24`,

@@ -5,28 +5,22 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LogLimiter } from '#libs/files';
-import { callEngine } from './engine-client.js';
+import { shutDownNode } from './engine-client.js';
 import type { DevNode } from './layout.js';
 
 const agentMain = fileURLToPath(new URL('./agent.js', import.meta.url));
 const restartDelayMs = { first: 100, max: 5_000 };
 /** A daemon that has run this long is restarted at once, and its backoff starts over. */
 const steadyAfterMs = 10_000;
-const shutdownTimeoutMs = 40_000;
 
 export class NodeProcess {
-  readonly #say: (line: string) => void;
   #child: ChildProcess | undefined;
   #stopping = false;
   #crashes = 0;
   #restartTimer: NodeJS.Timeout | undefined;
   readonly #logLimiter: LogLimiter;
 
-  constructor(
-    readonly node: DevNode,
-    say: (line: string) => void,
-  ) {
-    this.#say = say;
+  constructor(readonly node: DevNode) {
     this.#logLimiter = new LogLimiter(node.logFile);
   }
 
@@ -59,7 +53,7 @@ export class NodeProcess {
       if (this.#stopping) return;
       const wasSteady = performance.now() - startedAt > steadyAfterMs;
       this.#crashes = wasSteady ? 1 : this.#crashes + 1;
-      this.#say(
+      console.log(
         `${this.node.name}: daemon exited (${signal ?? `code ${code}`}), restarting it; log: ${this.node.logFile}`,
       );
       this.#restartTimer = setTimeout(
@@ -74,31 +68,12 @@ export class NodeProcess {
     this.#stopping = true;
     clearTimeout(this.#restartTimer);
     this.#logLimiter.stop();
-    await shutDownNode(this.node);
+    await shutDownNode(this.node.config.apiSocket);
     const child = this.#child;
     if (!child) return;
     const gone = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     const timer = setTimeout(() => child.kill('SIGKILL'), 10_000);
     await gone;
     clearTimeout(timer);
-  }
-}
-
-/**
- * Asks a node's daemon to stop its containers and exit. Returns false if the daemon does not respond or reports an
- * error.
- */
-export async function shutDownNode(node: DevNode): Promise<boolean> {
-  try {
-    const answer = await callEngine({
-      socketPath: node.config.apiSocket,
-      method: 'POST',
-      path: '/_enxame/shutdown?containers=stop',
-      timeoutMs: shutdownTimeoutMs,
-    });
-    return answer.status < 300;
-  } catch {
-    // The daemon has already exited. The sweep that follows removes anything that it left behind.
-    return false;
   }
 }

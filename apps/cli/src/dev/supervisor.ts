@@ -9,12 +9,13 @@ import { join } from 'node:path';
 import { readIfPresent, replaceDurablySync } from '#libs/files';
 import type { NodeConfig } from '#libs/model';
 import type { ClusterRecord } from './cluster-index.js';
-import { callEngine, readEngine, waitFor } from './engine-client.js';
+import { readEngine, waitFor } from './engine-client.js';
 import { layOutDevCluster, type DevLayout, type DevNode } from './layout.js';
 import { NodeProcess } from './node-process.js';
 import { sweep } from './sweep.js';
 import { UserError } from '../user-error.js';
 import { createUnderlay } from './underlay.js';
+import { socketClient } from '../api.js';
 
 /** Long enough for the slowest machine: an emulated one. */
 const apiTimeoutMs = 300_000;
@@ -27,18 +28,16 @@ export function lockCluster(clusterName: string): Promise<ProcessLock | undefine
 export class Supervisor {
   #record: ClusterRecord;
   readonly #lock: ProcessLock;
-  readonly #say: (line: string) => void;
   layout: DevLayout;
   #processes: NodeProcess[];
   #restarted: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
-  constructor(record: ClusterRecord, lock: ProcessLock, say: (line: string) => void) {
+  constructor(record: ClusterRecord, lock: ProcessLock) {
     this.#record = record;
     this.#lock = lock;
-    this.#say = say;
     this.layout = layOutDevCluster(record, record.index);
-    this.#processes = this.layout.nodes.map((node) => new NodeProcess(node, say));
+    this.#processes = this.layout.nodes.map((node) => new NodeProcess(node));
   }
 
   /** Resolves when the manager reports every node as ready or, in a bare cluster, when every node's API responds. */
@@ -65,7 +64,7 @@ export class Supervisor {
       await this.#stopNodes();
       this.#record = record;
       this.layout = layOutDevCluster(record, record.index);
-      this.#processes = this.layout.nodes.map((node) => new NodeProcess(node, this.#say));
+      this.#processes = this.layout.nodes.map((node) => new NodeProcess(node));
       this.#prepare();
       writeNodeConfig(this.layout.nodes[0]!, this.#firstMembership());
       for (const process of this.#processes) process.start();
@@ -130,7 +129,7 @@ export class Supervisor {
   async #read<T>(node: DevNode, path: string): Promise<T | undefined> {
     const socketPath = node.config.apiSocket;
     if (!existsSync(socketPath)) return undefined;
-    const answer = await callEngine({ socketPath, method: 'GET', path, timeoutMs: 10_000 });
+    const answer = await socketClient(socketPath).text('GET', path);
     if (answer.status === 200) return JSON.parse(answer.body) as T;
     const { message } = JSON.parse(answer.body) as { message: string };
     // A manager that is still starting returns 503.
@@ -170,7 +169,7 @@ export class Supervisor {
       await this.#restarted?.catch(() => undefined);
       await this.#stopNodes();
       await this.#lock.release();
-      this.#say(`cluster "${this.layout.name}" has stopped; its data is kept in ${this.layout.stateDir}`);
+      console.log(`cluster "${this.layout.name}" has stopped; its data is kept in ${this.layout.stateDir}`);
     })();
     return this.#stopped;
   }

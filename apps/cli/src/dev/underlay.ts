@@ -1,10 +1,14 @@
 /**
  * The underlay network of a local cluster: one bridge, a namespace for each node except the first, and outbound NAT.
  */
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { hostMacAddress } from '#libs/model';
-import { runCommand, tryCommand } from './command.js';
 import type { DevLayout } from './layout.js';
+
+/** On failure, throws an error with the command and its stderr. */
+const run = (command: string, args: string[], input?: string): unknown =>
+  execFileSync(command, args, { input, stdio: 'pipe' });
 
 export function createUnderlay(layout: DevLayout): void {
   removeUnderlay(layout);
@@ -15,16 +19,16 @@ export function createUnderlay(layout: DevLayout): void {
   ];
   for (const node of layout.nodes) {
     if (!node.namespace) continue;
-    runCommand('ip', ['netns', 'add', node.namespace]);
+    run('ip', ['netns', 'add', node.namespace]);
     batch.push(
       `link add ${node.hostLink} address ${hostMacAddress(node.hostLink ?? '')} type veth peer name eth0 netns ${node.namespace}`,
       `link set ${node.hostLink} master ${layout.bridge} up`,
     );
   }
-  runCommand('ip', ['-batch', '-'], `${batch.join('\n')}\n`);
+  run('ip', ['-batch', '-'], `${batch.join('\n')}\n`);
   for (const node of layout.nodes) {
     if (!node.namespace) continue;
-    runCommand(
+    run(
       'ip',
       ['-netns', node.namespace, '-batch', '-'],
       `link set lo up\naddr add ${node.address}/24 dev eth0\nlink set eth0 up\nroute add default via ${layout.bridgeAddress}\n`,
@@ -60,17 +64,17 @@ ${redirecting.join('')}  chain postrouting {
 }
 `,
   );
-  runCommand('nft', ['-f', script]);
+  run('nft', ['-f', script]);
   rmSync(script);
 }
 
-/** Removes only what exists, so it also cleans up after a run that was killed. */
+/** Ignores failures, because a run that was killed may have created only some of these objects. */
 export function removeUnderlay(layout: DevLayout): void {
   for (const node of layout.nodes) {
     if (node.namespace && existsSync(`/run/netns/${node.namespace}`))
-      tryCommand('ip', ['netns', 'del', node.namespace]);
-    if (node.hostLink) tryCommand('ip', ['link', 'del', node.hostLink]);
+      spawnSync('ip', ['netns', 'del', node.namespace]);
+    if (node.hostLink) spawnSync('ip', ['link', 'del', node.hostLink]);
   }
-  tryCommand('ip', ['link', 'del', layout.bridge]);
-  tryCommand('nft', ['delete', 'table', 'ip', layout.nftTable]);
+  spawnSync('ip', ['link', 'del', layout.bridge]);
+  spawnSync('nft', ['delete', 'table', 'ip', layout.nftTable]);
 }

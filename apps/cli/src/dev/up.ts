@@ -20,16 +20,19 @@ import {
 } from './cluster-index.js';
 import { waitFor } from './engine-client.js';
 import {
-  clusterNamePattern,
+  checkClusterName,
   devNodesMax,
   layOutDevCluster,
   runRoot,
   stateRoot,
+  stopCommandOf,
   takenFolders,
 } from './layout.js';
 import { findOwnNode, untilOwnNode } from './own-node.js';
 import { dataPathPortIn, lockCluster, Supervisor } from './supervisor.js';
 import { UserError } from '../user-error.js';
+import { deployDemo } from '../demo.js';
+import { printBareScreen, printScreen, readyMark } from '../screen.js';
 
 export interface UpOptions {
   name: string;
@@ -40,26 +43,23 @@ export interface UpOptions {
   usernsRemap?: string;
   /** The nodes wait for `docker swarm init` and `join`. */
   bare?: boolean;
+  demo: boolean;
+  /** Print a login link. The link is an API token, so creating it opens the HTTPS port. */
+  dashboard?: boolean;
   detach: boolean;
-  /** Called when all nodes are ready, to deploy the demo and print the start screen. */
-  afterReady: (supervisor: Supervisor) => Promise<void>;
 }
 
 const detachedStartTimeoutMs = 900_000;
 const managersMax = 7;
 const defaultDataPathPort = 4789;
 
-export function checkUpOptions(options: UpOptions): void {
+function checkUpOptions(options: UpOptions): void {
   if (process.getuid?.() !== 0) {
     throw new UserError(
       `starting a cluster needs root, to create namespaces, mounts and cgroups. Use: sudo npx enxame ${process.argv.slice(2).join(' ')}`,
     );
   }
-  if (!clusterNamePattern.test(options.name)) {
-    throw new UserError(
-      `--name "${options.name}": must start with a lowercase letter, contain only lowercase letters, digits and "-", and be at most 20 characters long`,
-    );
-  }
+  checkClusterName(options.name);
   if (takenFolders.includes(options.name) && readClusterRecord(options.name) === undefined) {
     throw new UserError(
       `--name "${options.name}" is reserved: the cluster would be stored in ${stateRoot}/${options.name}, which this machine's node uses. Choose another name`,
@@ -126,7 +126,7 @@ export async function up(options: UpOptions): Promise<void> {
   // A detached supervisor writes to its own log file, so limit that file's size.
   if (process.env['ENXAME_DETACHED'] === '1') new LogLimiter(supervisorLog(options.name)).start();
   const record = prepareRecord(options);
-  const supervisor = new Supervisor(record, lock, (line) => console.log(line));
+  const supervisor = new Supervisor(record, lock);
   if (record.isBesideNode) console.log(besideNode(supervisor));
   const stopped = new Promise<void>((resolve) => {
     const end = (): void => {
@@ -140,7 +140,9 @@ export async function up(options: UpOptions): Promise<void> {
   });
   try {
     await supervisor.start();
-    await options.afterReady(supervisor);
+    if (options.demo && !options.bare) await deployDemo(supervisor.layout.nodes[0]!.config.apiSocket);
+    if (options.bare) printBareScreen(supervisor.layout);
+    else await printScreen(supervisor.layout, options);
     await Promise.race([giveWay(supervisor, record), stopped]);
   } catch (error) {
     await supervisor.stop();
@@ -156,8 +158,7 @@ function supervisorLog(clusterName: string): string {
 function alreadyRunning(name: string): string {
   const pidFile = `${runRoot}/${name}/supervisor.pid`;
   const pid = existsSync(pidFile) ? ` (process ${readFileSync(pidFile, 'utf8').trim()})` : '';
-  const stop = name === 'dev' ? 'npm stop' : `npx enxame dev down --name ${name}`;
-  return `cluster "${name}" is already running${pid}. Stop it with: ${stop}`;
+  return `cluster "${name}" is already running${pid}. Stop it with: ${stopCommandOf(name)}`;
 }
 
 /** An existing cluster must keep its size, because its state on disk belongs to those nodes. */
@@ -220,6 +221,3 @@ async function upDetached(options: UpOptions): Promise<void> {
   });
   child.unref();
 }
-
-/** Marks the last line of the start screen. A detached start waits for it to know that the cluster is ready. */
-export const readyMark = 'Stop it with:';

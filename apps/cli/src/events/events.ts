@@ -4,6 +4,7 @@ import { apiClient } from '../api.js';
 import { printable, warn } from '../output.js';
 import { printJson } from '../print-json.js';
 import { fullServiceName } from '../service-name.js';
+import { shownTime } from '../tokens/tokens.js';
 
 interface EventOptions {
   since?: string;
@@ -41,8 +42,5 @@ function linesOf({ time, firstTime, count, kind, level, message, details = [] }:
 
 function localTime(time: string): string {
   const date = new Date(time);
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000)
-    .toISOString()
-    .slice(0, 19)
-    .replace('T', ' ');
+  return shownTime(new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString());
 }

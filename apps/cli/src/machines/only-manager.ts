@@ -26,7 +26,7 @@ export async function reinstallOnlyManager(
   );
   await confirm([step], options);
   const machine = machineAt(host);
-  await runStep(step, { machine: machineAt, manager: () => machine });
+  await runStep(step, machine);
   const nodes = (): Promise<DockerNode[]> => callNode(machine, 'GET', '/nodes');
   const isReady = ({ Status }: DockerNode): boolean => Status.State === 'ready';
   try {

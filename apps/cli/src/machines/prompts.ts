@@ -19,7 +19,7 @@ export async function askYesOrNo(question: string): Promise<boolean> {
 /** Asks a yes-or-no question. Returns false without asking if there is no terminal. */
 export async function offer(question: string): Promise<boolean> {
   if (!process.stdin.isTTY || !process.stdout.isTTY) return false;
-  return /^y(es)?$/i.test((await ask(`${question} [y/N] `, process.stdout)).trim());
+  return askYesOrNo(question);
 }
 
 /** Returns the index of the chosen item, or undefined without a terminal. */

@@ -52,11 +52,7 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
     return removeDeadMachine(host, options);
   }
   const manager = await otherManager(machine, options.name);
-  const plan = planRemoval({
-    machine,
-    ...(manager?.nodes === undefined ? {} : { nodes: manager.nodes }),
-    withState: options.purge,
-  });
+  const plan = planRemoval({ machine, nodes: manager?.nodes, withState: options.purge });
   const byHand = leftToUser(machine, options.purge);
   if (plan.problem === undefined && plan.steps.length === 0) {
     if (byHand !== undefined) throw new UserError(byHand);
@@ -100,7 +96,7 @@ async function checkVolumes(
 /** Throws if a service can run on no other node, and warns of lesser effects. */
 async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Promise<void> {
   const forget = steps.find((step) => step.do === 'forget');
-  if (forget === undefined || !('nodeId' in forget)) return;
+  if (forget === undefined) return;
   const { nodeId, name } = forget;
   const isDrained = steps.some((step) => step.do === 'drain');
   const plan = await ask<ActionPlan>(manager, `nodes/${nodeId}/plan`, { availability: 'drain' });
@@ -156,9 +152,8 @@ async function carryOutRemoval(
       'Warning: this is the cluster\'s last machine, so its services, secrets and configs are erased. To keep them, back up the cluster first, or uninstall with "apt remove enxame" instead',
     );
   await confirm(steps, options);
-  const reach = { machine: machineAt, manager: () => machineAt(manager?.host ?? host) };
   const warnings: string[] = [];
-  for (const step of steps) warnings.push(...(await runStep(step, reach)));
+  for (const step of steps) warnings.push(...(await runStep(step, machineAt(manager?.host ?? host))));
   const isRemoved = (other: string): boolean => isSameLogin(other, host) || names.includes(hostNameOf(other));
   for (const name of new Set([options.name ?? defaultContext, currentContextName()])) {
     for (const line of await dropFromContext(name, isRemoved, manager?.host)) console.log(line);

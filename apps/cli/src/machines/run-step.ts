@@ -5,7 +5,7 @@ import { disconnect } from '../ssh.js';
 import { UserError, readFileOf } from '../user-error.js';
 import { whenAptIsFree } from './apt-lock.js';
 import { clusterPorts, packageFolder } from './machine-facts.js';
-import { callNode, sshArgumentsOf, type Machine } from './machine.js';
+import { callNode, machineAt, sshArgumentsOf, type Machine } from './machine.js';
 import {
   awaited,
   listTasks,
@@ -19,12 +19,6 @@ import {
 } from './moved-services.js';
 import type { Step } from './step.js';
 import { waitForNode } from './wait-for-node.js';
-
-export interface Reach {
-  machine(host: string): Machine;
-  /** A manager that stays in the cluster. */
-  manager(): Machine;
-}
 
 const drainWaitMs = 120_000;
 const roleWaitMs = 60_000;
@@ -112,51 +106,49 @@ trap 'rm -f "$log"' EXIT
 apt-get "$1" -qq -y -o DPkg::Lock::Timeout=120 enxame < /dev/null > "$log" 2>&1 || { tail -n 20 "$log" >&2; exit 1; }
 ${warningsInLog}`;
 
-/** Returns the step's warnings, one in each line. */
-export async function runPlanStep(step: Step, reach: Reach): Promise<string | void> {
+/** `manager` must stay in the cluster. Returns the step's warnings, one in each line. */
+export async function runPlanStep(step: Step, manager: Machine): Promise<string | void> {
   switch (step.do) {
     case 'install': {
-      const machine = reach.machine(step.host);
+      const machine = machineAt(step.host);
       const [version, content] = step.file === undefined ? [step.version, ''] : ['', readFileOf(step.file)];
       return whenAptIsFree(machine, () => machine.run(installation, [version], content));
     }
     case 'open-ports':
-      await reach.machine(step.host).run(opening, [step.firewall, ...step.ports]);
+      await machineAt(step.host).run(opening, [step.firewall, ...step.ports]);
       return;
     case 'add-user':
-      await reach.machine(step.host).run(addingUser, [step.user]);
+      await machineAt(step.host).run(addingUser, [step.user]);
       return disconnect(sshArgumentsOf(step.host));
     case 'begin': {
       const pool = step.addressPool === undefined ? {} : { DefaultAddrPool: [step.addressPool] };
       const { encryption: DataPath } = step;
       const spec = DataPath === undefined ? {} : { Spec: { EncryptionConfig: { DataPath } } };
-      return enterSwarm(reach.machine(step.host), 'init', { SubnetSize: 24, ...pool, ...spec });
+      return enterSwarm(machineAt(step.host), 'init', { SubnetSize: 24, ...pool, ...spec });
     }
     case 'join':
-      return join(reach.machine(step.host), reach.manager(), step.as);
+      return join(machineAt(step.host), manager, step.as);
     case 'encrypt':
-      return encrypt(reach.manager(), step.encryption);
+      return encrypt(manager, step.encryption);
     case 'promote':
-      await changeNode(reach.manager(), step.nodeId, { Role: 'manager' });
-      return untilNode(reach.manager(), step.nodeId, 'the promotion', ({ ManagerStatus }) =>
-        Boolean(ManagerStatus),
-      );
+      await changeNode(manager, step.nodeId, { Role: 'manager' });
+      return untilNode(manager, step.nodeId, 'the promotion', ({ ManagerStatus }) => Boolean(ManagerStatus));
     case 'demote':
-      await changeNode(reach.manager(), step.nodeId, { Role: 'worker' });
-      return untilNode(reach.manager(), step.nodeId, 'the demotion', ({ ManagerStatus }) => !ManagerStatus);
+      await changeNode(manager, step.nodeId, { Role: 'worker' });
+      return untilNode(manager, step.nodeId, 'the demotion', ({ ManagerStatus }) => !ManagerStatus);
     case 'drain':
-      return drain(reach.manager(), step);
+      return drain(manager, step);
     case 'leave':
-      await callNode(reach.machine(step.host), 'POST', '/swarm/leave?force=1');
+      await callNode(machineAt(step.host), 'POST', '/swarm/leave?force=1');
       return;
     case 'forget':
-      await callNode(reach.manager(), 'DELETE', `/nodes/${step.nodeId}?force=1`);
+      await callNode(manager, 'DELETE', `/nodes/${step.nodeId}?force=1`);
       return;
     case 'close-ports':
-      await reach.machine(step.host).run(closing);
+      await machineAt(step.host).run(closing);
       return;
     case 'uninstall': {
-      const machine = reach.machine(step.host);
+      const machine = machineAt(step.host);
       return whenAptIsFree(machine, () => machine.run(removal, [step.withState ? 'purge' : 'remove']));
     }
   }

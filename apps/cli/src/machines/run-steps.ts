@@ -1,8 +1,9 @@
 /** Shows a plan, asks for confirmation and runs its steps with progress. */
 import { UserError } from '../user-error.js';
-import { runPlanStep, type Reach } from './run-step.js';
+import { runPlanStep } from './run-step.js';
 import { askWhetherToGoOn } from './prompts.js';
 import { describeStep, planLines, type Step } from './step.js';
+import { type Machine } from './machine.js';
 
 export function refusal(problems: readonly string[]): UserError {
   return new UserError(`cannot continue; nothing was changed\n  ${problems.join('\n  ')}`);
@@ -16,7 +17,7 @@ export async function confirm(steps: readonly Step[], options: { yes: boolean })
 const progressIntervalMs = 15_000;
 
 /** Returns the step's warnings, which it has printed. */
-export async function runStep(step: Step, reach: Reach): Promise<string[]> {
+export async function runStep(step: Step, manager: Machine): Promise<string[]> {
   const title = `${step.name}: ${describeStep(step)}`;
   const startedAtMs = performance.now();
   const progress = setInterval(() => {
@@ -24,7 +25,7 @@ export async function runStep(step: Step, reach: Reach): Promise<string[]> {
   }, progressIntervalMs);
   let warnings: string[];
   try {
-    warnings = ((await runPlanStep(step, reach)) || '').split('\n').filter(Boolean);
+    warnings = ((await runPlanStep(step, manager)) || '').split('\n').filter(Boolean);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new UserError(

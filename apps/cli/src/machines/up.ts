@@ -6,7 +6,6 @@ import { checkContextName, readContext } from '../endpoint/docker-contexts.js';
 import { managersIn } from '../endpoint/managers-of-context.js';
 import { counted } from '../status/screen.js';
 import { UserError } from '../user-error.js';
-import type { Reach } from './run-step.js';
 import { provideContext } from './docker-context.js';
 import {
   clusterEndpoint,
@@ -46,10 +45,10 @@ export async function growCluster(hosts: string[], options: UpOptions): Promise<
   });
   const { problems, steps } = planGrowth({
     machines,
-    ...(known === undefined ? {} : { known }),
+    known,
     version: versionOfPackage(options.package),
     packageFor,
-    ...(options.encryption === undefined ? {} : { encryption: options.encryption }),
+    encryption: options.encryption,
   });
   console.log(`${machineTable(machines).join('\n')}\n`);
   if (problems.length > 0) throw refusal(problems);
@@ -59,9 +58,8 @@ export async function growCluster(hosts: string[], options: UpOptions): Promise<
   else console.log('Nothing to do.');
   const started = steps.find((step) => step.do === 'begin')?.host;
   const manager = machineAt(machines.find(isManager)?.host ?? known?.host ?? started ?? hosts[0]!);
-  const reach: Reach = { machine: machineAt, manager: () => manager };
-  await prepareAll(steps, reach);
-  for (const step of steps.filter((one) => !isPreparation(one))) await runStep(step, reach);
+  await prepareAll(steps, manager);
+  for (const step of steps.filter((one) => !isPreparation(one))) await runStep(step, manager);
   const nodes = await waitUntilReady(manager);
   const logins = managerLogins(nodes, [...machines, ...(known ? [known] : [])], manager.host, options.name);
   const { commands, warnings } = await provideContext(options.name, logins);
@@ -121,12 +119,12 @@ function machineTable(machines: readonly MachineFacts[]): string[] {
 const isPreparation = (step: Step): boolean => ['install', 'open-ports', 'add-user'].includes(step.do);
 
 /** Prepares all machines in parallel, and runs each machine's steps in order. */
-async function prepareAll(steps: readonly Step[], reach: Reach): Promise<void> {
+async function prepareAll(steps: readonly Step[], manager: Machine): Promise<void> {
   const preparations = steps.filter(isPreparation);
   const names = new Set(preparations.map(({ name }) => name));
   const results = await Promise.allSettled(
     [...names].map(async (name) => {
-      for (const step of preparations.filter((one) => one.name === name)) await runStep(step, reach);
+      for (const step of preparations.filter((one) => one.name === name)) await runStep(step, manager);
     }),
   );
   const failed = results.find((result) => result.status === 'rejected');

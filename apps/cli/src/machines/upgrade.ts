@@ -198,7 +198,7 @@ async function upgradeNode(
   isHome: boolean,
 ): Promise<void> {
   const machine = machineAt(step.host);
-  await runStep(step, { machine: machineAt, manager: () => machine }).catch(async (cause: Error) => {
+  await runStep(step, machine).catch(async (cause: Error) => {
     throw new UserError(`${cause.message}${back}${isHome ? await rescueHome(step) : ''}`, { cause });
   });
   try {
@@ -222,9 +222,8 @@ async function rescueHome({ host, name, from, version }: UpgradePlan['steps'][nu
     );
   if (await succeeds(machine.run(awaitingNode(0)))) return '';
   const before = releaseOf(from) ?? version;
-  const reach = { machine: machineAt, manager: () => machine };
   return before !== version &&
-    (await succeeds(runStep({ do: 'install', host, name, version: before }, reach)))
+    (await succeeds(runStep({ do: 'install', host, name, version: before }, machine)))
     ? `\n${name} is back on Enxame ${before}, because it has volumes whose standby takes over from a node that stays away.`
     : `\nWarning: ${takeoverWarning([name])}`;
 }

@@ -1,7 +1,6 @@
 /** A client for the Docker API of dockerd or Enxame, on a Unix socket. */
 import { ApiError, messageOf } from '#libs/api-client';
 import { socketClient } from '../api.js';
-import { callEngine } from '../dev/engine-client.js';
 import { UserError } from '../user-error.js';
 
 /** Long, because the engine measures volumes file by file. */
@@ -32,13 +31,7 @@ export class Engine {
   }
 
   async call<T>(method: string, path: string, body?: unknown): Promise<T> {
-    const answer = await callEngine({
-      socketPath: this.socket,
-      method,
-      path,
-      timeoutMs: answerWaitMs,
-      ...(body === undefined ? {} : { body }),
-    });
+    const answer = await socketClient(this.socket, answerWaitMs).text(method, path, { body });
     if (answer.status >= 400) throw new UserError(`${this.name}: ${messageOf(answer.body)}`);
     return (
       answer.status === 200 || answer.status === 201 ? JSON.parse(answer.body || 'null') : undefined

@@ -56,8 +56,7 @@ export async function migrate(options: MigrateOptions): Promise<void> {
   if (plan.problems.length > 0)
     throw new UserError(`cannot migrate; nothing was changed\n  ${plan.problems.join('\n  ')}`);
   await askWhetherToGoOn(options);
-  const tell = (words: string): void => console.log(words);
-  const preparation = { from, to, old, plan, secrets, folder: file.folder, tell };
+  const preparation = { from, to, old, plan, secrets, folder: file.folder };
   let late: string[];
   try {
     late = await execute(preparation, { file, journal, target });

@@ -22,16 +22,15 @@ export interface Preparation {
   secrets: ReadonlyMap<string, SecretValue>;
   /** The directory that holds the state of the volume copies. */
   folder: string;
-  tell(words: string): void;
 }
 
 const clusterWaitMs = 60_000;
 
 export async function prepare(preparation: Preparation, taken: Record<Kind, string[]>): Promise<void> {
-  const { to, plan, secrets, tell } = preparation;
+  const { to, plan, secrets } = preparation;
   if (plan.cluster !== undefined) {
     await beginCluster(to, plan.cluster);
-    tell('Created an Enxame cluster');
+    console.log('Created an Enxame cluster');
   }
   await labelNode(preparation);
   const isMissing = (kind: Kind, name: string): boolean => !taken[kind].includes(name);
@@ -57,7 +56,7 @@ export async function prepare(preparation: Preparation, taken: Record<Kind, stri
   }
   for (const copy of await volumeCopies(preparation)) {
     await copyAll(copy);
-    tell(`${copy.name}: copied`);
+    console.log(`${copy.name}: copied`);
   }
 }
 
@@ -120,7 +119,7 @@ async function newIds({ to, old, plan }: Preparation): Promise<Map<string, strin
 }
 
 /** Images that Enxame already has are not sent again. */
-async function bringImages({ from, to, plan, tell }: Preparation): Promise<void> {
+async function bringImages({ from, to, plan }: Preparation): Promise<void> {
   const list = (): Promise<Pick<Image, 'Id' | 'RepoTags'>[]> => to.get('/images/json');
   let there = await list();
   const has = (id: string, tag?: string): boolean =>
@@ -128,7 +127,7 @@ async function bringImages({ from, to, plan, tell }: Preparation): Promise<void>
   const tags = plan.images.flatMap(({ Id, RepoTags }) => tagsOf(RepoTags).filter((tag) => !has(Id, tag)));
   if (tags.length > 0) {
     await from.sendImages(tags, to);
-    tell(`${tags.join(', ')}: copied`);
+    console.log(`${tags.join(', ')}: copied`);
   }
   there = await list();
   for (const { id, name } of plan.imageNames) {
@@ -138,7 +137,7 @@ async function bringImages({ from, to, plan, tell }: Preparation): Promise<void>
     await to.post(
       `/images/${loaded}/tag?repo=${encodeURIComponent(repository)}&tag=${encodeURIComponent(tag)}`,
     );
-    tell(`${name}: copied`);
+    console.log(`${name}: copied`);
   }
 }
 

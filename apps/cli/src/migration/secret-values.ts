@@ -6,6 +6,7 @@ import { closeSync, constants, fstatSync, openSync, readFileSync } from 'node:fs
 import { createInterface } from 'node:readline/promises';
 import { readFileOf, UserError } from '../user-error.js';
 import type { Container, Payload } from './facts.js';
+import { readProcessFile } from '../leftovers.js';
 
 export interface SecretValue {
   value: Buffer;
@@ -36,7 +37,7 @@ export function readFromContainers(
   const found = new Map<string, SecretValue>();
   const plain = secrets.filter(({ Spec }) => Spec.Templating === undefined);
   for (const { State, Name } of containers.filter((one) => one.State.Running)) {
-    const mounts = textOf(`/proc/${State.Pid}/mountinfo`);
+    const mounts = readProcessFile(State.Pid, 'mountinfo');
     for (const { ID, Spec } of plain.filter((secret) => !found.has(secret.Spec.Name))) {
       const place = secretPlace(mounts, ID);
       const value = place && readMounted(`/proc/${State.Pid}/root${place.path}`, place.device);
@@ -80,14 +81,6 @@ function readMounted(path: string, device: number): Buffer | undefined {
     return stat.isFile() && stat.dev === device ? readFileSync(file) : undefined;
   } finally {
     closeSync(file);
-  }
-}
-
-function textOf(file: string): string {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return '';
   }
 }
 

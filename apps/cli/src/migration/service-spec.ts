@@ -21,37 +21,24 @@ export function withIds(spec: ServiceSpec, ids: ReadonlyMap<string, string>): Se
   const { Networks, ...rest } = spec;
   const { ContainerSpec, Placement, ...task } = spec.TaskTemplate;
   const idOf = (id: string): string => ids.get(id) ?? id;
+  const withNodeId = (constraint: string): string =>
+    constraint.replace(
+      /^(\s*node\.id\s*[=!]=\s*)(\S+)/,
+      (_, before: string, id: string) => before + idOf(id),
+    );
   const networks = (task.Networks ?? Networks ?? []).map((one) => ({ ...one, Target: idOf(one.Target) }));
   return {
     ...rest,
     TaskTemplate: {
       ...task,
       Networks: networks,
-      ...(Placement === undefined
-        ? {}
-        : { Placement: { ...Placement, ...constraintsWith(Placement, idOf) } }),
-      ...(ContainerSpec === undefined
-        ? {}
-        : {
-            ContainerSpec: {
-              ...ContainerSpec,
-              Secrets: (ContainerSpec.Secrets ?? []).map((one) => ({ ...one, SecretID: idOf(one.SecretID) })),
-              Configs: (ContainerSpec.Configs ?? []).map((one) => ({ ...one, ConfigID: idOf(one.ConfigID) })),
-            },
-          }),
+      Placement: Placement && { ...Placement, Constraints: Placement.Constraints?.map(withNodeId) },
+      ContainerSpec: ContainerSpec && {
+        ...ContainerSpec,
+        Secrets: (ContainerSpec.Secrets ?? []).map((one) => ({ ...one, SecretID: idOf(one.SecretID) })),
+        Configs: (ContainerSpec.Configs ?? []).map((one) => ({ ...one, ConfigID: idOf(one.ConfigID) })),
+      },
     },
-  };
-}
-
-function constraintsWith(
-  { Constraints }: { Constraints?: string[] },
-  idOf: (id: string) => string,
-): { Constraints?: string[] } {
-  if (!Constraints) return {};
-  return {
-    Constraints: Constraints.map((text) =>
-      text.replace(/^(\s*node\.id\s*[=!]=\s*)(\S+)/, (_, before: string, id: string) => before + idOf(id)),
-    ),
   };
 }
 

@@ -23,35 +23,20 @@ export interface SelfTestReport {
 
 const timeoutMs = 900_000;
 
-const failedSteps = {
-  image: 'cannot store an image',
-  network: 'cannot create a network',
-  start: 'cannot start a container',
-  exec: 'cannot run a command in a container',
-  user: 'does not let a container change its user',
-  signal: "does not let a container's processes signal each other",
-  'shared-memory': 'does not let a container use shared memory',
-  'memory-limit': 'does not enforce memory limits',
-  dns: 'has no working DNS in containers',
-  outgoing: 'does not forward outgoing traffic of containers',
-  'published-port': 'does not answer on published ports',
-  vxlan: 'cannot create overlay networks',
-} as const satisfies Record<SelfTestStep, string>;
-
-const stepNames = {
-  image: 'storing an image',
-  network: 'creating a network',
-  start: 'container startup',
-  exec: 'exec',
-  user: 'changing user',
-  signal: 'signals',
-  'shared-memory': 'shared memory',
-  'memory-limit': 'memory limits',
-  dns: 'DNS',
-  outgoing: 'outgoing traffic',
-  'published-port': 'published ports',
-  vxlan: 'VXLAN',
-} as const satisfies Record<SelfTestStep, string>;
+const stepWords = {
+  image: { name: 'storing an image', failure: 'cannot store an image' },
+  network: { name: 'creating a network', failure: 'cannot create a network' },
+  start: { name: 'container startup', failure: 'cannot start a container' },
+  exec: { name: 'exec', failure: 'cannot run a command in a container' },
+  user: { name: 'changing user', failure: 'does not let a container change its user' },
+  signal: { name: 'signals', failure: "does not let a container's processes signal each other" },
+  'shared-memory': { name: 'shared memory', failure: 'does not let a container use shared memory' },
+  'memory-limit': { name: 'memory limits', failure: 'does not enforce memory limits' },
+  dns: { name: 'DNS', failure: 'has no working DNS in containers' },
+  outgoing: { name: 'outgoing traffic', failure: 'does not forward outgoing traffic of containers' },
+  'published-port': { name: 'published ports', failure: 'does not answer on published ports' },
+  vxlan: { name: 'VXLAN', failure: 'cannot create overlay networks' },
+} as const satisfies Record<SelfTestStep, { name: string; failure: string }>;
 
 /** One line for each reason why steps did not run. */
 function untestedLines(nodes: readonly Pick<TestedNode, 'name' | 'steps'>[]): string[] {
@@ -62,7 +47,7 @@ function untestedLines(nodes: readonly Pick<TestedNode, 'name' | 'steps'>[]): st
       const group = byReason.get(one.reason) ?? { names: new Set(), steps: new Set() };
       byReason.set(one.reason, group);
       group.names.add(name);
-      group.steps.add(stepNames[one.step] ?? one.step);
+      group.steps.add(stepWords[one.step]?.name ?? one.step);
     }
   }
   return [...byReason].map(
@@ -142,7 +127,7 @@ function failureFinding(
 ): Found {
   return {
     ...problem(
-      `Node ${name} ${failedSteps[step] ?? `failed step ${step}`}: ${error}`,
+      `Node ${name} ${stepWords[step]?.failure ?? `failed step ${step}`}: ${error}`,
       ...suspects.map(({ command }) => at(command)),
     ),
     details: suspects.map(({ reason }) => `Likely cause: ${reason}.`),

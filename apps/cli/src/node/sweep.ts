@@ -5,9 +5,8 @@ import { fileURLToPath } from 'node:url';
 import { machineNode } from '#libs/configuration';
 import { isServed, removeDeadSocket } from '#libs/files';
 import { listClusterRecords } from '../dev/cluster-index.js';
-import { tryCommand } from '../dev/command.js';
 import { down } from '../dev/down.js';
-import { callEngine, waitFor } from '../dev/engine-client.js';
+import { shutDownNode, waitFor } from '../dev/engine-client.js';
 import { runRoot, takenFolders } from '../dev/layout.js';
 import {
   endProcessesOf,
@@ -29,7 +28,8 @@ export async function sweepNode(): Promise<void> {
     if (isRunByThisProgram(name)) await down({ name, purge: false });
   }
   const graceMs = config.shutdownTimeoutMs ?? usualGraceMs;
-  await endContainers(config.apiSocket, graceMs);
+  // Let the agent stop the containers if it runs, because it knows their stop signals and grace periods.
+  await shutDownNode(config.apiSocket, graceMs + shutdownTimeoutMs);
   // Otherwise systemd would restart the node.
   spawnSync('systemctl', ['stop', 'enxame.service'], { stdio: 'ignore' });
   const ownFolders = takenFolders.map((folder) => `${config.stateDir}/${folder}/`);
@@ -50,21 +50,8 @@ export async function sweepNode(): Promise<void> {
     if (listener.kind === 'unix') await removeDeadSocket(listener.path);
   }
   // Remove the directory only if it is empty, because local clusters keep their sockets there too.
-  if (existsSync(runRoot) && readdirSync(runRoot).length === 0) tryCommand('rmdir', [runRoot]);
+  if (existsSync(runRoot) && readdirSync(runRoot).length === 0) spawnSync('rmdir', [runRoot]);
   console.log(`Stopped the node and its containers. Its data is still in ${config.stateDir}.`);
-}
-
-/**
- * Stops the containers with their own stop signals and grace periods. If the agent is not running, the caller ends
- * them afterwards.
- */
-async function endContainers(socketPath: string, graceMs: number): Promise<void> {
-  try {
-    const path = '/_enxame/shutdown?containers=stop';
-    await callEngine({ socketPath, method: 'POST', path, timeoutMs: graceMs + shutdownTimeoutMs });
-  } catch {
-    // The agent is already stopped, but its containers may still be running.
-  }
 }
 
 /** Whether this installation runs the cluster's supervisor. False for a cluster started from a source checkout. */
