@@ -44,6 +44,9 @@ export function exactFirst<T extends { title: string }>(search: string, results:
   return results.toSorted((a, b) => rank(a) - rank(b));
 }
 
+export const labelPairs = (labels: Record<string, string>): string[] =>
+  Object.entries(labels).map((pair) => pair.join('='));
+
 /** One `KEY=VALUE` per line. Throws for a line without a usable key. */
 export function parseLabels(text: string): Record<string, string> {
   const entries = text.split('\n').flatMap((line, index) => {

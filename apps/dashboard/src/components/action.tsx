@@ -48,3 +48,7 @@ export function Action({ label, icon, needs, run, refusal, rowName, isPrimary }:
     </button>
   );
 }
+
+export const LogsAction = ({ to, rowName }: { to: string; rowName?: string }) => (
+  <Action label="Logs" icon="logs" needs="operator" run={to} rowName={rowName} />
+);

@@ -37,6 +37,25 @@ export const notifyFailure = (error: Error): void => notify(sentence(error.messa
 /** Opens a dialog that needs the server's plan first. If the server would refuse the action, this says why instead. */
 export const askWhenPlanned = (asked: Promise<Question>): void => void asked.then(ask, notifyFailure);
 
+interface TextFieldProps {
+  label: string;
+  name: string;
+  hint?: string;
+  placeholder?: string;
+  defaultValue?: string;
+  isOptional?: boolean;
+}
+
+export function TextField({ label, hint, isOptional, ...input }: TextFieldProps) {
+  return (
+    <label class="field">
+      {label}
+      <input {...input} required={!isOptional} spellcheck={false} autocomplete="off" autocapitalize="off" />
+      {hint && <span class="note">{hint}</span>}
+    </label>
+  );
+}
+
 /** The browser's own modal dialog, which traps the focus, closes on Escape and gives the focus back. */
 export function Modal(props: {
   label: string;

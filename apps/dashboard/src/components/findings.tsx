@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks';
 import { useNodes } from '../api/cluster.js';
 import { href } from '../shell/router.js';
 import { Icon } from './icons.js';
-import { Command, type Tone } from './parts.js';
+import { Command, Section, type Tone } from './parts.js';
 
 interface ProblemProps {
   tone: Tone;
@@ -92,3 +92,10 @@ export function Findings({
     </ul>
   );
 }
+
+export const FindingsSection = ({ title, ...props }: { title: string } & Parameters<typeof Findings>[0]) =>
+  props.findings.length > 0 && (
+    <Section title={title}>
+      <Findings {...props} />
+    </Section>
+  );

@@ -128,6 +128,14 @@ export function Filter({ label }: { label: string }) {
   );
 }
 
+export function IconButton({ icon, label, run }: { icon: IconName; label: string; run(): void }) {
+  return (
+    <button type="button" class="button quiet" aria-label={label} title={label} onClick={run}>
+      <Icon name={icon} />
+    </button>
+  );
+}
+
 /** A shell command with a button that copies it. A trailing `   # comment` is shown dimmed, and not copied. */
 export function Command({ text }: { text: string }) {
   const [command = '', comment] = text.split('   # ');
@@ -138,15 +146,11 @@ export function Command({ text }: { text: string }) {
         {command}
         {comment && <span> # {comment}</span>}
       </code>
-      <button
-        type="button"
-        class="button quiet"
-        aria-label="Copy command"
-        title="Copy command"
-        onClick={() => copy().then(() => notify('Copied'), notifyFailure)}
-      >
-        <Icon name="copy" />
-      </button>
+      <IconButton
+        icon="copy"
+        label="Copy command"
+        run={() => copy().then(() => notify('Copied'), notifyFailure)}
+      />
     </div>
   );
 }

@@ -33,15 +33,20 @@ export function shownPlan(
   return { text, field };
 }
 
-export function Differences({ differences }: Pick<HistoryEntry, 'differences'>) {
+/** Only a deployment's differences have the extra fields. `change` is shown if the values are hidden. */
+type Difference = HistoryEntry['differences'][number] & { change?: string; overwrites?: boolean };
+
+export function Differences({ differences }: { differences: readonly Difference[] }) {
   return (
     <dl class="differences">
-      {differences.map(({ field, before, after }) => (
+      {differences.map(({ field, before, after, change, overwrites }) => (
         <div key={field}>
           <dt>{field}</dt>
           <dd>
             {before !== undefined && <del>{before}</del>}
             {after !== undefined && <ins>{after}</ins>}
+            {(before ?? after) === undefined && change}
+            {overwrites && <div class="bad-text">overwrites a change that was made outside a deployment</div>}
           </dd>
         </div>
       ))}

@@ -5,7 +5,7 @@ import { useNodeNames } from '../api/cluster.js';
 import { useLive, useLivePaths } from '../api/live.js';
 import { number, sentence, shortImage, shortTaskName } from '../format.js';
 import { href, parameter } from '../shell/router.js';
-import { Action } from './action.js';
+import { Action, LogsAction } from './action.js';
 import { Badge, Choice, Empty, Filter, Missing, NoMatch, Section, Time, type State } from './parts.js';
 import { Table, TwoLines, type Column } from './table.js';
 
@@ -103,13 +103,7 @@ export function TaskList({ owner }: { owner: Owner }) {
       class: 'row-actions',
       cell: ({ id, name, state }) => (
         <>
-          <Action
-            label="Logs"
-            rowName={shortTaskName(name)}
-            icon="logs"
-            needs="operator"
-            run={href('tasks', id, 'logs')}
-          />
+          <LogsAction to={href('tasks', id, 'logs')} rowName={shortTaskName(name)} />
           <Action
             label="Shell"
             rowName={shortTaskName(name)}

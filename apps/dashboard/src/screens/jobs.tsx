@@ -2,7 +2,7 @@
 import { useProblems, type CronJob } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
-import { Action } from '../components/action.js';
+import { Action, LogsAction } from '../components/action.js';
 import { ask, askWhenPlanned, notify, notifyFailure } from '../components/dialog.js';
 import {
   Badge,
@@ -167,13 +167,7 @@ const columns: Column<CronJob>[] = [
     cell: (job) => (
       <>
         <ScheduleActions job={job} rowName={job.service} />
-        <Action
-          label="Logs"
-          rowName={job.service}
-          icon="logs"
-          needs="operator"
-          run={href('services', job.service, 'logs')}
-        />
+        <LogsAction to={href('services', job.service, 'logs')} rowName={job.service} />
       </>
     ),
   },

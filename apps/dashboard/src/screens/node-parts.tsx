@@ -8,7 +8,7 @@ import { withCurrentPlan } from '../components/current-plan.js';
 import { ask, askWhenPlanned, notify, notifyFailure, type Question } from '../components/dialog.js';
 import { Badge, Meter } from '../components/parts.js';
 import { shownPlan } from '../components/plan.js';
-import { bytes, counted, number, parseLabels, sentence } from '../format.js';
+import { bytes, counted, labelPairs, number, parseLabels, sentence } from '../format.js';
 import { labelDifferences, withDifferences } from './node-labels.js';
 
 export interface NodeUsage {
@@ -116,9 +116,7 @@ export function NodeActions({ node, isRow }: { node: NodeSummary; isRow?: boolea
             rows={6}
             spellcheck={false}
             placeholder="zone=eu-1"
-            defaultValue={Object.entries(labels)
-              .map((pair) => pair.join('='))
-              .join('\n')}
+            defaultValue={labelPairs(labels).join('\n')}
           />
         </label>
       ),

@@ -6,7 +6,7 @@ import { Findings } from '../components/findings.js';
 import { Empty, Filter, Labels, Missing, NoMatch, Page, Section } from '../components/parts.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { TaskList } from '../components/tasks.js';
-import { byName, bytes, counted, matches, percent } from '../format.js';
+import { byName, bytes, counted, labelPairs, matches, percent } from '../format.js';
 import { href, parameter } from '../shell/router.js';
 import { NodeActions, NodeBadge, NodeMeters, roleOf, useNodeUsage } from './node-parts.js';
 
@@ -14,10 +14,7 @@ import { NodeActions, NodeBadge, NodeMeters, roleOf, useNodeUsage } from './node
  * An engine version such as `29.0.0+enxame.1.2.3` is the compatible Docker version followed by Enxame's own version.
  */
 const versionOf = ({ engineVersion }: NodeSummary): string => engineVersion.split('+enxame.').at(-1)!;
-const labelText = ({ labels }: NodeSummary): string =>
-  Object.entries(labels)
-    .map((pair) => pair.join('='))
-    .join(', ');
+const labelText = ({ labels }: NodeSummary): string => labelPairs(labels).join(', ');
 
 export function NodesScreen() {
   const nodes = useNodes();

@@ -3,7 +3,7 @@ import type { NodeSummary, ServiceSummary } from '#libs/api-client';
 import { seesWholeCluster, useNodes, useServices, useStatus } from '../api/cluster.js';
 import { AllMuted, OpenAlerts } from '../components/alerts.js';
 import { RangeChoice, TrafficCharts, useHistory } from '../components/charts.js';
-import { Findings } from '../components/findings.js';
+import { FindingsSection } from '../components/findings.js';
 import { Icon, type IconName } from '../components/icons.js';
 import { Empty, Missing, Page, Section, type Tone } from '../components/parts.js';
 import { Honeycomb, useCurrentTasks } from '../components/tasks.js';
@@ -29,11 +29,7 @@ export function OverviewScreen() {
     <Page title="Overview">
       <Verdict nodes={nodes.data} services={services} />
       <AllMuted />
-      {status && status.problems.length > 0 && (
-        <Section title="Problems">
-          <Findings findings={status.problems} tone="bad" hasLinks />
-        </Section>
-      )}
+      {status && <FindingsSection title="Problems" findings={status.problems} tone="bad" hasLinks />}
       <OpenAlerts />
       {services?.length === 0 && <NoServices />}
       {hasTraffic && (
@@ -72,11 +68,7 @@ export function OverviewScreen() {
           </Empty>
         </Section>
       )}
-      {status && status.suggestions.length > 0 && (
-        <Section title="Suggestions">
-          <Findings findings={status.suggestions} tone="idle" hasLinks />
-        </Section>
-      )}
+      {status && <FindingsSection title="Suggestions" findings={status.suggestions} tone="idle" hasLinks />}
     </Page>
   );
 }

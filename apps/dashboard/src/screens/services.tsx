@@ -1,7 +1,7 @@
 import type { ServiceSummary } from '#libs/api-client';
 import { useMemo } from 'preact/hooks';
 import { useCronJobs, useProblems, useRestarts, useServices, useStats } from '../api/cluster.js';
-import { Action } from '../components/action.js';
+import { LogsAction } from '../components/action.js';
 import { Badge, Empty, Filter, Missing, NoMatch, Page } from '../components/parts.js';
 import { Heading, Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, latency, matches, number, percent, shortImage } from '../format.js';
@@ -122,13 +122,7 @@ export function ServicesScreen() {
           <>
             <ScaleAction {...shared} />
             <RestartAction {...shared} />
-            <Action
-              label="Logs"
-              rowName={service.name}
-              icon="logs"
-              needs="operator"
-              run={href('services', service.name, 'logs')}
-            />
+            <LogsAction to={href('services', service.name, 'logs')} rowName={service.name} />
           </>
         );
       },

@@ -3,11 +3,11 @@ import type { Operations } from '#libs/api-client';
 import { useServices } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
-import { Action } from '../components/action.js';
+import { Action, LogsAction } from '../components/action.js';
 import { ask, askWhenPlanned, notifyFailure } from '../components/dialog.js';
 import { LastOutput, Problem } from '../components/findings.js';
 import { Badge, Empty, Missing, Page, Time, type State } from '../components/parts.js';
-import { shownPlan } from '../components/plan.js';
+import { Differences, shownPlan } from '../components/plan.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, sentence } from '../format.js';
 import { href } from '../shell/router.js';
@@ -243,7 +243,7 @@ function StepLine({ step, hasLinks }: { step: Step; hasLinks?: boolean }) {
       </p>
       {hasLinks && (hasFailed(step) || state === 'waiting') && (
         <div class="actions">
-          <Action label="Logs" icon="logs" needs="operator" run={href('services', name, 'logs')} />
+          <LogsAction to={href('services', name, 'logs')} />
           {state === 'waiting' && (
             <Action
               label="Promote"
@@ -270,23 +270,7 @@ function Changes({ steps, notes, hasLinks }: Pick<Deployment, 'steps' | 'notes'>
       {shown.map((step) => (
         <div key={`${step.kind} ${step.name}`}>
           <StepLine step={step} hasLinks={hasLinks} />
-          {step.changes.length > 0 && (
-            <dl class="differences">
-              {step.changes.map(({ field, change, before, after, overwrites }) => (
-                <div key={field}>
-                  <dt>{field}</dt>
-                  <dd>
-                    {before !== undefined && <del>{before}</del>}
-                    {after !== undefined && <ins>{after}</ins>}
-                    {(before ?? after) === undefined && change}
-                    {overwrites && (
-                      <div class="bad-text">overwrites a change that was made outside a deployment</div>
-                    )}
-                  </dd>
-                </div>
-              ))}
-            </dl>
-          )}
+          {step.changes.length > 0 && <Differences differences={step.changes} />}
         </div>
       ))}
       {notes.map((note) => (

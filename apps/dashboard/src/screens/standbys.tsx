@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { isWatching, useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask, notifyFailure, type Question } from '../components/dialog.js';
+import { askWhenPlanned, TextField, type Question } from '../components/dialog.js';
 import { Badge, Section, Time, type State } from '../components/parts.js';
 import { Warnings } from '../components/plan.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
@@ -61,7 +61,7 @@ const columns: Column<Standby>[] = [
         icon="arrow"
         rowName={name}
         refusal={copiedAt === undefined && 'The standby has no complete copy yet.'}
-        run={() => void reviewPromotion(name).then(ask, notifyFailure)}
+        run={() => askWhenPlanned(reviewPromotion(name))}
       />
     ),
   },
@@ -96,11 +96,10 @@ async function reviewPromotion(name: string): Promise<Question> {
           of={[services.length > 0 && `Then ${services.join(', ')} will restart on ${to}.`, ...warnings]}
         />
         {needsOldNodeOff && (
-          <label class="field">
-            If {from} is only cut off, it still accepts writes. Type its name to confirm that it is switched
-            off
-            <input name="value" required spellcheck={false} autocomplete="off" autocapitalize="off" />
-          </label>
+          <TextField
+            label={`If ${from} is only cut off, it still accepts writes. Type its name to confirm that it is switched off`}
+            name="value"
+          />
         )}
       </>
     ),

@@ -5,7 +5,7 @@ import { nowMs } from '../api/connection.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask, askWhenPlanned, type Question } from '../components/dialog.js';
+import { ask, askWhenPlanned, TextField, type Question } from '../components/dialog.js';
 import { Badge, Command, type State } from '../components/parts.js';
 import { shownPlan, Warnings } from '../components/plan.js';
 import { bytes, relativeTime } from '../format.js';
@@ -115,16 +115,7 @@ function chooseBackup({
     field: (
       <>
         <BackupChoice volume={volume} goodAt={goodAt} canUndo={hasReplacedData === true} />
-        <label class="field">
-          Into a new volume (optional)
-          <input
-            name="as"
-            placeholder={`${volume}_copy`}
-            spellcheck={false}
-            autocomplete="off"
-            autocapitalize="off"
-          />
-        </label>
+        <TextField label="Into a new volume (optional)" name="as" placeholder={`${volume}_copy`} isOptional />
       </>
     ),
     confirm: 'Review',

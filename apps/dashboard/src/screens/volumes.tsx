@@ -2,8 +2,8 @@
 import type { VolumeBackupState } from '#libs/api-client';
 import { useStatus } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
-import { Findings } from '../components/findings.js';
-import { Empty, Filter, Missing, NoMatch, Page, Section, Time } from '../components/parts.js';
+import { FindingsSection } from '../components/findings.js';
+import { Empty, Filter, Missing, NoMatch, Page, Time } from '../components/parts.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, matches } from '../format.js';
 import { href, parameter } from '../shell/router.js';
@@ -134,18 +134,10 @@ export function VolumesScreen() {
       }
       actions={<Filter label="Filter volumes" />}
     >
-      {problems.length > 0 && (
-        <Section title="Problems">
-          <Findings findings={problems} tone="bad" />
-        </Section>
-      )}
+      <FindingsSection title="Problems" findings={problems} tone="bad" />
       {content()}
       <Standbys />
-      {suggestions.length > 0 && (
-        <Section title="Suggestions">
-          <Findings findings={suggestions} tone="idle" />
-        </Section>
-      )}
+      <FindingsSection title="Suggestions" findings={suggestions} tone="idle" />
     </Page>
   );
 }

@@ -4,8 +4,8 @@ import { useStatus } from '../api/cluster.js';
 import { connectionState, staleSinceMs, stayConnected, type ConnectionState } from '../api/connection.js';
 import { identity, logOut, session } from '../api/session.js';
 import { Dialogs, notifyFailure } from '../components/dialog.js';
-import { Icon, Logo, type IconName } from '../components/icons.js';
-import { Empty, Page, Time } from '../components/parts.js';
+import { Icon, Logo } from '../components/icons.js';
+import { Empty, IconButton, Page, Time } from '../components/parts.js';
 import { ActivityScreen } from '../screens/activity.js';
 import { AlertsScreen } from '../screens/alerts/alerts.js';
 import { JobsScreen } from '../screens/jobs.js';
@@ -131,22 +131,14 @@ function Sidebar({ current }: { current: string }) {
             {stacks && ` of ${stacks.join(', ')}`}
           </span>
         </p>
-        <Tool
+        <IconButton
           icon={theme.value === 'dark' ? 'sun' : 'moon'}
           label={`Switch to ${theme.value === 'dark' ? 'light' : 'dark'} theme`}
           run={toggleTheme}
         />
-        <Tool icon="exit" label="Log out" run={() => void logOut().catch(notifyFailure)} />
+        <IconButton icon="exit" label="Log out" run={() => void logOut().catch(notifyFailure)} />
       </div>
     </header>
-  );
-}
-
-function Tool({ icon, label, run }: { icon: IconName; label: string; run(): void }) {
-  return (
-    <button type="button" class="button quiet" aria-label={label} title={label} onClick={run}>
-      <Icon name={icon} />
-    </button>
   );
 }
 

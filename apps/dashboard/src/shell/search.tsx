@@ -6,7 +6,7 @@ import { useNodeNames, useNodes, useServices } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { Modal } from '../components/dialog.js';
 import { Icon, type IconName } from '../components/icons.js';
-import { exactFirst, matches, shortImage, shortTaskName } from '../format.js';
+import { exactFirst, labelPairs, matches, shortImage, shortTaskName } from '../format.js';
 import { href, navigate } from './router.js';
 
 export const sections: readonly { path: string; title: string; icon: IconName }[] = [
@@ -57,8 +57,6 @@ function useResults(text: string): Result[] {
     .filter(({ title }) => matches(search, title))
     .map(({ icon, title, path }): Result => ({ icon, title, note: 'Page', to: href(path) }));
   if (search === '') return pages;
-  const labelsOf = (labels: Record<string, string>): string[] =>
-    Object.entries(labels).map((pair) => pair.join('='));
   const isNamed = ({ name, id }: ServiceSummary): boolean => matches(search, name) || id === search;
   const ofService = ({ name, image }: ServiceSummary): Result => ({
     icon: 'service',
@@ -77,7 +75,7 @@ function useResults(text: string): Result[] {
         to: href('stacks', name),
       })),
     nodes
-      .filter(({ name, address, labels }) => matches(search, name, address, ...labelsOf(labels)))
+      .filter(({ name, address, labels }) => matches(search, name, address, ...labelPairs(labels)))
       .map(({ id, name, address }) => ({
         icon: 'node',
         title: name,
@@ -95,7 +93,7 @@ function useResults(text: string): Result[] {
     pages,
     // An image or a label is a weaker match than a name or a host.
     services
-      .filter((each) => !isNamed(each) && matches(search, shortImage(each.image), ...labelsOf(each.labels)))
+      .filter((each) => !isNamed(each) && matches(search, shortImage(each.image), ...labelPairs(each.labels)))
       .map(ofService),
     tasks.map(({ id, name, nodeId, state }) => ({
       icon: 'task',

@@ -2,7 +2,7 @@
 import type { AlertDestination, Operations } from '#libs/api-client';
 import { useState } from 'preact/hooks';
 import { api } from '../../api/session.js';
-import { ask, type Question } from '../../components/dialog.js';
+import { ask, TextField, type Question } from '../../components/dialog.js';
 import { shownPlan } from '../../components/plan.js';
 import { sentence } from '../../format.js';
 
@@ -20,31 +20,11 @@ export const kinds: Record<Kind, { title: string; example: string }> = {
   heartbeat: { title: 'Heartbeat', example: 'It is requested every minute' },
 };
 
-function Text({
-  label,
-  name,
-  hint,
-  isOptional,
-}: {
-  label: string;
-  name: string;
-  hint?: string;
-  isOptional?: boolean;
-}) {
-  return (
-    <label class="field">
-      {label}
-      <input name={name} required={!isOptional} spellcheck={false} autocomplete="off" autocapitalize="off" />
-      {hint && <span class="note">{hint}</span>}
-    </label>
-  );
-}
-
 function Fields() {
   const [kind, setKind] = useState<Kind>('slack');
   return (
     <>
-      <Text label="Name" name="name" />
+      <TextField label="Name" name="name" />
       <label class="field">
         Kind
         <select
@@ -59,10 +39,10 @@ function Fields() {
           ))}
         </select>
       </label>
-      <Text label={kind === 'email' ? 'Mail server' : 'URL'} name="url" hint={kinds[kind].example} />
-      {kind === 'email' && <Text label="Recipient" name="to" />}
-      {kind === 'email' && <Text label="Sender (optional)" name="from" isOptional />}
-      {kind !== 'heartbeat' && <Text label="Only these stacks (optional)" name="stacks" isOptional />}
+      <TextField label={kind === 'email' ? 'Mail server' : 'URL'} name="url" hint={kinds[kind].example} />
+      {kind === 'email' && <TextField label="Recipient" name="to" />}
+      {kind === 'email' && <TextField label="Sender (optional)" name="from" isOptional />}
+      {kind !== 'heartbeat' && <TextField label="Only these stacks (optional)" name="stacks" isOptional />}
     </>
   );
 }

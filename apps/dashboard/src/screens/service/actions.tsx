@@ -1,7 +1,7 @@
 /** The actions on a service, for its page and for its table row. */
 import type { ServiceSummary } from '#libs/api-client';
 import { Action } from '../../components/action.js';
-import { ask, askWhenPlanned } from '../../components/dialog.js';
+import { ask, askWhenPlanned, TextField } from '../../components/dialog.js';
 import { counted, shortImage } from '../../format.js';
 import { reviewUpdate } from './review.js';
 
@@ -70,18 +70,7 @@ export function ChangeImageAction({ service: { id, name, image } }: Props) {
     ask({
       title: `Change the image of ${name}`,
       text: 'You will see what changes before it is applied.',
-      field: (
-        <label class="field">
-          Image
-          <input
-            name="value"
-            required
-            spellcheck={false}
-            autocomplete="off"
-            defaultValue={shortImage(image)}
-          />
-        </label>
-      ),
+      field: <TextField label="Image" name="value" defaultValue={shortImage(image)} />,
       confirm: 'Review',
       run: (value) =>
         reviewUpdate(id, {

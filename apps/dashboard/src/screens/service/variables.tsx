@@ -3,7 +3,7 @@ import type { ServiceSummary } from '#libs/api-client';
 import { useLivePath } from '../../api/live.js';
 import type { ServiceSpec } from '../../api/updates.js';
 import { Action } from '../../components/action.js';
-import { ask, askWhenPlanned, type Question } from '../../components/dialog.js';
+import { ask, askWhenPlanned, TextField, type Question } from '../../components/dialog.js';
 import { Empty, Missing, Section } from '../../components/parts.js';
 import { Table, TwoLines, type Column } from '../../components/table.js';
 import { splitVariable, variableIn, withVariable } from './changes.js';
@@ -82,12 +82,7 @@ function edit(service: ServiceSummary, variable?: Variable): void {
     text: 'You will see what changes before it is applied.',
     field: (
       <>
-        {!variable && (
-          <label class="field">
-            Name
-            <input name="name" required spellcheck={false} autocomplete="off" autocapitalize="off" />
-          </label>
-        )}
+        {!variable && <TextField label="Name" name="name" />}
         <label class="field">
           Value
           <textarea
