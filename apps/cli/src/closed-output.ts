@@ -1,6 +1,7 @@
 /**
  * Lets a command run to its end when a reader such as `head` closes the pipe. Stopping could leave a change half made,
- * and the exit code would not be the outcome's. Commands whose result is their output add their own listener and stop.
+ * and the exit code would not reflect the outcome. Commands whose result is their output add their own listener and
+ * stop.
  */
 export function outliveClosedOutput(): void {
   let isLost = false;

@@ -129,7 +129,7 @@ async function removeCgroup(folder: string): Promise<void> {
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     if (entry.isDirectory()) await removeCgroup(join(folder, entry.name));
   }
-  // A process that has just died holds its cgroup for a moment.
+  // Retry, because a process that has just died holds its cgroup for a moment.
   await waitFor(`the removal of ${folder}`, 5_000, async () => {
     rmdirSync(folder);
     return true;

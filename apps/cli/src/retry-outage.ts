@@ -12,8 +12,8 @@ export function retryDuringOutage<T>(read: () => Promise<T>, advice?: string): P
 }
 
 /**
- * For the first request of a watch, whose exit code must be the outcome's. No request has worked yet, so this does not
- * retry errors that a wrong context or login would cause.
+ * Retries the first request of a watch while the manager restarts, so that a restart does not look like a failed
+ * outcome. Does not retry the errors of a wrong context or login, because no request has worked yet.
  */
 export function retryDuringRestart<T>(read: () => Promise<T>): Promise<T> {
   return retry(read, isRestart);

@@ -50,6 +50,6 @@ export async function fullServiceName(name: string): Promise<string> {
 export function withFullName<Rest extends unknown[]>(
   action: (service: string, ...rest: Rest) => Promise<void>,
 ): (service: string, ...rest: Rest) => Promise<void> {
-  // An optional argument that was left out stays undefined.
+  // The service is undefined if it is optional and was left out.
   return async (service, ...rest) => action(service && (await fullServiceName(service)), ...rest);
 }

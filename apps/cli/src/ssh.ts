@@ -47,7 +47,7 @@ export async function openRemoteStream(
   const { ssh, output, failure } = await startRemote(host, script, values);
   const stream = new Duplex({
     read: () => void output.resume(),
-    // If the script has exited, its own message says more than EPIPE.
+    // Ignore write errors. If the script has exited, its own message says more than EPIPE.
     write: (chunk: Buffer, _encoding, done) => void ssh.stdin.write(chunk, () => done()),
     final: (done) => void ssh.stdin.end(() => done()),
     destroy(error, done) {

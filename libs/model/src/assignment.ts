@@ -37,9 +37,12 @@ export interface TaskItem {
    * for a task without `networks`, such as one on the host network, which binds its ports itself.
    */
   hostPorts?: { protocol: 'tcp' | 'udp' | 'sctp'; port: number }[];
-  /** The task may join or replace others that serve. Its node asks for its `AwaitedPorts`. */
+  /** The task may join or replace others that take connections, so its node asks the leader for its `AwaitedPorts`. */
   awaitsPorts?: true;
-  /** The task replaces one of another version, or has a check. Its node asks also if no other task serves. */
+  /**
+   * The task replaces one of another version, or has a check. Its node asks for its `AwaitedPorts` even if no other
+   * task takes connections.
+   */
   isUpdate?: true;
   /** As in `Task`. */
   reportAfterMs?: number[];
@@ -57,21 +60,24 @@ export interface TaskItem {
 export interface AwaitedPorts {
   /** The TCP ports that routes, published ports and its check lead to. */
   requiredPorts: number[];
-  /** The same ports, for nodes of 0.9.0. */
+  /** The same ports, for nodes of the previous release. */
   entryPorts: number[];
   /** The ports that only other containers may use. A new version may have dropped them. */
   otherPorts: number[];
-  /** How long it waits for `requiredPorts` if a rollout judges that wait, or else 0. A node of 0.9.0 then fails the task. */
+  /**
+   * The time limit for opening `requiredPorts`, or 0 if no rollout sets one. A node of the previous release fails the
+   * task after it.
+   */
   failsAfterMs: number;
   check?: CheckRequest | undefined;
-  /** Its version is not proven, so it never runs without passing `check`. */
+  /** The task must pass `check` before it counts as running, because its version has not been seen to work. */
   mustPass: boolean;
 }
 
-/** How the status message of a task begins while it waits for its `AwaitedPorts`. Leaders of 0.9.0 read it. */
+/** How the status message of a task begins while it waits for its `AwaitedPorts`. Leaders of the previous release read it. */
 export const waitingForPorts = 'waiting for its program to listen on';
 
-/** Returns `TaskStatus.portWait`. A node of 0.9.0 reports only the message. */
+/** Returns `TaskStatus.portWait`. A node of the previous release reports only the message. */
 export function portWaitOf({ state, message, portWait }: Readonly<TaskStatus>): TaskStatus['portWait'] {
   if (state !== 'starting') return undefined;
   return portWait ?? (message.startsWith(waitingForPorts) ? {} : undefined);

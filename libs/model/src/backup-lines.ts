@@ -15,7 +15,7 @@ import type { VolumeBackup, Writer } from './volume-backups.js';
  */
 export const writerGoneAfterMs = 8 * 86_400_000;
 
-/** Stands for the unknown writer of backups of format 5. Targets store it in the names of lines. */
+/** The ID for the unknown writer of backups of format 5. Targets store it in the names of lines. */
 const unknownWriter = '0.6';
 
 export const originalWriterId = (clusterId: string): string => clusterId.slice(0, 12);

@@ -20,7 +20,7 @@ export interface CheckResult {
   text: string;
 }
 
-/** A job's tasks take no connections, so they are never checked. */
+/** False for a job even with the label, because its tasks take no connections. */
 export function hasCheck(spec: Readonly<ServiceSpec>): boolean {
   return settingsOf(spec).check.target !== undefined && !isJob(spec);
 }

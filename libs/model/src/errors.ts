@@ -34,7 +34,7 @@ export const errorCodeOf = (error: unknown): ErrorCode => (isEnxameError(error) 
 /** An operational error: its cause is outside the program's control, and its message is meant for the caller. */
 export class EnxameError extends Error {
   readonly code: ErrorCode;
-  /** Set if code must tell this error from others of its `code`. Read it with `faultOf`. */
+  /** Set if callers must tell this error from others with the same `code`. Read it with `faultOf`. */
   readonly fault?: Fault;
 
   constructor(code: ErrorCode, message: string, options?: { cause?: unknown; fault?: Fault | undefined }) {

@@ -57,7 +57,7 @@ export function faultOf(error: unknown): Fault | undefined {
     code,
     syscall,
   } = error as { fault?: Fault; errno?: number; code?: string; syscall?: string };
-  // A recursive `mkdir` reports a read-only disk as ENOENT.
+  // Treat ENOENT from `mkdir` as a read-only disk, because a recursive `mkdir` reports it that way.
   const problem = code === 'ENOENT' && syscall === 'mkdir' ? 'read-only' : problemOfErrno[-errno];
   return fault ?? (problem ? { kind: 'disk', problem } : faultOf(error.cause));
 }

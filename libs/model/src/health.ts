@@ -68,7 +68,10 @@ export interface ListeningPort {
 
 export const onlyIpv6 = 'IPv6';
 
-/** Routes and published ports lead to a task's address on its first network, so they miss a listener on another one. */
+/**
+ * Marks listeners on other networks as unreachable, because routes and published ports lead to a task's address on its
+ * first network.
+ */
 export function seenByClients(
   listeners: readonly ListeningPort[],
   { networks: [first] }: { networks: readonly { address: string }[] },
@@ -78,7 +81,7 @@ export function seenByClients(
   );
 }
 
-/** A program that lets the kernel choose a port gets one from here upwards, and another one at each start. */
+/** The lowest port that the kernel chooses by itself. A program gets a different one of these at each start. */
 export const chosenPortMin = 32_768;
 
 export function reachablePorts(listeners: readonly ListeningPort[]): number[] {

@@ -36,7 +36,7 @@ const sleepingRange = '0..1';
 
 export function asPreview(spec: ServiceSpec, rules: PreviewRules): ServiceSpec {
   const { Ports = [], ...endpoint } = spec.EndpointSpec ?? {};
-  // Production has the numbers that the file names.
+  // Let the cluster choose the published ports, because production uses those in the Compose file.
   const ports = rules.allows.includes('ports')
     ? Ports.map(({ PublishedPort: _number, ...port }) => port)
     : [];
@@ -66,7 +66,7 @@ function labelsOf(spec: ServiceSpec, { stack, allows, login }: PreviewRules): Re
     (name.startsWith('swarm.cronjob.') && !allows.includes('cron')) ||
     dropped.some((label) => label.name === name);
   const labels = Object.fromEntries(Object.entries(spec.Labels ?? {}).filter(([name]) => !isDropped(name)));
-  // Without a schedule, such a service would run all the time.
+  // Make a scheduled service manual instead of dropping its schedule, because it would then run all the time.
   const isScheduled =
     cron.schedule.isSetOn(spec) || /^(1|t|true)$/i.test(spec.Labels?.['swarm.cronjob.enable'] ?? '');
   if (isScheduled && !allows.includes('cron')) labels[cron.schedule.name] = '@manual';

@@ -1,6 +1,7 @@
 /**
- * The previous release describes its faults only in sentences. This is the one place that reads them, for the answers of
- * its nodes and the rows of its leader during a rolling upgrade. The words are that release's, and do not follow ours.
+ * The previous release describes its faults only in sentences. This is the one place that reads them, for the answers
+ * of its nodes and the rows of its leader during a rolling upgrade. Keep the patterns as they are when our own messages
+ * change.
  */
 import { diskFaultIn, type Fault } from './faults.js';
 

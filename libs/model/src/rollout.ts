@@ -62,7 +62,7 @@ export interface Rollout {
    * tasks run, but fail more requests than before. `check`: they listen, but fail their `enxame.check`.
    */
   code?: 'no-node' | 'requests' | 'check';
-  /** Its service is a dependency whose earlier ports are unknown, so its tasks wait a while for any port. */
+  /** Other services depend on this one, and its earlier ports are unknown, so its new tasks wait a while for any port to open. */
   awaitsAnyPort?: true;
   /** A deployment ordered it, which gives it time limits. */
   isDeployed?: true;
@@ -70,7 +70,7 @@ export interface Rollout {
   allowsErrors?: true;
   /** Since when a task has been unable to start. */
   blockedSinceMs?: number | undefined;
-  /** Why it has passed a time limit of its deployment. It goes on until the deployment takes it back. */
+  /** Why it has exceeded a time limit of its deployment. It keeps running until the deployment rolls it back. */
   overdue?: string | undefined;
   /** Set once it has succeeded. */
   evidence?: RolloutEvidence;
@@ -120,7 +120,7 @@ export interface Release {
   /** Counts from 1. */
   number: number;
   atMs: number;
-  /** `root`, `token NAME`, or `enxame` for an automatic rollback. Absent for a spec from before there was a history. */
+  /** `root`, `token NAME`, or `enxame` for an automatic rollback. Absent for a spec that was stored without a history. */
   author?: string;
   /** Set if the spec came from a rollback: the number under which it was first deployed. */
   restores?: number;

@@ -31,7 +31,7 @@ export function hooksIn(variables: readonly string[] = [], stage: HookStage): Ta
     const hooks = JSON.parse(text ?? '[]') as TaskHook[];
     if (hooks.every(isHook)) return hooks;
   } catch {
-    // The parser's message would quote the value.
+    // Drop the parser's message, because it would quote the value.
   }
   throw invalidArgument(
     `the variable ${name} must be a JSON list such as [{"command": ["touch", "/ready"]}]`,

@@ -9,7 +9,7 @@ import type { Cluster } from './objects.js';
 export const trafficEncryptions = ['on', 'off', 'auto'] as const;
 export type TrafficEncryption = (typeof trafficEncryptions)[number];
 
-/** A cluster without the setting stays unencrypted, because its firewalls may block the encrypted traffic. */
+/** Returns `off` for a cluster without the setting, because its firewalls may block the encrypted traffic. */
 export function trafficEncryptionOf(cluster: Pick<Cluster, 'spec'> | undefined): TrafficEncryption {
   return cluster?.spec.EncryptionConfig?.DataPath ?? 'off';
 }

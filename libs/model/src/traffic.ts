@@ -21,19 +21,22 @@ export interface RevisionTraffic {
   streaming?: number;
   /** Of the `requests`: those whose client left before the response headers. */
   abandoned?: number;
-  /** Of a revision's `requests`: those for which its program had no page, or denied it. Gateways up to 0.9.0 do not report it. */
+  /** Of a revision's `requests`: those for which its program had no page, or denied it. The previous release omits it. */
   missing?: number;
-  /** Of a route's `errors`: those that no task's program sent. Gateways up to 0.9.0 do not report it. */
+  /** Of a route's `errors`: those that no task's program sent. The previous release omits it. */
   unanswered?: number;
-  /** Of a route's `errors`: those with any status but the 503 of a maintenance page. Gateways up to 0.9.0 do not report it. */
+  /** Of a route's `errors`: those with any status but the 503 of a maintenance page. The previous release omits it. */
   faults?: number;
-  /** Of a route's `requests`: those that got a 4xx status. Gateways up to 0.9.0 do not report it. */
+  /** Of a route's `requests`: those that got a 4xx status. The previous release omits it. */
   rejected?: number;
-  /** Of a route's `requests`: those that the gateway itself answered below 400, as with a redirect to HTTPS. Absent up to 0.9.0. */
+  /**
+   * Of a route's `requests`: those that the gateway itself answered below 400, as with a redirect to HTTPS. The
+   * previous release omits it.
+   */
   redirected?: number;
 }
 
-/** The type makes sure that a new count is not dropped when the leader reads a report. */
+/** The optional counts that the leader copies from a report. The type fails to compile if a new count is missing here. */
 const optional: Record<Exclude<keyof RevisionTraffic, 'requests' | 'errors' | 'latency' | 'open'>, true> = {
   waiting: true,
   streaming: true,

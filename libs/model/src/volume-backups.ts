@@ -44,7 +44,7 @@ export interface VolumeBackup {
   pauseMs: number;
   /** restic does not restore these for the top directory. `attributes`: its ACLs and extended attributes, as a tar.gz in base64. */
   root?: { uid: number; gid: number; mode: number; attributes?: string };
-  /** restic refuses an empty directory, so the snapshot has only a placeholder. */
+  /** The volume was empty. restic refuses an empty directory, so the snapshot has only a placeholder. */
   isEmpty?: boolean;
   /**
    * Distinguishes copies of a volume, including those in a cluster and its restored clone, which share a cluster ID.
@@ -156,7 +156,7 @@ export interface DrillJob<Access> {
   writer: Writer;
   /** Absent if no service mounts the volumes. */
   revision?: Pick<RevisionItem, 'serviceName' | 'taskTemplate' | 'registryAuth'>;
-  /** A job ends by itself, so its health check cannot judge the files. */
+  /** The service is a job. It ends by itself, so its health check says nothing about the files. */
   isJob?: boolean;
   payloads: PayloadItem[];
 }

@@ -2,7 +2,7 @@
 import { Command, Help, InvalidArgumentError, type Option } from 'commander';
 
 class CliHelp extends Help {
-  /** A flag without a value is off by default, which needs no mention. */
+  /** Hides "(default: false)", because every flag is off by default. */
   override optionDescription(option: Option): string {
     return super.optionDescription(option).replace(' (default: false)', '');
   }

@@ -7,7 +7,10 @@ import { lazy } from './lazy.js';
 const { exec, run } = lazy(() => import('../exec/exec.js'));
 const { forward } = lazy(() => import('../exec/forward.js'));
 
-/** Without `--`, the code in `node -e CODE` arrives here, and a bare `node` would then exit with 0. */
+/**
+ * Rejects a value that looks like code. If the user forgets `--`, the `-e` of `node -e CODE` is taken as ours, and a
+ * bare `node` would run and exit with 0.
+ */
 export function addVariable(text: string, earlier: string[] = []): string[] {
   if (/^[^=]*[\s()'";]/.test(text)) throw new InvalidArgumentError('It must be NAME=VALUE.');
   return [...earlier, text];

@@ -17,11 +17,11 @@ export function holdsOtherData(path: string): boolean {
 
 /** Removes only what the cluster created, and returns the names of the entries that remain. */
 export function removeClusterData(directory: string, nodeNames: readonly string[]): string[] {
-  // The record goes last, so that an interrupted purge can be repeated.
+  // Remove the record last, so that an interrupted purge can be repeated.
   for (const name of [...nodeNames, ...earlyFiles, 'underlay.nft', 'cluster.json'])
     rmSync(join(directory, name), { recursive: true, force: true });
   const others = readdirSync(directory).sort();
-  // A stored cluster may have the name of one of the node's directories.
+  // Keep the directory if the machine's node uses it too. A stored cluster may have such a name.
   if (others.length === 0 && !takenFolders.includes(basename(directory))) rmdirSync(directory);
   return others;
 }

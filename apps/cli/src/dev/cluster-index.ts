@@ -15,7 +15,7 @@ const indexFolder = `${stateRoot}/.index`;
 /** Returns the record of an existing cluster, whether or not it is running. */
 export function readClusterRecord(name: string): ClusterRecord | undefined {
   const file = `${stateRoot}/${name}/cluster.json`;
-  // A node's own files are in the same directory, so the name may be that of a plain file.
+  // Check first, because the name may be that of a plain file of the machine's node, and the read would then throw.
   const text = existsSync(file) ? readIfPresent(file) : undefined;
   return text === undefined ? undefined : (JSON.parse(text) as ClusterRecord);
 }

@@ -28,7 +28,7 @@ export async function down(options: { name: string; purge: boolean }): Promise<v
       lockCluster(options.name),
     );
   } else if (existsSync(layout.runDir)) {
-    // The supervisor was killed: its daemons may still run.
+    // The supervisor was killed, so stop the daemons that it has left behind.
     await Promise.all(layout.nodes.map((node) => shutDownNode(node.config.apiSocket)));
     await sweep(layout);
   }

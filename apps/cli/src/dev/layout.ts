@@ -99,7 +99,10 @@ export const runRoot = '/run/enxame';
 
 export const underlayPrefix = '10.98';
 
-/** Above the ports that a real node may use (4789, or 4799 beside a Swarm), and those that stored local clusters may have. */
+/**
+ * Returns the cluster's VXLAN port. It avoids those of a real node (4789, or 4799 beside a Swarm) and of stored local
+ * clusters.
+ */
 export const dataPathPortOf = (index: number): number => 4810 + index;
 
 const metricsPort = 9323;
@@ -170,7 +173,7 @@ export function layOutDevCluster(options: DevClusterOptions, index: number): Dev
             }
           : {}),
         ...(offset > 0 ? { gatewayPortOffset: offset } : {}),
-        // The underlay is reachable from this machine alone, so metrics need no further guard.
+        // Metrics are served without authentication, because only this machine can reach the underlay.
         metricsAddress: `${underlay}.${number}:${metricsPort + offset}`,
         cgroupParent: `/enxame/${name}/${nodeName}`,
         network: {

@@ -6,7 +6,7 @@ import { stateRoot } from './layout.js';
 
 export type OwnNode = 'none' | 'standalone' | 'member';
 
-/** A node that is stopped counts too, because its containers and rules stay in place. */
+/** Also finds a node that is stopped, because its containers and rules stay in place. */
 export function findOwnNode(): OwnNode {
   const directories = [stateRoot];
   try {

@@ -17,7 +17,7 @@ import { UserError } from '../user-error.js';
 import { createUnderlay } from './underlay.js';
 import { socketClient } from '../api.js';
 
-/** Long enough for the slowest machine: an emulated one. */
+/** Long enough for an emulated machine. */
 const apiTimeoutMs = 300_000;
 const joinTimeoutMs = 600_000;
 
@@ -165,7 +165,7 @@ export class Supervisor {
 
   stop(): Promise<void> {
     this.#stopped ??= (async () => {
-      // Whoever asked for the restart reports its failure.
+      // Ignore a failed restart here, because the caller of `restart` reports it.
       await this.#restarted?.catch(() => undefined);
       await this.#stopNodes();
       await this.#lock.release();

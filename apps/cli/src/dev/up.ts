@@ -85,8 +85,8 @@ function checkUpOptions(options: UpOptions): void {
 }
 
 /**
- * Says why the cluster cannot run on a member of a real cluster. A node drops the VXLAN packets of strangers, so a local
- * cluster on the default port would cut the machine's overlay.
+ * Says why the cluster cannot run on a member of a real cluster. A node drops VXLAN packets from other clusters, so a
+ * local cluster on the default port would break the machine's overlay networks.
  */
 function overlayConflict({ name, bare }: Pick<UpOptions, 'name' | 'bare'>): string | undefined {
   if (bare)
@@ -98,8 +98,8 @@ function overlayConflict({ name, bare }: Pick<UpOptions, 'name' | 'bare'>): stri
 }
 
 /**
- * Gives way to a node that is installed, or joins a cluster, while the local cluster runs. Rejects if the local cluster
- * has to stop.
+ * Restarts the local cluster on other ports if a node is installed on this machine meanwhile. Rejects if that node
+ * joins a cluster and needs the local cluster's VXLAN port.
  */
 async function giveWay(supervisor: Supervisor, record: ClusterRecord): Promise<void> {
   if (!record.isBesideNode) {
@@ -161,7 +161,7 @@ function alreadyRunning(name: string): string {
   return `cluster "${name}" is already running${pid}. Stop it with: ${stopCommandOf(name)}`;
 }
 
-/** An existing cluster must keep its size, because its state on disk belongs to those nodes. */
+/** Stores the cluster's record. Refuses to resize an existing cluster, because its state on disk belongs to its nodes. */
 function prepareRecord(options: UpOptions): ClusterRecord {
   const before = readClusterRecord(options.name);
   const sameSize = before?.managers === options.managers && before.workers === options.workers;
@@ -194,7 +194,7 @@ async function upDetached(options: UpOptions): Promise<void> {
   mkdirSync(`${stateRoot}/${options.name}`, { recursive: true });
   const logFile = supervisorLog(options.name);
   writeFileSync(logFile, '');
-  // The start screen in this log contains an admin login link.
+  // Only root may read the log, because the start screen in it contains an admin login link.
   chmodSync(logFile, 0o600);
   const log = openSync(logFile, 'a');
   const [, main = '', ...given] = process.argv;

@@ -11,7 +11,7 @@ export function transportTo(endpoint: Endpoint, timeoutMs: number): Transport {
     const connection = await connect(endpoint);
     const giveUp = (): void =>
       void connection.destroy(new Error(`no response within ${timeoutMs / 1_000} s`));
-    // A stream over ssh has no idle timer.
+    // A stream over ssh has no idle timer, so it gets one here.
     const timer = 'setTimeout' in connection ? undefined : setTimeout(giveUp, timeoutMs);
     if (timer === undefined) (connection as Socket).setTimeout(timeoutMs, giveUp);
     connection.once('close', () => clearTimeout(timer));

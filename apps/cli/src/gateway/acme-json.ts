@@ -14,7 +14,7 @@ export function readAcmeJson(bytes: Uint8Array, file: string): StoredCertificate
   try {
     root = JSON.parse(decodeText(bytes).trim() || '{}');
   } catch {
-    // The parser's message would quote the file, which holds private keys.
+    // Drop the parser's message, because it would quote the file, which holds private keys.
     throw new UserError(`${file} is not valid JSON. Expected Traefik's acme.json`);
   }
   // Traefik 2 and 3 keep a list for each certificate resolver. Traefik 1.7 has one list, and capitalizes every field.

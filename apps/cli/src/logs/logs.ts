@@ -22,7 +22,7 @@ export async function printLogs(given: string, { json, ...query }: LogsOptions):
   // A project's name means the whole stack, even if one of its services has that name too.
   const params = { name: given === (await currentProject())?.name ? given : await fullServiceName(given) };
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    // A reader such as `head` has closed the pipe.
+    // EPIPE is not a failure: a reader such as `head` has closed the pipe.
     process.exit(error.code === 'EPIPE' ? 0 : 1);
   });
   let isComplete = false;

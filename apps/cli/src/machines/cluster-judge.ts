@@ -43,7 +43,8 @@ export class ClusterJudge {
     const build = await machine.run('enxame --version');
     const shown = build.replace('+', '.');
     await waitForNode('the cluster to be healthy', wholeWaitMs, async () => {
-      // Another manager may answer for the cluster before this one has started its API and tried its HTTPS port.
+      // Wait for this manager's own API first. Another manager could report a healthy cluster before this one has tried
+      // to open its HTTPS port.
       if (this.#managers.includes(machine)) await callNode(machine, 'GET', managerLoops);
       const facts = await this.#look();
       if (facts === undefined) throw new Error('no manager responds');
@@ -55,7 +56,7 @@ export class ClusterJudge {
     });
     await requireContainersStart(machine);
     if (this.#managers.includes(machine)) this.#changed.set(name, machine);
-    // A version whose manager crashes must not reach the quorum.
+    // Let the first upgraded manager run for a while, so that a version that crashes is not installed on a majority.
     if (this.#managers.includes(machine) && this.#changed.size === 1 && this.#managers.length > 1)
       await sleep(managerTrialMs);
     for (const [each, manager] of this.#changed) {

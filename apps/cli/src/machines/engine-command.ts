@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { UserError } from '../user-error.js';
 import { socketClient } from '../api.js';
 
-/** Joining a cluster takes as long as its managers need. */
+/** Long, because a request to join a cluster waits for its managers. */
 const answerWaitMs = 120_000;
 
 export async function engineCommand(method: string, path: string): Promise<void> {

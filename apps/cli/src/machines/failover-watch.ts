@@ -1,4 +1,7 @@
-/** Notices what happens to volumes with a standby during a step. The status no longer shows an outage that is over. */
+/**
+ * Notices what happens to volumes with a standby during a step. It compares the state before and after, because the
+ * status does not show an outage that is over.
+ */
 import type { Operations } from '#libs/api-client';
 import type { Standby } from '../volumes/standbys.js';
 import { callNode, type Machine } from './machine.js';
@@ -30,7 +33,7 @@ export async function watchFailovers(
       const last = await ask((manager) =>
         callNode<Promotion>(manager, 'GET', `/enxame/v1/volumes/${name}/promotion`),
       );
-      // That one is from earlier, even if no manager answered the first look.
+      // Ignore a promotion to the present home. It happened before this step, even if no manager answered then.
       promotions.push(last?.to === home ? undefined : last);
     }
     return { promotions, tasks: await ask((manager) => listTasks(manager, {})) };

@@ -71,7 +71,7 @@ const remedyFor = ({ host, version }: MachineFacts): string =>
     ? `Install Enxame there again with "enxame up ${host}"`
     : 'Start it (see journalctl -u enxame)';
 
-/** No other manager can describe the cluster, so a command can go on only after it has repaired this one. */
+/** The cluster's only manager does not respond. A command must repair it before it can learn anything about the cluster. */
 export class OnlyManagerDown extends UserError {
   readonly machine: MachineFacts;
 

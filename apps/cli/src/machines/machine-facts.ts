@@ -171,7 +171,8 @@ export function factsIn(host: string, answer: string): MachineFacts {
       .filter(Boolean);
   const firewall = value('firewall');
   const manualFirewall = manualFirewallIn(value, clusterPorts);
-  // The recorded checksum is used only if its version is still installed. Another may have been installed by hand.
+  // Use the recorded checksum only if its version is still installed, because a user may have installed another by
+  // hand.
   const [packageOf, packageSum] = value('package').split(' ');
   const kept = words('kept');
   const managers = value('managers').split(' ').filter(Boolean);

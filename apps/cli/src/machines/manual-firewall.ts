@@ -36,7 +36,7 @@ export function manualFirewallIn(
   );
 }
 
-/** Some versions of nft print broken JSON for rules that iptables wrote. */
+/** Used to skip the broken JSON that some versions of nft print for rules that iptables wrote. */
 function isJson(text: string): boolean {
   try {
     JSON.parse(text);

@@ -34,7 +34,7 @@ export async function unsettledServicesOf(manager: Machine, tasks: readonly List
   return unsettled(services, await listTasks(manager, filters));
 }
 
-/** How long the moved tasks must stay up. Once one of them has ended, a short run proves less. */
+/** How long the moved tasks must stay up. The wait is longer once one of them has exited, which suggests a crash loop. */
 export const steadyMs = { first: 10_000, afterExit: 45_000 };
 
 /** Tells tasks that keep running from those of a crash loop, which also run for a moment. */
@@ -53,7 +53,7 @@ export class Steadiness {
   }
 }
 
-/** The cluster's tasks that are meant to keep running. Those of jobs are not. */
+/** The cluster's tasks that are meant to keep running, without those of jobs. */
 export async function wantedTasks(manager: Machine): Promise<ListedTask[]> {
   const wanted = await listTasks(manager, { 'desired-state': ['running', 'ready'] });
   return wanted.filter(
@@ -73,7 +73,7 @@ export function successorsOf<Task extends Placed>(
   return wanted.filter((task) => places.has(placeOf(task)) && task.Status.State !== 'pending');
 }
 
-/** The young successors to wait for. One steady task of a global service shows that it works without the node. */
+/** Returns the recently started successors to wait for. Skips those of a global service that already has a steady task. */
 export function awaited<Task extends Placed>(successors: readonly Task[], young: readonly Task[]): Task[] {
   const steady = new Set(
     successors.filter((task) => !young.includes(task)).map(({ ServiceID }) => ServiceID),
@@ -81,7 +81,10 @@ export function awaited<Task extends Placed>(successors: readonly Task[], young:
   return young.filter(({ ServiceID, Slot }) => Slot || !steady.has(ServiceID));
 }
 
-/** A replica for which no node has room does not count while another one runs, because the drain's plan names it. */
+/**
+ * Describes the services that lack replicas. Ignores a replica that fits on no node while another one runs, because the
+ * drain's plan has warned of it.
+ */
 export function unsettled(
   services: readonly ListedService[],
   wanted: readonly Pick<ListedTask, 'ServiceID' | 'Status'>[],

@@ -40,7 +40,7 @@ export async function reinstallOnlyManager(
       `Enxame ${target.version} is installed on ${name}, but does not work: ${describeError(error)}\nSee journalctl -u enxame there.${before}`,
     );
   }
-  // The caller's plan names the nodes that stay away.
+  // Ignore a timeout, because the caller's plan reports the nodes that have not reconnected.
   await waitForNode(
     'the other nodes',
     reconnectWaitMs,

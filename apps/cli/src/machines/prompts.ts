@@ -11,7 +11,7 @@ export async function askWhetherToGoOn({ yes }: { yes: boolean }, question = 'Co
 }
 
 export async function askYesOrNo(question: string): Promise<boolean> {
-  // A question that goes into a pipe may never be seen.
+  // Ask on stderr if stdout is a pipe, where the user may never see the question.
   const output = process.stdout.isTTY ? process.stdout : process.stderr;
   return /^y(es)?$/i.test((await ask(`${question} [y/N] `, output)).trim());
 }

@@ -33,7 +33,7 @@ export function planRemoval(options: {
   const others = nodes.filter(({ id }) => id !== node.id);
   if (own === undefined) return { steps: [leave, ...away] };
   if (others.length === 0) return { steps: [{ ...leave, isLast: true }, ...away] };
-  // The cluster names volumes' nodes as it knows them, which differs from the machine's name after a rename.
+  // Use the cluster's name for the node, because volumes refer to that, and the machine may have been renamed.
   const target = { nodeId: own.id, name: own.name };
   return {
     steps: [
@@ -47,7 +47,10 @@ export function planRemoval(options: {
   };
 }
 
-/** A member whose node does not respond may still run containers, and have the only copy of a volume. */
+/**
+ * Plans the removal of a node that does not respond. That needs a manager to confirm that the node is down, because it
+ * may still run containers, and have the only copy of a volume.
+ */
 function planSilentRemoval(
   machine: MachineFacts,
   nodes: ClusterNode[] | undefined,
@@ -190,7 +193,7 @@ export function servicesLeftBy(
   drain: { warnings: readonly string[]; outages?: readonly string[]; volumesLeft?: readonly string[] },
   lastImages: readonly LastImage[],
 ): { problems: string[]; warnings: string[] } {
-  // A manager of the previous release does not tell its warnings apart, so any may be an outage.
+  // A manager of the previous release sends no `outages`, so treat all its warnings as outages.
   const [outages, volumesLeft] = [[...(drain.outages ?? drain.warnings)], drain.volumesLeft ?? []];
   if (!isDrained) return { problems: [], warnings: outages };
   const advice = `Let these services run on another node than ${name}, or remove them, first`;
@@ -202,7 +205,7 @@ export function servicesLeftBy(
       ...lastImages.filter(({ startsItself }) => startsItself).map(lost),
     ],
     warnings: [
-      // `dataLeftOn` names the volumes.
+      // Leave out the warnings about volumes, because `dataLeftOn` reports those.
       ...drain.warnings.filter((warning) => ![...outages, ...volumesLeft].includes(warning)),
       ...lastImages.filter(({ startsItself }) => !startsItself).map(lost),
     ],
@@ -212,7 +215,7 @@ export function servicesLeftBy(
 /** Plans the removal of a machine that ssh cannot reach. `name`: its node name or cluster address. */
 export function planDeadRemoval(name: string, nodes: ClusterNode[]): RemovalPlan & { node?: ClusterNode } {
   const matches = nodes.filter((one) => one.name === name || one.address === name);
-  // A machine that was reinstalled and has joined again is listed twice.
+  // Take the node that is down, because a machine that was reinstalled and has joined again is listed twice.
   const node = matches.find(({ isUp }) => !isUp);
   if (node === undefined) {
     const listed = nodes.map((one) => `${one.name} (${one.address})`).join(', ');

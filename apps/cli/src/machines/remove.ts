@@ -58,7 +58,8 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
     if (byHand !== undefined) throw new UserError(byHand);
     return console.log(`Enxame is not installed on ${host}.`);
   }
-  // A node that has left its cluster, or was removed from it, may still have the volume that a service waits for.
+  // Before a purge, ask the context's cluster even if the node has left it. The node may still have a volume that a
+  // service waits for.
   const mayPurgeData = options.purge && !isInCluster(machine);
   const asked = mayPurgeData ? await managerOfContext(host, options.name) : manager;
   if (asked !== undefined)
@@ -103,14 +104,14 @@ async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Pro
   const last = isDrained ? await ask<LastImageList>(manager, `nodes/${nodeId}/last-images`) : undefined;
   const { problems, warnings } = servicesLeftBy({ name, isDrained }, plan, last?.images ?? []);
   if (problems.length > 0) throw refusal(problems);
-  // The plan does not know the services that an earlier drain, or the node's failure, has stopped.
+  // Also warn of services that an earlier drain, or the node's failure, has stopped. The plan leaves those out.
   const at = machineAt(manager.host);
   const unwell = await unsettledServicesOf(at, await listTasks(at, { node: [nodeId] }));
   for (const warning of [...warnings, ...unwell.map((line) => `${line}. It has run on ${name}`)])
     console.error(`Warning: ${warning}`);
 }
 
-/** Any failure stops the removal. */
+/** Calls the manager's API. Any failure stops the removal. */
 function ask<Answer>(manager: MachineFacts, path: string, body?: object): Promise<Answer> {
   const method = body === undefined ? 'GET' : 'POST';
   return callNode<Answer>(machineAt(manager.host), method, `/enxame/v1/${path}`, body).catch(

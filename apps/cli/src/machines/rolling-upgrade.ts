@@ -22,8 +22,9 @@ export async function requireRollingUpgrade(
   reach = machineAt,
 ): Promise<void> {
   /**
-   * Builds from before a release have its version, but lack some of its features. No API tells those of a worker or a
-   * package, so their names are looked up in the program. A program that cannot be read is judged by its version alone.
+   * Detects a build that has the previous release's version but lacks some of its features. It searches the program for
+   * the features' names, because no API lists those of a worker or a package. A program that cannot be read is judged
+   * by its version alone.
    */
   async function isEarlyBuild({ host, name }: Inspected, agent: string, input?: Buffer): Promise<boolean> {
     const script = `{ ${agent}; } 2> /dev/null | grep -oF "$1" | sort -u`;
@@ -54,7 +55,7 @@ export async function requireRollingUpgrade(
     ]);
 }
 
-/** The package starts a service that is only stopped, so the service is disabled too. */
+/** The advice disables the service, because installing the package would start a service that is only stopped. */
 function stopAllLines(reasons: readonly string[], version: string): string[] {
   return [
     `Nodes can be upgraded one at a time only between the release of Enxame ${previousRelease} and ${packageVersion}, but:`,

@@ -223,11 +223,15 @@ async function untilNode(
   );
 }
 
-/** Ends only when the node's services run elsewhere, because the node can still take them back until it leaves. Returns warnings. */
+/**
+ * Drains the node, and waits until its services run elsewhere. If they fail there, the node can still take them back.
+ * Returns warnings.
+ */
 async function drain(manager: Machine, { nodeId, name }: { nodeId: string; name: string }): Promise<string> {
   const running = async (): Promise<ListedTask[]> =>
     (await listTasks(manager, { node: [nodeId] })).filter(({ Status }) => Status.State === 'running');
-  // Nothing tells which tasks an earlier drain has moved, such as that of a failed attempt, so all of them count.
+  // If the node was drained before, as by a failed attempt, check all tasks. Nothing records which ones that drain
+  // moved.
   const wasDrained =
     (await callNode<DockerNode>(manager, 'GET', `/nodes/${nodeId}`)).Spec.Availability === 'drain';
   const leaving = [...(await running()), ...(wasDrained ? await wantedTasks(manager) : [])];

@@ -82,7 +82,7 @@ async function lostVolumes(
     steps.some((step) => step.do === 'forget' && step.name === name),
   );
   if (manager === undefined || rebuilt.length === 0) return [];
-  // A missing warning must not keep the machine out.
+  // Ignore a failure, because the answer is only needed for a warning.
   const { homes = [] } = await callNode<Partial<VolumeHomeList>>(
     machineAt(manager.host),
     'GET',

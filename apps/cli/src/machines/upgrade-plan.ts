@@ -59,7 +59,8 @@ function stepOf(
     return `${node.name}: ${machine}\n  If the machine's ssh address is not ${node.address}, pass the correct address: enxame upgrade USER@HOST`;
   if (hasTarget(machine, target)) {
     if (node.isUp) return undefined;
-    // Installing again finishes a failed installation, and starts a daemon that has given up.
+    // If the node does not respond, install again. That finishes a failed installation, and starts a daemon that has
+    // given up.
     if (machine.node !== undefined)
       return `${machine.name} already has Enxame ${target.version} but is not healthy. Run "enxame status" to see why`;
   }
@@ -95,7 +96,10 @@ export function hasTarget({ version, packageSum, architecture }: MachineFacts, t
   return version === target.build || (sum === undefined && releaseOf(version) === target.version);
 }
 
-/** A locked manager renews no leases and sends no changes to standbys, although its databases go on writing. */
+/**
+ * Warns of what autolock means for an upgrade. A locked manager renews no leases and sends no changes to standbys,
+ * although its databases go on writing.
+ */
 export function autolockWarnings(
   members: readonly Member[],
   standbys: readonly { volumes: string[]; home?: string; isAutomatic?: boolean }[],

@@ -61,7 +61,7 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   const homes = automaticHomesOf(standbys);
   const { problems, steps } = planUpgrade(members, target, homes);
   const unreadable = downgradeProblems(await featuresOf(managers), target.version);
-  // This comes first, because stopping all nodes would not help then.
+  // Check this before `requireRollingUpgrade`, whose advice to stop all nodes would not help with unreadable data.
   if (unreadable.length > 0) throw refusal(unreadable);
   const machines = members.flatMap(({ machine }) => (typeof machine === 'string' ? [] : machine));
   await requireRollingUpgrade(machines, target);
@@ -82,7 +82,7 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   if (risky.length > 0) console.error(`Warning: ${takeoverWarning(risky)}`);
   await confirm(steps, options);
   for (const step of steps) {
-    // Volumes may have moved since the plan.
+    // Ask again, because volumes may have moved since the plan was made.
     standbys = (await standbysOf(managers)) ?? standbys;
     const interruptions = await watchFailovers(managers, standbys);
     const failure = await upgradeNode(
@@ -100,7 +100,10 @@ export async function upgradeCluster(hosts: string[], options: UpgradeOptions): 
   console.log(`\nEvery node now runs Enxame ${target.version}, and there are no new problems.`);
 }
 
-/** A repeated upgrade ignores existing problems, but must not spread the version that causes them. */
+/**
+ * Throws if a manager that already has the new version is crashing. A repeated upgrade ignores existing problems, and
+ * would otherwise install that version everywhere.
+ */
 async function requireSteadyManagers(members: readonly Member[], version: string): Promise<void> {
   for (const { node, machine } of members) {
     if (!node.isManager || typeof machine === 'string') continue;
@@ -150,7 +153,7 @@ async function membersOf(hosts: string[], name: string | undefined): Promise<Mem
     );
   const user = userPrefixOf(manager.host);
   const known = [...named, manager];
-  // The context knows the logins that `enxame up` used, which may have other users or names.
+  // Also try the context's logins, because `enxame up` may have used other users or host names.
   const logins = endpoint?.context === undefined ? [] : otherManagersOf(endpoint.context).map(sshUrlOf);
   const own = endpoint && loginOf(endpoint);
   for (const login of [own ?? [], logins].flat().filter((one) => one !== manager.host)) {

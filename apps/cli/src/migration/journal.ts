@@ -46,7 +46,7 @@ export class JournalFile {
   }
 
   write(journal: Journal): void {
-    // The journal contains the services' environment variables, which often include passwords.
+    // Keep the directory private, because the journal has the services' variables, which often include passwords.
     makeFolderSync(this.folder, 0o700);
     replaceDurablySync(this.#file, JSON.stringify(journal));
   }

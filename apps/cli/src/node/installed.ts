@@ -60,7 +60,7 @@ async function waitForNode(socket: string): Promise<Info> {
   });
 }
 
-/** The agent answers before its manager has started, and only the manager finds out that it is locked. */
+/** Waits for the manager, because the agent answers earlier, and only the manager finds out that it is locked. */
 function isLocked(socket: string): Promise<boolean> {
   return waitFor('the manager', managerWaitMs, async () => {
     const { LocalNodeState, ControlAvailable } = (await readEngine<Info>(socket, '/info')).Swarm;
@@ -70,7 +70,7 @@ function isLocked(socket: string): Promise<boolean> {
   }).catch(() => false);
 }
 
-/** Returns the node's latest error. A program that could not even load has logged none, so its last lines stand in. */
+/** Returns the node's latest error. If it has logged none, as when the program could not even load, returns its last lines. */
 function lastMessages(): string[] {
   const read = (...filter: string[]): string[] => {
     const words = ['--quiet', '--unit=enxame.service', '--identifier=enxame', '--output=cat', '--lines=50'];

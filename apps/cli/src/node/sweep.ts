@@ -30,7 +30,7 @@ export async function sweepNode(): Promise<void> {
   const graceMs = config.shutdownTimeoutMs ?? usualGraceMs;
   // Let the agent stop the containers if it runs, because it knows their stop signals and grace periods.
   await shutDownNode(config.apiSocket, graceMs + shutdownTimeoutMs);
-  // Otherwise systemd would restart the node.
+  // Stop the service, or systemd would restart the node.
   spawnSync('systemctl', ['stop', 'enxame.service'], { stdio: 'ignore' });
   const ownFolders = takenFolders.map((folder) => `${config.stateDir}/${folder}/`);
   const traces = {

@@ -92,7 +92,7 @@ export async function addRule(name: string, options: RuleOptions): Promise<void>
   if (ref !== undefined && (repository_id ?? project_id) && !/^(refs\/|\*$)/.test(ref))
     throw new UserError(`invalid --ref: give the whole name, such as refs/heads/${ref}`);
   const given = (options.claim ?? []).map((text) => /^([^=]+)=(.*)$/s.exec(text)?.slice(1) ?? [text, '']);
-  // GitLab's `ref` does not tell a branch from a tag.
+  // For GitLab, use `ref_path`, because its `ref` does not tell a branch from a tag.
   const named = Object.entries({ repository_id, project_id, [project_id ? 'ref_path' : 'ref']: ref }).filter(
     ([, value]) => value !== undefined,
   );

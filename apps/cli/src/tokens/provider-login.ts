@@ -18,7 +18,7 @@ export async function tokenFromProvider(
   options: TrustOptions & { oidc?: true },
 ): Promise<string> {
   const isPinned = options.ca !== undefined || options.fingerprint !== undefined;
-  // The dashboard's host name has a public certificate, and so can vouch for the cluster's CA.
+  // Get the CA's fingerprint from the dashboard's host name, which can be trusted because it has a public certificate.
   const vouched = isPinned
     ? undefined
     : await getJson<LoginInfo>(new URL(`https://${new URL(host).hostname}${loginPaths.info}`)).catch(

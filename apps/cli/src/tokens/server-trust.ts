@@ -51,7 +51,7 @@ async function caInChain(host: string, fingerprint: string | undefined): Promise
     throw new UserError(`cannot connect to ${urlOf(host)}: ${describeError(cause)}. ${hint}`, { cause });
   })) as TLSSocket;
   const chain = new Set<DetailedPeerCertificate>();
-  // A root is its own issuer.
+  // Stop at a certificate that repeats, because a root is its own issuer.
   for (
     let next = socket.getPeerCertificate(true);
     next?.raw && !chain.has(next);

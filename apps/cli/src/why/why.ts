@@ -25,6 +25,6 @@ export function whyLines({ summary, asDeclared, causes }: Explanation): string[]
       command ? [`    ${text}:`, `      ${command}`] : [`    ${text}.`],
     ),
   ]);
-  // A container's output must not move the cursor or change the terminal's settings.
+  // Strip control codes, so that a container's output cannot move the cursor or change the terminal's settings.
   return [summary, ...lines].map(printable);
 }

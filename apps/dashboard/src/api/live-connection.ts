@@ -74,7 +74,7 @@ export function createConnection(browser: Browser) {
   async function stayConnected(): Promise<void> {
     for (let waitMs = retryMs.first; ; waitMs = Math.min(2 * waitMs, retryMs.max)) {
       try {
-        // A browser does not tell why a WebSocket was refused, so a plain request goes first.
+        // Send a plain request first, because a browser does not tell why a WebSocket was refused.
         await browser.identify();
         if (await connect()) waitMs = retryMs.first;
         else connectionState.value = 'unreachable';

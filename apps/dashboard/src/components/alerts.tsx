@@ -15,7 +15,7 @@ const shownMax = 20;
 
 const muteTimes = { 3600: '1 hour', 14400: '4 hours', 86400: '1 day', 604800: '1 week' };
 
-/** Alerts and their destinations belong to the whole cluster. */
+/** Refuses a token that is limited to stacks, because alerts and their destinations belong to the whole cluster. */
 export const scopeRefusal = (): string | false =>
   !seesWholeCluster() && 'This needs a token for the whole cluster, and yours is limited to stacks.';
 

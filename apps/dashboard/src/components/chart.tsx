@@ -110,7 +110,7 @@ function optionsFor<Point>(
   props: () => ChartProps<Point>,
   setHover: (hover: { value: number; note: string } | undefined) => void,
 ): uPlot.Options {
-  // A canvas cannot use CSS variables.
+  // Resolve the CSS variables to colors, because a canvas cannot use them.
   const resolve = (variable: string): string => {
     element.style.color = `var(${variable})`;
     return getComputedStyle(element).color;

@@ -69,7 +69,7 @@ export function Modal(props: {
   useLayoutEffect(() => {
     const element = dialog.current;
     element?.showModal();
-    // The browser scrolls to the first button, which in a long plan is below the title and the first lines.
+    // Scroll back to the top, because the browser scrolls to the first button, which a long plan pushes far down.
     element?.scrollTo(0, 0);
     element?.querySelector('input')?.select();
     return () => element?.close();
@@ -89,7 +89,7 @@ export function Modal(props: {
 
 export function Dialogs() {
   const shown = message.value;
-  // A dialog belongs to its screen, and to the login that opened it.
+  // Close the dialog when the user leaves the screen or logs out.
   useLayoutEffect(() => () => void (question.value = undefined), [pathParts().join('/')]);
   return (
     <>

@@ -39,7 +39,7 @@ export function ActivityScreen() {
   const { hours, words } = ranges.find(({ value }) => value === parameter('range')) ?? day;
   const sinceMs = useMemo(() => nowMs() - hours * 3_600_000, [hours]);
   const query = { since: new Date(sinceMs).toISOString(), problems: show === 'problems', limit };
-  // The manager reads the whole range from disk each time.
+  // Refresh long ranges rarely, because the manager reads the whole range from disk each time.
   const events = useLive('listEvents', show !== 'audit' && { query }, {
     everySeconds: hours > 24 ? 30 : 3,
     onChange: false,

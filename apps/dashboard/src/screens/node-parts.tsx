@@ -19,7 +19,7 @@ export interface NodeUsage {
 export function useNodeUsage(): (node: NodeSummary) => NodeUsage {
   const stats = useStats('nodes');
   const disks = new Map(useStatus().data?.disks.map((disk) => [disk.node, disk]));
-  // The last figures of a node that is down are no longer true.
+  // Show no figures for a node that is down, because its last ones are out of date.
   return ({ id, name, state }) =>
     state === 'down' ? {} : { current: stats.get(id)?.current, disk: disks.get(name) };
 }

@@ -47,7 +47,7 @@ export function RouteLink({
   );
 }
 
-/** A rule that is only a host name would repeat the link above it. */
+/** Leaves out a rule that is only a host name, because it would repeat the link above it. */
 const ruleOf = ({ rule, hosts }: Route): string | undefined => (rule === hosts[0] ? undefined : rule);
 
 function Certificate({ route }: { route: Route }) {

@@ -38,7 +38,7 @@ const evidenceWords: Record<NonNullable<Step['evidence']>, string> = {
   ran: 'only ran',
 };
 
-/** Each explanation asks the nodes for logs. */
+/** Only a few failures are explained, because each explanation asks the nodes for logs. */
 const explainedStepsMax = 3;
 
 const hasFailed = ({ kind, state }: Step): boolean =>
@@ -145,7 +145,7 @@ function Entry(props: { deployment: Deployment; latest: number; refusal: string 
     snapshot,
   } = deployment;
   const badge = stateOf(deployment);
-  // The cluster explains a service as it is now, which says nothing about an older failure.
+  // Explain only the latest failure, because the cluster describes a service as it is now.
   const explained =
     number === latest || deployment.undoneBy === latest ? deployment.steps.filter(hasFailed) : [];
   return (
@@ -217,7 +217,7 @@ const ServiceLink = ({ name }: { name: string }) => (
 /** The failed task's last output and health check, as `enxame deploy` prints them. */
 function Failure({ service }: { service: string }) {
   const why = useLive('explainService', { params: { id: service } }, { everySeconds: 5 }).data;
-  // The step says what became of the rollout.
+  // Leave out the rollout, because the step already shows its outcome.
   const causes = why?.causes.filter(({ kind }) => kind !== 'rollout') ?? [];
   if (causes.length === 0) return null;
   return (

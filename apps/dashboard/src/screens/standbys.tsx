@@ -164,8 +164,8 @@ function useIsSteady({ state, runningTasks = [], monitorMs = 0 }: Promotion, isC
 
 function Progress({ name, started }: { name: string; started: Promotion }) {
   const live = useLive('getVolumePromotion', { params: { name } }, { everySeconds: 1 });
-  // The API shows a volume's latest promotion, which may be the one that takes this one back.
-  // What an earlier dialog has left in the cache does not count.
+  // The API shows a volume's latest promotion, which may be a later one that reverses this one, so keep this one's last
+  // state. Ignore the response that an earlier dialog has left in the cache.
   const cached = useRef(live.data).current;
   const latest = live.data && live.data !== cached ? live.data : started;
   const hasMovedOn = latest.to !== started.to;

@@ -16,7 +16,7 @@ type Backup = Operations['listVolumeBackups']['response']['backups'][number];
 
 const drillNotes = { healthy: 'passed its drill', restored: '', failed: 'failed its drill' };
 const undoChoice = 'undo';
-/** A program that cannot read the restored files often starts and then exits a moment later. */
+/** How long tasks must run after a restore. A program that cannot read the files often exits a moment after its start. */
 const steadyMs = 5_000;
 
 const described = ({ at, sizeBytes }: { at: string; sizeBytes: number }): string =>
@@ -55,7 +55,10 @@ async function reviewBackup(name: string): Promise<Question> {
   };
 }
 
-/** What sets a backup apart. The list also has the backups of other clusters, and of data that a restore has replaced. */
+/**
+ * Returns the notes that tell a backup from the others. The list also has the backups of other clusters, and of data
+ * that a restore has replaced.
+ */
 function notesOn({ at, kind, drill, line }: Backup, all: readonly Backup[], goodAt?: string): string[] {
   return [
     at === goodAt && 'the last good one',
@@ -187,7 +190,8 @@ async function reviewUndo(volume: string): Promise<Question> {
     confirm: 'Undo the restore',
     isDestructive: true,
     async run() {
-      // After a colleague's restore or undo, the same request would bring back other data.
+      // Check the plan again, because after another user's restore or undo, the same request would bring back other
+      // data.
       const current = await api.call('planVolumeRestore', { body });
       if (JSON.stringify(current.undoes) !== JSON.stringify(undoes))
         throw new Error(`${volume} has just been restored again. Cancel, and look at the new plan`);

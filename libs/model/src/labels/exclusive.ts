@@ -1,4 +1,4 @@
-/** Which data must have one writer, for the plan, admission and the orchestrator alike. */
+/** Decides which data may have only one writer. The deployment plan, admission and the orchestrator all use this. */
 import type { Mount, ServiceSpec } from '../docker-spec.js';
 import { isDatabaseDirectory } from '../well-known.js';
 import { serviceLabels, settingsOf } from './settings.js';
@@ -8,7 +8,10 @@ type Spec = Pick<ServiceSpec, 'Labels' | 'TaskTemplate'>;
 const holdsDatabase = ({ Type = 'bind', Target = '', ReadOnly }: Mount): boolean =>
   (Type === 'volume' || Type === 'bind') && !ReadOnly && isDatabaseDirectory(Target);
 
-/** The label decides. Without it, a well-known database directory is exclusive. */
+/**
+ * Whether the mount may have only one writer. The label decides if it is set, and otherwise database directories are
+ * exclusive.
+ */
 export function isExclusiveMount(spec: Pick<Spec, 'Labels'>, mount: Mount): boolean {
   return serviceLabels.volumes.isExclusive.isSetOn(spec)
     ? settingsOf(spec).volumes.isExclusive === true && !mount.ReadOnly

@@ -77,7 +77,7 @@ export function guardedBy({ protects }: Guard, spec: ServiceSpec): string[] {
       );
 }
 
-/** The guards of `before` that `after` needs, and says nothing about. */
+/** Returns the guards that are on in `before`, and that `after` leaves out although it still has something to protect. */
 export function droppedGuards(before: ServiceSpec, after: ServiceSpec): Guard[] {
   const hasStandby = settingsOf(after).standby.intervalMs !== undefined;
   return guards.filter(

@@ -43,7 +43,7 @@ type ValuesOf<Group> = {
   readonly [Key in keyof Group]: Group[Key] extends Label<infer Value> ? Value : never;
 };
 
-/** An invalid label reads as its default, and its group's `error` says what is wrong. Earlier versions stored labels unchecked. */
+/** An invalid label reads as its default, and its group's `error` says what is wrong. Stored specs may have invalid labels. */
 export type ServiceSettings = {
   readonly [Group in keyof Labels]: ValuesOf<Labels[Group]> & { readonly error?: string };
 };

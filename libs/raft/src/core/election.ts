@@ -56,7 +56,7 @@ export function takeOverWhenDue(state: CoreState): void {
   if (state.takeoverTerm === state.term && isIdle && mayCampaign(state)) campaign(state, { force: true });
 }
 
-/** A sole voter does not need to wait for a timeout, because no other member could win or object. */
+/** Starts an election at once on a sole voter. It need not wait for a timeout, because no other member could win or object. */
 export function leadAloneWhenDue(state: CoreState): void {
   if (!state.isSoleVoter || state.role === 'leader' || state.role === 'candidate') return;
   // Wait for the lease to expire: the leader of the previous membership may not know yet that it is no longer a voter,

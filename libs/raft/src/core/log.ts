@@ -166,7 +166,6 @@ function memoryOf({ data }: Entry): number {
   return data.length + entryOverheadBytes;
 }
 
-/** Bytes of the entries' data. */
 export function bytesOf(entries: readonly Entry[]): number {
   return entries.reduce((sum, { data }) => sum + data.length, 0);
 }

@@ -185,7 +185,7 @@ class Driver implements RaftNode {
     this.#stoppers.push(stop);
   }
 
-  /** An idle sole member has no heartbeats to send and no timeouts to track, so it ticks less often. */
+  /** Slows the ticks of an idle sole member, which has no heartbeats to send and no timeouts to track. */
   #setTickRate(): void {
     const status =
       this.#leader === 'self' && this.#core?.peers().length === 0 ? this.#core.status() : undefined;

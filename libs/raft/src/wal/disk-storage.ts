@@ -71,7 +71,7 @@ export class DiskStorage {
       Object.assign(found, { snapshot: note.snapshot, hardState: note.hardState });
     }
     if (payloads.isOver && shape.outline !== undefined) found.outline = shape.outline;
-    // The directories themselves must survive a power cut, not only their content.
+    // Sync the directories too, so that they survive a power cut along with their content.
     disk.syncDirectory(options.dir);
     disk.syncDirectory(dirname(options.dir));
     return { storage: new DiskStorage(disk, options, owner, wal), found, payloads: payloads.take() };

@@ -26,7 +26,7 @@ export const isRestartCounter = ({ field }: Differences[number]): boolean => /(^
 
 type Revision = Pick<HistoryEntry, 'number' | 'restores' | 'outcome'>;
 
-/** True for a revision that a rollback once left, if the service has since returned to that version and it works. */
+/** True for a revision that was rolled back, if the service has since returned to that version and it works. */
 export function isRestored({ number, restores = number, outcome }: Revision, current: Revision): boolean {
   return outcome === 'rolled-back' && current.outcome === 'succeeded' && current.restores === restores;
 }

@@ -21,7 +21,7 @@ export function reviewUpdate(id: string, { change, done, ...question }: Review):
         params: { service: id },
         body: { spec: { ...spec } },
       });
-      // A change of the replica count shows only among the effects.
+      // Compare the effects too on confirmation, because a change of the replica count shows only there.
       return { ...plan, reviewed: plan.effects, save };
     },
     show: (plan) => ({ ...question, ...shownPlan(plan) }),

@@ -49,7 +49,8 @@ export function RolloutCard({
   // The first deployment has no old version to compare with.
   if (rollout === undefined || rollout.state === 'completed' || rollout.number === 1) return null;
   const { state, message, strategy, steps, startedAt, stepEndsAt, record } = rollout;
-  // A check, as after scaling, keeps the version. There is nothing to compare or abort, and only its failure is news.
+  // Show a check, as after scaling, only if it has failed. It keeps the version, so there is nothing to compare or
+  // abort.
   const isCheck = record.kind === 'check';
   if (runsOnce(service) || (isCheck && state === 'in-progress')) return null;
   // Strip the last step's result, which is listed below. In the headline, its counts would seem to contradict the live
@@ -151,7 +152,7 @@ function Versions({
   const { items } = useCurrentTasks({ service: service.id }, 100);
   const { updatedTasks, oldTasks, currentStep = rollout.steps.at(-1) } = rollout;
   const old = items.filter(({ outdated }) => outdated);
-  // If no task runs, the ones that are starting show how far the rollout is.
+  // If no task runs yet, compute the share from the tasks that are starting.
   const [updated, all] =
     updatedTasks + oldTasks > 0
       ? [updatedTasks, updatedTasks + oldTasks]

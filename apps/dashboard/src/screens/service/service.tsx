@@ -185,7 +185,7 @@ const harmless: readonly Cause['kind'][] = ['starting', 'dependency', 'placement
 function Causes({ service: { id, name } }: { service: ServiceSummary }) {
   const why = useLive('explainService', { params: { id } }, { everySeconds: 5 }).data;
   const findings = useProblems()(name);
-  // The rollout has a card of its own.
+  // Leave out the rollout, which has its own card.
   const causes = why?.causes.filter(({ kind }) => kind !== 'rollout') ?? [];
   if (why === undefined || causes.length + findings.length === 0) return null;
   // The summary lags behind the header's count while tasks start, so it is shown only with a failure.
