@@ -2,7 +2,7 @@
 import { Command, Help, InvalidArgumentError, type Option } from 'commander';
 
 class CliHelp extends Help {
-  /** A flag without a value is off by default, which needs no mention. */
+  /** Hides "(default: false)", because every flag is off by default. */
   override optionDescription(option: Option): string {
     return super.optionDescription(option).replace(' (default: false)', '');
   }
@@ -34,3 +34,6 @@ export function wholeNumber(text: string): number {
   if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError('It must be a whole number.');
   return Number(text);
 }
+
+/** Collects the values of an option that can be repeated. */
+export const repeated = (value: string, earlier: string[] = []): string[] => [...earlier, value];

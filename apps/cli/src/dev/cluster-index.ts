@@ -1,20 +1,12 @@
 /** Assigns each local cluster a small unique index, from which its kernel object names and subnets are derived. */
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { readIfPresent, replaceDurablySync } from '#libs/files';
-import { dataPathPortOf, devClusterIndexMax, runRoot, stateRoot } from './layout.js';
+import { dataPathPortOf, devClusterIndexMax, runRoot, stateRoot, type DevClusterOptions } from './layout.js';
 
-export interface ClusterRecord {
-  name: string;
+export interface ClusterRecord extends DevClusterOptions {
   index: number;
-  managers: number;
-  workers: number;
   /** The nodes do not form a cluster automatically. */
   bare?: boolean;
-  heartbeatPeriodMs: number;
-  telemetryUrl?: string;
-  usernsRemap?: string;
-  /** The machine had a node of its own when the cluster last started. */
-  isBesideNode?: boolean;
 }
 
 const claimGraceMs = 60_000;
@@ -23,7 +15,7 @@ const indexFolder = `${stateRoot}/.index`;
 /** Returns the record of an existing cluster, whether or not it is running. */
 export function readClusterRecord(name: string): ClusterRecord | undefined {
   const file = `${stateRoot}/${name}/cluster.json`;
-  // A node's own files are in the same directory, so the name may be that of a plain file.
+  // Check first, because the name may be that of a plain file of the machine's node, and the read would then throw.
   const text = existsSync(file) ? readIfPresent(file) : undefined;
   return text === undefined ? undefined : (JSON.parse(text) as ClusterRecord);
 }

@@ -26,7 +26,7 @@ export async function reinstallOnlyManager(
   );
   await confirm([step], options);
   const machine = machineAt(host);
-  await runStep(step, { machine: machineAt, manager: () => machine });
+  await runStep(step, machine);
   const nodes = (): Promise<DockerNode[]> => callNode(machine, 'GET', '/nodes');
   const isReady = ({ Status }: DockerNode): boolean => Status.State === 'ready';
   try {
@@ -40,7 +40,7 @@ export async function reinstallOnlyManager(
       `Enxame ${target.version} is installed on ${name}, but does not work: ${describeError(error)}\nSee journalctl -u enxame there.${before}`,
     );
   }
-  // The caller's plan names the nodes that stay away.
+  // Ignore a timeout, because the caller's plan reports the nodes that have not reconnected.
   await waitForNode(
     'the other nodes',
     reconnectWaitMs,

@@ -52,17 +52,14 @@ export async function removeMachine(host: string, options: RemovalOptions): Prom
     return removeDeadMachine(host, options);
   }
   const manager = await otherManager(machine, options.name);
-  const plan = planRemoval({
-    machine,
-    ...(manager?.nodes === undefined ? {} : { nodes: manager.nodes }),
-    withState: options.purge,
-  });
+  const plan = planRemoval({ machine, nodes: manager?.nodes, withState: options.purge });
   const byHand = leftToUser(machine, options.purge);
   if (plan.problem === undefined && plan.steps.length === 0) {
     if (byHand !== undefined) throw new UserError(byHand);
     return console.log(`Enxame is not installed on ${host}.`);
   }
-  // A node that has left its cluster, or was removed from it, may still have the volume that a service waits for.
+  // Before a purge, ask the context's cluster even if the node has left it. The node may still have a volume that a
+  // service waits for.
   const mayPurgeData = options.purge && !isInCluster(machine);
   const asked = mayPurgeData ? await managerOfContext(host, options.name) : manager;
   if (asked !== undefined)
@@ -100,21 +97,21 @@ async function checkVolumes(
 /** Throws if a service can run on no other node, and warns of lesser effects. */
 async function checkServices({ steps }: RemovalPlan, manager: MachineFacts): Promise<void> {
   const forget = steps.find((step) => step.do === 'forget');
-  if (forget === undefined || !('nodeId' in forget)) return;
+  if (forget === undefined) return;
   const { nodeId, name } = forget;
   const isDrained = steps.some((step) => step.do === 'drain');
   const plan = await ask<ActionPlan>(manager, `nodes/${nodeId}/plan`, { availability: 'drain' });
   const last = isDrained ? await ask<LastImageList>(manager, `nodes/${nodeId}/last-images`) : undefined;
   const { problems, warnings } = servicesLeftBy({ name, isDrained }, plan, last?.images ?? []);
   if (problems.length > 0) throw refusal(problems);
-  // The plan does not know the services that an earlier drain, or the node's failure, has stopped.
+  // Also warn of services that an earlier drain, or the node's failure, has stopped. The plan leaves those out.
   const at = machineAt(manager.host);
   const unwell = await unsettledServicesOf(at, await listTasks(at, { node: [nodeId] }));
   for (const warning of [...warnings, ...unwell.map((line) => `${line}. It has run on ${name}`)])
     console.error(`Warning: ${warning}`);
 }
 
-/** Any failure stops the removal. */
+/** Calls the manager's API. Any failure stops the removal. */
 function ask<Answer>(manager: MachineFacts, path: string, body?: object): Promise<Answer> {
   const method = body === undefined ? 'GET' : 'POST';
   return callNode<Answer>(machineAt(manager.host), method, `/enxame/v1/${path}`, body).catch(
@@ -156,9 +153,8 @@ async function carryOutRemoval(
       'Warning: this is the cluster\'s last machine, so its services, secrets and configs are erased. To keep them, back up the cluster first, or uninstall with "apt remove enxame" instead',
     );
   await confirm(steps, options);
-  const reach = { machine: machineAt, manager: () => machineAt(manager?.host ?? host) };
   const warnings: string[] = [];
-  for (const step of steps) warnings.push(...(await runStep(step, reach)));
+  for (const step of steps) warnings.push(...(await runStep(step, machineAt(manager?.host ?? host))));
   const isRemoved = (other: string): boolean => isSameLogin(other, host) || names.includes(hostNameOf(other));
   for (const name of new Set([options.name ?? defaultContext, currentContextName()])) {
     for (const line of await dropFromContext(name, isRemoved, manager?.host)) console.log(line);

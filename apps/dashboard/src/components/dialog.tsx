@@ -37,6 +37,25 @@ export const notifyFailure = (error: Error): void => notify(sentence(error.messa
 /** Opens a dialog that needs the server's plan first. If the server would refuse the action, this says why instead. */
 export const askWhenPlanned = (asked: Promise<Question>): void => void asked.then(ask, notifyFailure);
 
+interface TextFieldProps {
+  label: string;
+  name: string;
+  hint?: string;
+  placeholder?: string;
+  defaultValue?: string;
+  isOptional?: boolean;
+}
+
+export function TextField({ label, hint, isOptional, ...input }: TextFieldProps) {
+  return (
+    <label class="field">
+      {label}
+      <input {...input} required={!isOptional} spellcheck={false} autocomplete="off" autocapitalize="off" />
+      {hint && <span class="note">{hint}</span>}
+    </label>
+  );
+}
+
 /** The browser's own modal dialog, which traps the focus, closes on Escape and gives the focus back. */
 export function Modal(props: {
   label: string;
@@ -50,7 +69,7 @@ export function Modal(props: {
   useLayoutEffect(() => {
     const element = dialog.current;
     element?.showModal();
-    // The browser scrolls to the first button, which in a long plan is below the title and the first lines.
+    // Scroll back to the top, because the browser scrolls to the first button, which a long plan pushes far down.
     element?.scrollTo(0, 0);
     element?.querySelector('input')?.select();
     return () => element?.close();
@@ -70,7 +89,7 @@ export function Modal(props: {
 
 export function Dialogs() {
   const shown = message.value;
-  // A dialog belongs to its screen, and to the login that opened it.
+  // Close the dialog when the user leaves the screen or logs out.
   useLayoutEffect(() => () => void (question.value = undefined), [pathParts().join('/')]);
   return (
     <>

@@ -3,11 +3,11 @@ import type { Operations } from '#libs/api-client';
 import { useServices } from '../api/cluster.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
-import { Action } from '../components/action.js';
+import { Action, LogsAction } from '../components/action.js';
 import { ask, askWhenPlanned, notifyFailure } from '../components/dialog.js';
 import { LastOutput, Problem } from '../components/findings.js';
 import { Badge, Empty, Missing, Page, Time, type State } from '../components/parts.js';
-import { shownPlan } from '../components/plan.js';
+import { Differences, shownPlan } from '../components/plan.js';
 import { Table, TwoLines, type Column } from '../components/table.js';
 import { bytes, counted, sentence } from '../format.js';
 import { href } from '../shell/router.js';
@@ -38,7 +38,7 @@ const evidenceWords: Record<NonNullable<Step['evidence']>, string> = {
   ran: 'only ran',
 };
 
-/** Each explanation asks the nodes for logs. */
+/** Only a few failures are explained, because each explanation asks the nodes for logs. */
 const explainedStepsMax = 3;
 
 const hasFailed = ({ kind, state }: Step): boolean =>
@@ -145,7 +145,7 @@ function Entry(props: { deployment: Deployment; latest: number; refusal: string 
     snapshot,
   } = deployment;
   const badge = stateOf(deployment);
-  // The cluster explains a service as it is now, which says nothing about an older failure.
+  // Explain only the latest failure, because the cluster describes a service as it is now.
   const explained =
     number === latest || deployment.undoneBy === latest ? deployment.steps.filter(hasFailed) : [];
   return (
@@ -217,7 +217,7 @@ const ServiceLink = ({ name }: { name: string }) => (
 /** The failed task's last output and health check, as `enxame deploy` prints them. */
 function Failure({ service }: { service: string }) {
   const why = useLive('explainService', { params: { id: service } }, { everySeconds: 5 }).data;
-  // The step says what became of the rollout.
+  // Leave out the rollout, because the step already shows its outcome.
   const causes = why?.causes.filter(({ kind }) => kind !== 'rollout') ?? [];
   if (causes.length === 0) return null;
   return (
@@ -243,7 +243,7 @@ function StepLine({ step, hasLinks }: { step: Step; hasLinks?: boolean }) {
       </p>
       {hasLinks && (hasFailed(step) || state === 'waiting') && (
         <div class="actions">
-          <Action label="Logs" icon="logs" needs="operator" run={href('services', name, 'logs')} />
+          <LogsAction to={href('services', name, 'logs')} />
           {state === 'waiting' && (
             <Action
               label="Promote"
@@ -270,23 +270,7 @@ function Changes({ steps, notes, hasLinks }: Pick<Deployment, 'steps' | 'notes'>
       {shown.map((step) => (
         <div key={`${step.kind} ${step.name}`}>
           <StepLine step={step} hasLinks={hasLinks} />
-          {step.changes.length > 0 && (
-            <dl class="differences">
-              {step.changes.map(({ field, change, before, after, overwrites }) => (
-                <div key={field}>
-                  <dt>{field}</dt>
-                  <dd>
-                    {before !== undefined && <del>{before}</del>}
-                    {after !== undefined && <ins>{after}</ins>}
-                    {(before ?? after) === undefined && change}
-                    {overwrites && (
-                      <div class="bad-text">overwrites a change that was made outside a deployment</div>
-                    )}
-                  </dd>
-                </div>
-              ))}
-            </dl>
-          )}
+          {step.changes.length > 0 && <Differences differences={step.changes} />}
         </div>
       ))}
       {notes.map((note) => (

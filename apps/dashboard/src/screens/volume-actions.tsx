@@ -5,7 +5,7 @@ import { nowMs } from '../api/connection.js';
 import { useLive } from '../api/live.js';
 import { api } from '../api/session.js';
 import { Action } from '../components/action.js';
-import { ask, askWhenPlanned, type Question } from '../components/dialog.js';
+import { ask, askWhenPlanned, TextField, type Question } from '../components/dialog.js';
 import { Badge, Command, type State } from '../components/parts.js';
 import { shownPlan, Warnings } from '../components/plan.js';
 import { bytes, relativeTime } from '../format.js';
@@ -16,7 +16,7 @@ type Backup = Operations['listVolumeBackups']['response']['backups'][number];
 
 const drillNotes = { healthy: 'passed its drill', restored: '', failed: 'failed its drill' };
 const undoChoice = 'undo';
-/** A program that cannot read the restored files often starts and then exits a moment later. */
+/** How long tasks must run after a restore. A program that cannot read the files often exits a moment after its start. */
 const steadyMs = 5_000;
 
 const described = ({ at, sizeBytes }: { at: string; sizeBytes: number }): string =>
@@ -55,7 +55,10 @@ async function reviewBackup(name: string): Promise<Question> {
   };
 }
 
-/** What sets a backup apart. The list also has the backups of other clusters, and of data that a restore has replaced. */
+/**
+ * Returns the notes that tell a backup from the others. The list also has the backups of other clusters, and of data
+ * that a restore has replaced.
+ */
 function notesOn({ at, kind, drill, line }: Backup, all: readonly Backup[], goodAt?: string): string[] {
   return [
     at === goodAt && 'the last good one',
@@ -115,16 +118,7 @@ function chooseBackup({
     field: (
       <>
         <BackupChoice volume={volume} goodAt={goodAt} canUndo={hasReplacedData === true} />
-        <label class="field">
-          Into a new volume (optional)
-          <input
-            name="as"
-            placeholder={`${volume}_copy`}
-            spellcheck={false}
-            autocomplete="off"
-            autocapitalize="off"
-          />
-        </label>
+        <TextField label="Into a new volume (optional)" name="as" placeholder={`${volume}_copy`} isOptional />
       </>
     ),
     confirm: 'Review',
@@ -196,7 +190,8 @@ async function reviewUndo(volume: string): Promise<Question> {
     confirm: 'Undo the restore',
     isDestructive: true,
     async run() {
-      // After a colleague's restore or undo, the same request would bring back other data.
+      // Check the plan again, because after another user's restore or undo, the same request would bring back other
+      // data.
       const current = await api.call('planVolumeRestore', { body });
       if (JSON.stringify(current.undoes) !== JSON.stringify(undoes))
         throw new Error(`${volume} has just been restored again. Cancel, and look at the new plan`);
