@@ -8,7 +8,7 @@ import { productName, productVersion } from '#libs/configuration';
 import { createImageStore, Outbound } from '#libs/images';
 import type { ProcessFaults } from '#libs/faults';
 import { outsideHostIn, sharedBy, type NodeConfig } from '#libs/model';
-import { createNodeNetwork } from '#libs/network';
+import { NodeNetwork } from '#libs/network';
 import { createVolumeStore, needsVolume, type ContainerRuntime, type NodePlugins } from '#libs/runtime';
 import { createMemoryTelemetry } from '#libs/telemetry';
 import { join } from 'node:path';
@@ -47,7 +47,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
   const gatewayFolder = new GatewayFolder(config.runDir);
   const proxies = proxySettings(config.proxies, process.env);
   const network = shared(
-    createNodeNetwork({
+    new NodeNetwork({
       faults,
       ...config.network,
       stateDir: join(config.stateDir, 'network'),
@@ -65,13 +65,8 @@ export function createAgent(parts: AgentParts): NodeAgent {
     }),
   );
   return new NodeAgent({
-    config,
+    ...parts,
     gatewayFolder,
-    hungHelpers: parts.hungHelpers,
-    probePath: parts.probePath,
-    portsPath: parts.portsPath,
-    runtime,
-    plugins,
     images: createImageStore({
       dir: join(config.stateDir, 'images'),
       clock: { nowMs: parts.nowMs },
@@ -129,10 +124,7 @@ export function createAgent(parts: AgentParts): NodeAgent {
         log,
       }),
     ),
-    nowMs: parts.nowMs,
     fraction,
-    log,
-    faults,
     exit: (code) => process.exit(code),
   });
 }

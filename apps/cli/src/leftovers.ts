@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeConfig } from '#libs/model';
-import { createNodeNetwork } from '#libs/network';
+import { NodeNetwork } from '#libs/network';
 import { tryCommand } from './dev/command.js';
 import { waitFor } from './dev/engine-client.js';
 
@@ -40,7 +40,7 @@ export async function endProcessesOf(traces: Traces): Promise<void> {
 export async function removeNetworkOf(
   config: Pick<NodeConfig, 'network' | 'stateDir' | 'address'>,
 ): Promise<void> {
-  const network = createNodeNetwork({
+  const network = new NodeNetwork({
     ...config.network,
     stateDir: join(config.stateDir, 'network'),
     address: config.address,

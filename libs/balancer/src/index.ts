@@ -12,5 +12,5 @@ export type { Ruleset } from './ruleset.js';
 export { buildIpv6Ruleset } from './ipv6-ruleset.js';
 export { buildRelayRuleset, relayTable } from './relay-ruleset.js';
 export { buildUnderlayRuleset, underlayTable } from './underlay-ruleset.js';
-export { diffPrograms, diffRulesets, isDelta, readGeneration, removalScript } from './script.js';
+export { diffRulesets, isDelta, readGeneration, removalScript } from './script.js';
 export { portKey, targetPortOf } from './translations.js';

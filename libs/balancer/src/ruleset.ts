@@ -79,31 +79,6 @@ export function generationElement(generation: number): string {
   return `${hex(Math.floor(generation / 2 ** 32))} . ${hex(generation % 2 ** 32)}`;
 }
 
-/**
- * Returns the marks for connections and packets. A packet's mark is also the number of the routing table that is
- * consulted first.
- */
-function marksOf({ markBase }: BalancerProgram): {
-  inside: string;
-  translated: string;
-  /** Bits that all of the node's own marks share. */
-  mask: string;
-  isOurs: string;
-  isNotOurs: string;
-} {
-  const mask = hex(markMask(markBase));
-  return {
-    // Connections that a container on this node opened. Also the number of the containers' routing table.
-    inside: hex(markBase),
-    // Connections to a container that an outside client or a program on this node began, through a published port, a
-    // virtual address or the HTTP gateway.
-    translated: hex(markBase | translatedIndex),
-    mask,
-    isOurs: `ct mark and ${mask} == ${hex(markBase)}`,
-    isNotOurs: `ct mark and ${mask} != ${hex(markBase)}`,
-  };
-}
-
 /** Before dockerd's and other programs' translations, which have priority -100. */
 export const natPriority = -105;
 
@@ -171,7 +146,15 @@ function fixedChains(program: BalancerProgram): string {
   const port = 'meta l4proto . th dport';
   const gateway = program.linkLocalGateway;
   const noteUnanswered = `meta l4proto tcp ct state new ct status dnat ct status confirmed update @${unansweredSetName} { ip daddr }`;
-  const { inside, translated, mask, isOurs, isNotOurs } = marksOf(program);
+  // A packet's mark is also the number of the routing table that is consulted first. `inside` marks connections that a
+  // container on this node opened, and is the number of the containers' table.
+  const inside = hex(program.markBase);
+  // Marks connections to a container that an outside client or a program on this node began, through a published port,
+  // a virtual address or the HTTP gateway.
+  const translated = hex(program.markBase | translatedIndex);
+  const mask = hex(markMask(program.markBase));
+  const isOurs = `ct mark and ${mask} == ${inside}`;
+  const isNotOurs = `ct mark and ${mask} != ${inside}`;
   const outside = hex(program.outsideMark);
   const known = `ct mark ${translated} goto translated_connection
     ct direction reply ${isOurs} meta mark set ct mark accept`;
@@ -470,36 +453,19 @@ export function buildRuleset(program: BalancerProgram): Ruleset {
     keys(
       program.publishedPorts.filter(({ address }) => (address === undefined) === isEverywhere).map(portKey),
     );
+  const networks = [...program.networks, ...program.localNetworks];
+  const exclusive = networks.filter(({ overlapsHost }) => overlapsHost !== true);
+  const linked = program.peers.filter(({ isLinked }) => isLinked);
   const localSubnets = program.localNetworks.map((network) => network.subnet);
   const sets = new Map<string, ElementSet>([
     ['generation', setOf('mark . mark', keys([generationElement(program.generation)]))],
-    ...networkSets('ipv4_addr', [...program.networks, ...program.localNetworks]),
+    ...networkSets('ipv4_addr', networks),
     ...switchedSets('ipv4_addr', program.localNetworks),
     ['local_subnets', setOf('ipv4_addr', keys(localSubnets), true)],
-    [
-      'exclusive_subnets',
-      setOf(
-        'ipv4_addr',
-        keys(
-          [...program.networks, ...program.localNetworks]
-            .filter(({ overlapsHost }) => overlapsHost !== true)
-            .map(({ subnet }) => subnet),
-        ),
-        true,
-      ),
-    ],
+    ['exclusive_subnets', setOf('ipv4_addr', keys(exclusive.map(({ subnet }) => subnet)), true)],
     ['peers', setOf('ipv4_addr', keys(program.peers.flatMap(addressesOf)))],
-    [
-      'linked_peers',
-      setOf(
-        'ipv4_addr',
-        keys(program.peers.filter(({ isLinked }) => isLinked).map(({ address }) => address)),
-      ),
-    ],
-    [
-      'link_nodes',
-      setOf('ipv4_addr', keys(program.peers.filter(({ isLinked }) => isLinked).flatMap(addressesOf))),
-    ],
+    ['linked_peers', setOf('ipv4_addr', keys(linked.map(({ address }) => address)))],
+    ['link_nodes', setOf('ipv4_addr', keys(linked.flatMap(addressesOf)))],
     ['link_ports', setOf('ipv4_addr . inet_service', keys(program.encrypted?.links?.ports ?? []))],
     [
       'peer_marks',

@@ -3,15 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  buildIpv6Ruleset,
-  buildRuleset,
-  diffPrograms,
-  diffRulesets,
-  readGeneration,
-  removalScript,
-} from './index.js';
+import { buildIpv6Ruleset, buildRuleset, diffRulesets, readGeneration, removalScript } from './index.js';
 import type { BalancerProgram } from './index.js';
+
+const diffPrograms = (previous: BalancerProgram | undefined, next: BalancerProgram): string =>
+  diffRulesets(previous && buildRuleset(previous), buildRuleset(next));
 
 const base: BalancerProgram = {
   tag: 'spec',
@@ -44,7 +40,7 @@ function withBackends(backends: string[], rest: Partial<BalancerProgram> = {}): 
   };
 }
 
-describe('diffPrograms', () => {
+describe('diffRulesets', () => {
   it('returns an empty script if nothing differs, regardless of the order of lists', () => {
     const networks = [{ subnet: '10.1.0.0/16', internal: true }, ...base.networks];
     const one = { ...base, networks };

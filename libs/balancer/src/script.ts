@@ -2,8 +2,7 @@
  * Generates nft scripts. Each script is one kernel transaction, so a reader sees either the old rules or the new ones.
  */
 import { createHash } from 'node:crypto';
-import type { BalancerProgram } from './program.js';
-import { buildRuleset, tableName } from './ruleset.js';
+import { tableName } from './ruleset.js';
 import type { ElementSet } from './element-set.js';
 import type { Ruleset } from './ruleset.js';
 
@@ -118,23 +117,15 @@ function deltaScript(previous: Ruleset, next: Ruleset): string {
   return `${lines.join('\n')}\n`;
 }
 
-/**
- * Returns the `nft -f FILE` script that changes the rules from one program to the next. It is empty if only the
- * generation differs. Without a previous program, or if the base chains differ, it replaces all rules. That is
- * still one transaction, and conntrack keeps open connections translated.
- */
-export function diffPrograms(previous: BalancerProgram | undefined, next: BalancerProgram): string {
-  return diffRulesets(previous && buildRuleset(previous), buildRuleset(next));
-}
-
 /** Whether a script needs only the differences between the two rulesets. */
 export function isDelta(previous: Ruleset | undefined, next: Ruleset): previous is Ruleset {
   return previous?.table === next.table && previous.fixed === next.fixed;
 }
 
 /**
- * Like `diffPrograms`, for a caller that keeps the previous ruleset. `chainsInKernel` names the chains that the table has
- * now, and matters only if the script is no delta.
+ * Returns the `nft -f FILE` script that changes one ruleset into the next. It is empty if only the generation differs.
+ * Without a previous ruleset, or if the base chains differ, it replaces all rules. That is still one transaction, and
+ * conntrack keeps open connections translated. `chainsInKernel` names the table's current chains for that case.
  */
 export function diffRulesets(
   previous: Ruleset | undefined,

@@ -1,7 +1,7 @@
 /**
  * Validates `--subnet`, `--gateway`, `--ip-range` and `--aux-address` together, and reports all errors at once. Pure.
  */
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { contains, formatIpv4, formatPrefix, isEnd, parseIpv4, parsePrefix } from './ipv4.js';
 import { formatIpv6, formatIpv6Prefix, ipv6Contains, isIpv6, parseIpv6, parseIpv6Prefix } from './ipv6.js';
 
@@ -83,11 +83,11 @@ export function checkAddresses(config: AddressConfig): void {
 export function requireApart(subnets: readonly string[]): void {
   const areApart = subnets.every((one, i) => subnets.slice(i + 1).every((other) => !haveCommon(one, other)));
   if (areApart) return;
-  throw new EnxameError(
-    'forbidden',
-    'invalid pool request: Pool overlaps with other one on this address space',
-  );
+  throw poolOverlap();
 }
+
+export const poolOverlap = (): EnxameError =>
+  new EnxameError('forbidden', 'invalid pool request: Pool overlaps with other one on this address space');
 
 function haveCommon(one: string, other: string): boolean {
   const [a, b] = [subnetOf(one), subnetOf(other)];
@@ -137,5 +137,5 @@ function baseOf({ text }: Subnet): string {
 }
 
 function invalid(errors: readonly string[]): EnxameError {
-  return new EnxameError('invalid-argument', `invalid network config:\n${errors.join('\n')}`);
+  return invalidArgument(`invalid network config:\n${errors.join('\n')}`);
 }

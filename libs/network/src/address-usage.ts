@@ -1,14 +1,7 @@
 /** How full a network's subnets are: `Status` of `GET /networks/{id}`, from API 1.52 on. Pure. */
 import { parseIpv4, parsePrefix } from './ipv4.js';
 import { isIpv6, parseIpv6, parseIpv6Prefix } from './ipv6.js';
-
-/** One entry of `IPAM.Config`. */
-export interface ShownSubnet {
-  Subnet?: string | undefined;
-  IPRange?: string | undefined;
-  Gateway?: string | undefined;
-  AuxiliaryAddresses?: Record<string, string> | null | undefined;
-}
+import type { AddressConfig } from './address-config.js';
 
 interface Range {
   first: bigint;
@@ -16,7 +9,7 @@ interface Range {
 }
 
 /** `used`: addresses of containers and services. */
-export function addressUsage(subnets: readonly ShownSubnet[], used: readonly string[]): object {
+export function addressUsage(subnets: readonly AddressConfig[], used: readonly string[]): object {
   const entries = subnets.flatMap(({ Subnet = '', IPRange, Gateway = '', AuxiliaryAddresses }) => {
     const subnet = rangeOf(Subnet);
     if (subnet === undefined) return [];

@@ -1,9 +1,7 @@
-/** The contract between an agent and its node's kernel network. */
+/** The data that an agent exchanges with its `NodeNetwork`. */
 import type {
   AttachmentItem,
   BalanceItem,
-  CallReport,
-  ContainerInterface,
   FaultDomains,
   NetworkItem,
   NodeId,
@@ -11,11 +9,9 @@ import type {
   OwnNetworkDefaults,
   ParentKind,
   PeerItem,
-  PortConflict,
   SettingsItem,
   ServiceId,
   StackNamesItem,
-  TaskNetwork,
 } from '#libs/model';
 
 /** Everything a node needs to know to build its network: the same data makes the same kernel state. */
@@ -252,149 +248,11 @@ export interface LearnedLinks {
   peers: readonly PeerItem[];
 }
 
-export interface LinkKeys {
-  /** Undefined where this machine has no WireGuard. */
-  readonly publicKey: string | undefined;
-  /** Generates a new key, which takes effect once the program contains it. */
-  renew(): Promise<void>;
-  /** Describes the encryption that the latest program specifies. */
-  traffic(): EncryptedTraffic;
-}
-
 export interface EncryptedTraffic {
   /** A short description of which traffic with other nodes is encrypted. Absent if none is. */
   what?: string;
   /** Warnings about traffic that should be encrypted but is not. */
   warnings: string[];
-}
-
-export interface NodeNetwork {
-  /** Creates the table, the rules and the DNS server, and recovers any state left by an earlier run. */
-  start(): Promise<void>;
-  /**
-   * Changes the node's underlay address and, if it differs, the advertised address at which it is also reached. Takes
-   * effect with the next program.
-   */
-  useAddress(address: string, advertisedAddress?: string): void;
-  /** Returns the MTU of the device with the node's underlay address. All nodes use the smallest MTU in the cluster. */
-  underlayMtu(): number;
-  /** The keys of the encrypted links to the other nodes. */
-  readonly links: LinkKeys;
-  /** Sets up links to the managers as one of them reports them, for a node that has not reached the leader yet. */
-  learnLinks(links: LearnedLinks): Promise<void>;
-  /**
-   * Call when no manager responds. During a WireGuard key rotation, switches between the node's old and new key,
-   * because the other nodes may already expect the new one.
-   */
-  turnToOtherKey(): Promise<void>;
-  /** Stops the DNS server and all background work. The kernel's state stays, so it keeps balancing. */
-  close(): Promise<void>;
-  /** Removes every kernel object of this node. */
-  destroy(): Promise<void>;
-  /**
-   * Applies the program to the kernel, atomically for the balancer, and resolves when done. Of several queued calls,
-   * only the newest program is applied.
-   */
-  apply(program: NetworkProgram): Promise<void>;
-  /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
-  interfacesFor(options: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[];
-  /** Tells the DNS server which service a container belongs to. The program lists a task only once it is healthy. */
-  rememberService(containerId: string, task: NamedTask): void;
-  /** True while the `docker stack deploy` that made the container's revision may still add names to its stack. */
-  isAheadOfStack(containerId: string): boolean;
-  /** Sets the names that each stack declares. For the stack's tasks, they never resolve to anything outside it. */
-  declareNames(byStack: ReadonlyMap<string, StackNames>): void;
-  /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
-  applyLocal(program: LocalProgram): Promise<void>;
-  /**
-   * Returns the node's `bridge` network for standalone containers. Undefined until the first program is applied, and if
-   * the bridge is turned off or no subnet is free.
-   */
-  localNetwork(): BridgePlan | undefined;
-  /**
-   * Returns a free subnet for a new local network, or `wanted` if that is given. Throws `forbidden` if `wanted`
-   * overlaps another container network. It may overlap the machine's own routes.
-   */
-  findSubnet(wanted?: string): Promise<string>;
-  findIpv6Subnet(wanted?: string): Promise<string>;
-  /**
-   * Returns a name for a new network's Linux bridge. Undefined if the machine already routes that subnet to other
-   * hosts. Containers on a bridge would treat those hosts as on-link and could not reply, so such a network must be
-   * routed.
-   */
-  findBridge(network: { id: string; subnet: string }): string | undefined;
-  /**
-   * Chooses the address pool for a cluster that is created on this node, avoiding addresses that the site or the node
-   * uses.
-   */
-  findAddressPool(): string;
-  /** Resolves when `localInterface` can be called, or after a timeout. */
-  ready(): Promise<void>;
-  /**
-   * Returns the interface for a standalone container. `network` defaults to the node's `bridge`. `taken` holds the
-   * addresses of the node's other containers, and `wanted` is a requested address.
-   */
-  localInterface(options: LocalInterfaceRequest): ContainerInterface;
-  /**
-   * Adds an interface to a running container. `others` are its existing interfaces, and `pid` is one of its processes.
-   */
-  plug(pid: number, link: ContainerInterface, others: readonly ContainerInterface[]): Promise<void>;
-  /**
-   * Removes an interface from a container. `left` are the remaining interfaces, with the default routes that they
-   * should have afterwards.
-   */
-  unplug(pid: number, link: ContainerInterface, left: readonly ContainerInterface[]): Promise<void>;
-  /**
-   * Removes a dead local endpoint from this node's balancer immediately, before the leader knows. It stays removed even
-   * if later programs still list it.
-   */
-  withdraw(taskId: string): Promise<void>;
-  /**
-   * Called when the machine shuts down. Makes all nodes stop sending new connections to its tasks, if their services
-   * have other tasks. Needs no leader. Resolves once the nodes have had time to notice. Open connections and forwarding
-   * are not affected.
-   */
-  announceStopping(): Promise<void>;
-  /** Counts the connections to an address and its IPv6 twin that conntrack knows of. */
-  countConnections(address: string, idleMs: number): Promise<ConnectionCount>;
-  /** Returns the link-local gateway, at which the node's DNS server answers. */
-  nameservers(): string[];
-  /** Returns the cluster's networks, according to the latest program. */
-  clusterNetworks(): readonly NetworkItem[];
-  /** Returns the ports that services publish on this node, according to the latest program. */
-  publishedPorts(): ServicePort[];
-  /** Published ports that something else on this node uses too. */
-  portConflicts(): Promise<PortConflict[]>;
-  /** Throws `conflict`, and names the holder, if a program or a container of this node uses one of these ports. */
-  requireFreePorts(ports: readonly Pick<PortConflict, 'protocol' | 'port'>[]): Promise<void>;
-  /** The programs and containers of this node that use these TCP ports. */
-  portHolders(ports: readonly number[]): Promise<Pick<PortConflict, 'port' | 'address' | 'holder'>[]>;
-  /** Updates the machine's firewall to match `gatewayPorts`. */
-  updateFirewall(): Promise<void>;
-  /**
-   * Calls the listener after each kernel update with the tasks that this node's balancer leaves out: dead tasks, tasks
-   * on unreachable nodes, and local tasks while the node shuts down. Returns a function that stops watching.
-   */
-  watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void;
-  /**
-   * Returns warnings about ports that the machine's firewall blocks for other nodes. `tcpPorts` are the ports on which
-   * other nodes connect to this one.
-   */
-  firewallWarnings(tcpPorts: readonly number[]): string[];
-  /** Returns warnings about overlay networks whose subnets contain an address that the node uses. */
-  subnetWarnings(): string[];
-  /**
-   * Call before connecting to a server that is not in the node's or the cluster's settings, so that an overlay with the
-   * same addresses does not capture the connection. Resolves when the routes are updated, or after a few seconds. Never
-   * rejects.
-   */
-  keepReachable(server: OutsideHost): Promise<void>;
-  /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */
-  watchCalls(listener: (report: CallReport) => void): () => void;
-  /** Returns the paths to all other nodes, according to the latest program. */
-  peerLinks(): PeerLink[];
-  /** Returns true if published ports also accept IPv6 clients. */
-  answersIpv6(): boolean;
 }
 
 export type StackNames = { names: readonly string[] } & Pick<

@@ -6,7 +6,7 @@ export {
   requireApart,
   type AddressConfig,
 } from './address-config.js';
-export { addressUsage, type ShownSubnet } from './address-usage.js';
+export { addressUsage } from './address-usage.js';
 export * from './allocation/index.js';
 export { contains, formatIpv4, formatPrefix, overlap, parseIpv4, parsePrefix, type Prefix } from './ipv4.js';
 export {
@@ -24,7 +24,7 @@ export { routesBeside } from './kernel/overlay-interfaces.js';
 export { containerMacAddress } from './kernel/names.js';
 export { findClosedPorts } from './kernel/closed-ports.js';
 export { hasDevice } from './kernel/observed-state.js';
-export { createNodeNetwork } from './kernel/node-network.js';
+export { NodeNetwork } from './kernel/node-network.js';
 export { hasOpenPort, listeningPorts } from './waking/open-ports.js';
 export { readServerSockets, type ServerSocket } from './kernel/server-sockets.js';
 export { heardByOverlay, tryOverlay, type OverlayResult } from './kernel/peer-links.js';

@@ -58,6 +58,12 @@ export function twinOn(network: NetworkItem, address: string): string | undefine
   );
 }
 
+/** Returns the address, followed by its IPv6 twin if it has one. */
+export function withTwin(network: NetworkItem | undefined, address: string): string[] {
+  const twin = network && twinOn(network, address);
+  return twin === undefined ? [address] : [address, twin];
+}
+
 function isIn({ subnet }: TwinSubnets, address: string): boolean {
   const [prefix, value] = [parsePrefix(subnet), parseIpv4(address)];
   return prefix !== undefined && value !== undefined && contains(prefix, value);

@@ -274,7 +274,7 @@ describe('planNetworkAllocation', () => {
       questions++;
       return held(...range);
     };
-    expect(planNetworkAllocation(view).changes).to.have.length(1);
+    expect(planNetworkAllocation(view, 0).changes).to.have.length(1);
     expect(questions).to.be.within(1, 50);
   });
 
@@ -370,7 +370,7 @@ describe('an additional network', () => {
     const services = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => service(name, { networks: ['small'] }));
     const next = applied(
       { ...emptyCluster(), networks: [asked], services },
-      planNetworkAllocation(viewOf({ ...emptyCluster(), networks: [asked], services })).changes,
+      planNetworkAllocation(viewOf({ ...emptyCluster(), networks: [asked], services }), 0).changes,
     );
     const given = next.services.flatMap(
       ({ endpoint }) => endpoint?.virtualIps.map(({ address }) => address) ?? [],

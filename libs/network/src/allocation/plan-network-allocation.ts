@@ -153,13 +153,10 @@ function planNetworks(view: ClusterView, subnets: NetworkPlan, nodesHaveLeft: bo
  * Plans one pass of the allocator: assigns subnets and VNIs to new networks, updates the endpoints of new and changed
  * services, and moves `new` tasks to `pending` once they have what they need. All changes can go in one transaction. A
  * service whose request cannot be met keeps its old allocation, and its new tasks carry the reason as their error.
- *
- * `nowMs` is the timestamp for task statuses. Without it, a task keeps its current timestamp, so that the plan stays
- * pure.
  */
 export function planNetworkAllocation(
   view: ClusterView,
-  nowMs?: number,
+  atMs: number,
   scope: AllocationScope = { services: view.services.all(), nodesHaveLeft: true },
 ): AllocationPlan {
   const subnets = planSubnets(view);
@@ -185,7 +182,6 @@ export function planNetworkAllocation(
   for (const task of view.waitingTasks()) {
     if (task.status.state !== 'new' || view.services.get(task.serviceId) === undefined) continue;
     const blocker = taskBlocker(pass, task, refused);
-    const atMs = nowMs ?? task.status.atMs;
     if (blocker === undefined) {
       const status = { state: 'pending', atMs, message: 'pending task scheduling' } as const;
       changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { status } });

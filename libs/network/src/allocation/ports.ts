@@ -1,5 +1,5 @@
 /** Tracks which service owns each published port, and assigns numbers to ports that the user left unspecified. */
-import { dynamicPortRange } from '#libs/model';
+import { dynamicPortRange, memoized } from '#libs/model';
 import type { ClusterView, PortConfig, Service, ServiceEndpoint, ServiceSpec } from '#libs/model';
 
 export type ResolvedPort = ServiceEndpoint['ports'][number];
@@ -58,16 +58,19 @@ export function findPortConflict(
   return undefined;
 }
 
+/** Memoized, because it is consulted for every port and a service may have thousands. */
+const modesOf = memoized((ports: readonly ResolvedPort[]) => {
+  const modes = new Map<PortKey, ResolvedPort['PublishMode'][]>();
+  for (const port of ports) modes.set(keyOf(port), [...(modes.get(keyOf(port)) ?? []), port.PublishMode]);
+  return modes;
+});
+
 /** The cluster's ports during an allocation pass: those in the view, plus those allocated in the pass. */
 export class PortRegistry {
   readonly #view: ClusterView;
   /** Ports of services resolved in this pass, which replace those in the view. */
   readonly #resolved = new Map<string, readonly ResolvedPort[]>();
   readonly #resolvedByPort = new Map<PortKey, Set<string>>();
-  readonly #modes = new WeakMap<
-    readonly ResolvedPort[],
-    ReadonlyMap<PortKey, ResolvedPort['PublishMode'][]>
-  >();
   #nextDynamic: number = dynamicPortRange.first;
 
   constructor(view: ClusterView) {
@@ -88,21 +91,8 @@ export class PortRegistry {
     for (const { id, endpoint } of this.#view.servicesOfPort(key)) portsOf.set(id, endpoint?.ports ?? []);
     for (const id of this.#resolvedByPort.get(key) ?? []) portsOf.set(id, []);
     for (const [id, inView] of portsOf) {
-      for (const mode of this.#modesOf(this.#resolved.get(id) ?? inView).get(key) ?? []) yield { id, mode };
+      for (const mode of modesOf(this.#resolved.get(id) ?? inView).get(key) ?? []) yield { id, mode };
     }
-  }
-
-  /** Cached, because it is consulted for every port and a service may have thousands. */
-  #modesOf(ports: readonly ResolvedPort[]): ReadonlyMap<PortKey, ResolvedPort['PublishMode'][]> {
-    const known = this.#modes.get(ports);
-    if (known !== undefined) return known;
-    const modes = new Map<PortKey, ResolvedPort['PublishMode'][]>();
-    for (const port of ports) {
-      const key = keyOf(port);
-      modes.set(key, [...(modes.get(key) ?? []), port.PublishMode]);
-    }
-    this.#modes.set(ports, modes);
-    return modes;
   }
 
   #taken(serviceId: string, port: ResolvedPort): boolean {

@@ -1,5 +1,5 @@
 /** Subnets and VXLAN identifiers of networks. */
-import { type ClusterView, type Network, type NetworkSpec } from '#libs/model';
+import { memoized, type ClusterView, type Network, type NetworkSpec } from '#libs/model';
 import { formatPrefix, overlap, parseIpv4, parsePrefix } from '../ipv4.js';
 import type { Prefix } from '../ipv4.js';
 import { formatIpv6Prefix, ipv6Overlap, isIpv6, parseIpv6Prefix, type Ipv6Prefix } from '../ipv6.js';
@@ -24,34 +24,19 @@ function takenIn(view: ClusterView): TakenAddresses {
 }
 
 /**
- * Cached by object identity, because a view's objects are immutable and every new network is checked against all of
- * them.
+ * The prefixes of all the network's subnets, or none before they are allocated. Memoized, because every new network is
+ * checked against all others.
  */
-const prefixes = new WeakMap<Readonly<Network>, Prefix[]>();
-const nodeAddresses = new WeakMap<ClusterView['nodes'], Uint32Array>();
-
-/** Returns the prefixes of all the network's subnets, or none before they are allocated. */
-function prefixesOf(network: Readonly<Network>): readonly Prefix[] {
-  let found = prefixes.get(network);
-  if (found === undefined) {
-    const { subnet, spec } = network;
-    const texts = subnet === undefined ? [] : [subnet, ...askedSubnets(spec).slice(1)];
-    found = texts.flatMap((text) => parsePrefix(text) ?? []);
-    prefixes.set(network, found);
-  }
-  return found;
-}
+const prefixesOf = memoized(({ subnet, spec }: Readonly<Network>): readonly Prefix[] => {
+  const texts = subnet === undefined ? [] : [subnet, ...askedSubnets(spec).slice(1)];
+  return texts.flatMap((text) => parsePrefix(text) ?? []);
+});
 
 /** In ascending order. */
-function addressesOf(nodes: ClusterView['nodes']): Uint32Array {
-  let found = nodeAddresses.get(nodes);
-  if (found === undefined) {
-    const texts = [...nodes.all()].flatMap(({ status }) => [status.address, status.dataPathAddress ?? '']);
-    found = Uint32Array.from(texts.flatMap((text) => parseIpv4(text) ?? [])).sort();
-    nodeAddresses.set(nodes, found);
-  }
-  return found;
-}
+const addressesOf = memoized((nodes: ClusterView['nodes']): Uint32Array => {
+  const texts = [...nodes.all()].flatMap(({ status }) => [status.address, status.dataPathAddress ?? '']);
+  return Uint32Array.from(texts.flatMap((text) => parseIpv4(text) ?? [])).sort();
+});
 
 /** Returns only the IPv4 subnets. */
 function requestedSubnets({ IPAM }: NetworkSpec): string[] {

@@ -41,7 +41,7 @@ export function respond(query: DecodedPacket, code: ResponseCode, answers: Answe
     flags: responseCode[code] | recursionDesired | recursionAvailable | authoritative,
     questions: query.questions ?? [],
     answers,
-    additionals: hasEdns(query)
+    additionals: edns(query)
       ? [
           {
             type: 'OPT',
@@ -62,10 +62,6 @@ interface OptRecord {
 
 function edns(query: DecodedPacket): OptRecord | undefined {
   return ((query.additionals ?? []) as OptRecord[]).find((record) => record.type === 'OPT');
-}
-
-function hasEdns(query: DecodedPacket): boolean {
-  return edns(query) !== undefined;
 }
 
 /** Returns the size of the largest datagram that this client accepts. */

@@ -3,6 +3,7 @@
  * container for as long as it lives, so that no task turns to another stack's `db` when its own is removed.
  */
 import type { StackNames } from '../contract.js';
+import { keepNewest } from '../keep-newest.js';
 
 const containersMax = 10_000;
 const borrowedMax = 100;
@@ -36,18 +37,9 @@ export class DeclaredNames {
 
   /** `isNew` is false for a container that already runs. Those that joined least recently are forgotten first. */
   join(containerId: string, stack: string, isNew: boolean, revisionId = ''): void {
-    const known = this.#containers.get(containerId);
-    this.#containers.delete(containerId);
-    this.#containers.set(
-      containerId,
-      known ?? {
-        stack,
-        revisionId,
-        earlier: [],
-        joinedAtMs: isNew ? this.#nowMs() : -Infinity,
-      },
-    );
-    if (this.#containers.size > containersMax) this.#containers.delete(this.#containers.keys().next().value!);
+    const joinedAtMs = isNew ? this.#nowMs() : -Infinity;
+    const member = this.#containers.get(containerId) ?? { stack, revisionId, earlier: [], joinedAtMs };
+    keepNewest(this.#containers, containerId, member, containersMax);
   }
 
   follow(byStack: ReadonlyMap<string, StackNames>): void {

@@ -6,6 +6,8 @@ import type { Server, Socket } from 'node:net';
 import { EnxameError, undivided, type FaultDomains } from '#libs/model';
 import type { Responder } from './responder.js';
 import { containStream, serveQueries } from './stream-queries.js';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const tcpConnectionsMax = 256;
 const bindAttemptsMax = 20;
@@ -41,7 +43,7 @@ export class DnsServer {
           const place = `${this.#options.address}:${this.#options.port}`;
           throw new EnxameError('failed-precondition', `the DNS server cannot listen on ${place}`, { cause });
         }
-        await new Promise((resolve) => setTimeout(resolve, bindRetryMs));
+        await sleep(bindRetryMs);
       }
     }
   }
@@ -52,13 +54,7 @@ export class DnsServer {
     const domain = { kind: 'names', name: 'datagrams', isOpen: () => true };
     const datagrams = faults.within(domain, () => createSocket('udp4'));
     this.#datagrams = datagrams;
-    await new Promise<void>((resolve, reject) => {
-      datagrams.once('error', reject);
-      datagrams.bind({ address, port }, () => {
-        datagrams.off('error', reject);
-        resolve();
-      });
-    });
+    await once(datagrams.bind({ address, port }), 'listening');
     // Later errors affect only one datagram, such as one to an unreachable client.
     datagrams.on('error', () => undefined);
     datagrams.on('message', (message, remote) => {
@@ -73,15 +69,9 @@ export class DnsServer {
     });
     streams.maxConnections = tcpConnectionsMax;
     this.#streams = streams;
-    await new Promise<void>((resolve, reject) => {
-      streams.once('error', reject);
-      streams.listen({ host: address, port: datagrams.address().port }, () => {
-        streams.off('error', reject);
-        // Keep serving the other clients if one cannot be accepted for lack of descriptors.
-        streams.on('error', () => undefined);
-        resolve();
-      });
-    });
+    await once(streams.listen({ host: address, port: datagrams.address().port }), 'listening');
+    // Keep serving the other clients if one cannot be accepted for lack of descriptors.
+    streams.on('error', () => undefined);
   }
 
   get port(): number {
@@ -94,21 +84,7 @@ export class DnsServer {
     this.#datagrams = undefined;
     this.#streams = undefined;
     for (const socket of this.#connections) socket.destroy();
-    await Promise.all([
-      new Promise<void>((resolve) => {
-        if (!datagrams) return resolve();
-        try {
-          datagrams.close(resolve);
-        } catch {
-          // The socket was never bound.
-          resolve();
-        }
-      }),
-      new Promise<void>((resolve) => {
-        if (!streams) return resolve();
-        streams.close(() => resolve());
-      }),
-    ]);
+    await Promise.allSettled([datagrams?.[Symbol.asyncDispose](), streams?.[Symbol.asyncDispose]()]);
   }
 
   #serveStream(socket: Socket): void {

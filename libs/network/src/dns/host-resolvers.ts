@@ -1,6 +1,7 @@
 /** The machine's own name servers, reloaded when its configuration files change. */
 import { isLoopbackAddress, parseResolverConfig, resolvedFile, resolverFile } from '#libs/model';
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
+import { readOrEmpty } from '../read-or-empty.js';
 
 /** How often the files are checked. Name servers change with the network or DHCP lease, and a check is cheap. */
 const lookIntervalMs = 1000;
@@ -47,13 +48,4 @@ export function serversOf([own = '', resolved = '']: readonly string[]): string[
 function stampOf(file: string): string {
   const status = statSync(file, { throwIfNoEntry: false, bigint: true });
   return status === undefined ? '' : `${status.ino}/${status.mtimeNs}/${status.size}`;
-}
-
-function readOrEmpty(file: string): string {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    // The file is missing or unreadable. It is read again when it next changes.
-    return '';
-  }
 }

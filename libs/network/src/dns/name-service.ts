@@ -3,13 +3,14 @@
  */
 import { dnsServerPort } from '#libs/balancer';
 import { describeError } from '#libs/model';
-import type { NamedTask, NodeNetworkOptions, StackNames } from '../contract.js';
+import type { NamedTask, NodeNetworkOptions } from '../contract.js';
 import { DeclaredNames } from './declared-names.js';
 import { DnsServer } from './dns-server.js';
 import { HostResolvers } from './host-resolvers.js';
 import { Responder, type ResponderOptions } from './responder.js';
 import { ShimQueries } from './shim-queries.js';
 import type { Zone } from './zone.js';
+import { keepNewest } from '../keep-newest.js';
 
 /** The limit on containers that are remembered before the cluster lists them. The oldest are evicted first. */
 const rememberedAddressesMax = 10_000;
@@ -22,7 +23,7 @@ export class NameService {
   readonly #shimQuestions: ShimQueries | undefined;
   readonly #networksByAddress = new Map<string, readonly string[]>();
   readonly #serviceByContainer = new Map<string, NamedTask>();
-  readonly #declared = new DeclaredNames();
+  readonly declared = new DeclaredNames();
   readonly #gateway: string;
   readonly #warn: NodeNetworkOptions['warn'];
   readonly #nodeAddresses: string[];
@@ -39,7 +40,7 @@ export class NameService {
       networksOf: (asker) => this.#networksByAddress.get(asker),
       serviceOf: (containerId) => this.#serviceByContainer.get(containerId)?.serviceId,
       stackOf: (containerId) => this.#serviceByContainer.get(containerId)?.stack,
-      declared: this.#declared,
+      declared: this.declared,
       wake,
       nodeAddresses: this.#nodeAddresses,
     });
@@ -72,25 +73,11 @@ export class NameService {
 
   /** Records a starting container's networks, because it may send queries before the cluster lists its address. */
   remember(address: string, networkIds: readonly string[]): void {
-    keep(this.#networksByAddress, address, networkIds);
+    keepNewest(this.#networksByAddress, address, networkIds, rememberedAddressesMax);
   }
 
   rememberService(containerId: string, task: NamedTask): void {
-    keep(this.#serviceByContainer, containerId, task);
-    if (task.stack !== undefined) this.#declared.join(containerId, task.stack, task.isNew, task.revisionId);
+    keepNewest(this.#serviceByContainer, containerId, task, rememberedAddressesMax);
+    if (task.stack !== undefined) this.declared.join(containerId, task.stack, task.isNew, task.revisionId);
   }
-
-  isAheadOfStack(containerId: string): boolean {
-    return this.#declared.isAhead(containerId);
-  }
-
-  declare(byStack: ReadonlyMap<string, StackNames>): void {
-    this.#declared.follow(byStack);
-  }
-}
-
-function keep<T>(entries: Map<string, T>, key: string, value: T): void {
-  entries.delete(key);
-  entries.set(key, value);
-  if (entries.size > rememberedAddressesMax) entries.delete(entries.keys().next().value!);
 }

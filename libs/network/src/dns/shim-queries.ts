@@ -11,6 +11,7 @@ import type { Upstream } from './query-sockets.js';
 import { headerBytes, sameQuestion, withId } from './message.js';
 import type { Asker, Responder } from './responder.js';
 import { containStream, serveQueries } from './stream-queries.js';
+import { once } from 'node:events';
 
 const frameTypes = { asker: 64, question: 65, answer: 66, ask: 67, heard: 68, rest: 69, streamAsker: 70 };
 const frameHeaderBytes = 8;
@@ -47,18 +48,12 @@ export class ShimQueries {
     });
     // Remove a socket left by a killed agent. This agent has already ensured that it is the only one on the node.
     rmSync(this.#socketPath, { force: true });
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen(this.#socketPath, () => {
-        server.off('error', reject);
-        server.on('error', () => undefined);
-        resolve();
-      });
-    }).catch((cause: unknown) => {
+    await once(server.listen(this.#socketPath), 'listening').catch((cause: unknown) => {
       throw new EnxameError('failed-precondition', `the DNS server cannot listen on ${this.#socketPath}`, {
         cause,
       });
     });
+    server.on('error', () => undefined);
     chmodSync(this.#socketPath, 0o600);
     this.#server = server;
   }

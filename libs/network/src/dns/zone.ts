@@ -9,7 +9,7 @@ import {
   type ServiceId,
 } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
-import { partsOf, twinOn } from '../subnet-parts.js';
+import { partsOf, withTwin } from '../subnet-parts.js';
 import type { LocalProgram, NetworkProgram } from '../contract.js';
 
 interface Entry {
@@ -97,11 +97,8 @@ export class Zone {
     this.#places.set(id, { name, place: `${of} ${internal ? 'then' : 'first'} ${name}` });
   }
 
-  /** Returns an address on a cluster network together with its IPv6 twin, if it has one. */
   #both(networkId: string, address: string): string[] {
-    const network = this.#twins.get(networkId);
-    const twin = network && twinOn(network, address);
-    return twin === undefined ? [address] : [address, twin];
+    return withTwin(this.#twins.get(networkId), address);
   }
 
   #point(networkId: string, address: string, name: string): void {

@@ -74,15 +74,12 @@ export async function runBatch(program: 'ip' | 'bridge', lines: readonly string[
   return code === 0 ? [] : [`${program} -batch failed: ${stderr || `exit code ${code}`}`];
 }
 
-/**
- * Removes objects and ignores errors, because they may already be gone with their device or removed by someone else.
- */
-export async function removeObjects(
-  ipLines: readonly string[],
-  bridgeLines: readonly string[],
-): Promise<void> {
-  if (ipLines.length > 0) await runCommand('ip', ['-force', '-batch', '-'], `${ipLines.join('\n')}\n`);
-  if (bridgeLines.length > 0) {
-    await runCommand('bridge', ['-force', '-batch', '-'], `${bridgeLines.join('\n')}\n`);
+/** Runs `ip` or `bridge` with JSON output. iproute2 prints empty objects for entries that a filter excluded. */
+export async function listJson<T>(program: 'ip' | 'bridge', args: readonly string[]): Promise<T[]> {
+  const text = await mustRun(program, ['-j', ...args]);
+  try {
+    return JSON.parse(text.trim() || '[]') as T[];
+  } catch (cause) {
+    throw new EnxameError('internal', `${program} ${args.join(' ')} printed invalid JSON`, { cause });
   }
 }

@@ -12,7 +12,7 @@ import { containerTable } from '#libs/model';
 import { generateKeyPairSync } from 'node:crypto';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { EncryptedTraffic, LinkKeys, NetworkProgram } from '../contract.js';
+import type { EncryptedTraffic, NetworkProgram } from '../contract.js';
 import { isIpv6 } from '../ipv6.js';
 import { encryptionOverheadBytes } from '../underlay.js';
 import { mustRun, runCommand } from './command.js';
@@ -34,7 +34,7 @@ export interface EncryptedLinksOptions {
   stateDir: string;
 }
 
-export class EncryptedLinks implements LinkKeys {
+export class EncryptedLinks {
   readonly #device: string;
   readonly #file: string;
   readonly #markBase: number;
@@ -104,6 +104,7 @@ export class EncryptedLinks implements LinkKeys {
     return true;
   }
 
+  /** Describes the encryption that the latest program specifies. */
   traffic(): EncryptedTraffic {
     return this.#program === undefined ? { warnings: [] } : encryptedTraffic(this.#program);
   }

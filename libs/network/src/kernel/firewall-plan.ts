@@ -81,7 +81,7 @@ export function tableOf(listing: string): FirewallTable {
   };
 }
 
-function entriesOf<T>(listing: string, kind: string): T[] {
+export function entriesOf<T>(listing: string, kind: string): T[] {
   const { nftables } = JSON.parse(listing) as { nftables: Record<string, T>[] };
   return nftables.flatMap((entry) => entry[kind] ?? []);
 }

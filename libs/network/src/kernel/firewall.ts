@@ -2,7 +2,6 @@
  * Keeps the machine's firewall open for containers. Reloading a firewall (`ufw reload`, `systemctl restart nftables`)
  * silently removes our rules, so they are checked every few seconds.
  */
-import { readFileSync } from 'node:fs';
 import { runCommand } from './command.js';
 import {
   closedPorts,
@@ -31,6 +30,7 @@ import { portsClosedByIptables } from './iptables-rules.js';
 import { containerPrefix, namedBridges, overlayPrefix } from './names.js';
 import type { RuleListings } from './rule-listings.js';
 import type { LocalNetworkItem, NodeNetworkOptions, NodePort } from '../contract.js';
+import { readOrEmpty } from '../read-or-empty.js';
 
 const lookIntervalMs = 5_000;
 
@@ -85,20 +85,11 @@ async function listIptables(
   }
 }
 
-function legacyTableNames(family: IptablesTable['family']): string {
-  try {
-    return readFileSync(`/proc/net/${family}_tables_names`, 'utf8');
-  } catch {
-    // The kernel module is not loaded.
-    return '';
-  }
-}
-
 /** Lists only tables that exist, because iptables-legacy creates a table when asked to list it. */
 async function listLegacyTables(): Promise<IptablesTable[]> {
   const found = [];
   for (const family of ['ip', 'ip6'] as const) {
-    if (legacyTableNames(family).split('\n').includes('filter'))
+    if (readOrEmpty(`/proc/net/${family}_tables_names`).split('\n').includes('filter'))
       found.push(await listIptables({ family, backend: 'legacy', name: 'filter' }));
   }
   return found.filter((table) => table !== undefined);

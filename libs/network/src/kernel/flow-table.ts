@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { flowTableName, tableName, type BalancerProgram } from '#libs/balancer';
-import { mustRun, runCommand } from './command.js';
+import { listJson, mustRun, runCommand } from './command.js';
 import { isContainerDevice } from './host-routes.js';
 import { containerPrefix, overlayPrefix } from './names.js';
 import { PacedWork } from './paced-work.js';
@@ -149,7 +149,7 @@ export class FlowTable {
 
   /** Only adds devices, because the kernel unregisters deleted ones itself. */
   async #addDevices(): Promise<void> {
-    const links = JSON.parse((await mustRun('ip', ['-j', 'link', 'show', 'up'])) || '[]') as LinkJson[];
+    const links = await listJson<LinkJson>('ip', ['link', 'show', 'up']);
     const devices = flowDevices(links, this.#tag);
     const added = devices.filter((device) => !this.#devices.has(device));
     this.#devices = new Set(devices.filter((device) => this.#devices.has(device)));

@@ -4,11 +4,12 @@
  * the agent. It runs only while there are such ports.
  */
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
 import { describeError, EnxameError } from '#libs/model';
 import { isIpv6 } from '../ipv6.js';
 import type { LocalProgram, NodePort, PortsProgram, ServicePort } from '../contract.js';
+import { readOrEmpty } from '../read-or-empty.js';
+import { once } from 'node:events';
 
 const answerMsMax = 10_000;
 
@@ -24,12 +25,7 @@ export function hasGlobalIpv6(): boolean {
 
 /** `line` matches a line of if_inet6: address, interface index, prefix length, scope, flags and name. */
 function hasIpv6Address(line: RegExp): boolean {
-  try {
-    return line.test(readFileSync('/proc/self/net/if_inet6', 'utf8'));
-  } catch {
-    // A kernel without IPv6.
-    return false;
-  }
+  return line.test(readOrEmpty('/proc/self/net/if_inet6'));
 }
 
 /** Published ports that are open on every IPv6 address. */
@@ -74,16 +70,11 @@ function line(port: { protocol: string; address: string; port: number; to: strin
   return `${port.protocol} ${port.address} ${port.port} ${port.to}`;
 }
 
-interface Waiter {
-  resolve(answer: string): void;
-  reject(error: Error): void;
-}
-
 export class Ipv6Ports {
   readonly #program: PortsProgram;
   readonly #warn: (reason: string) => void;
   #socket: Socket | undefined;
-  #waiter: Waiter | undefined;
+  #waiter: { resolve(answer: string): void; reject(error: Error): void } | undefined;
   /** The last list that the relay confirmed. */
   #list: string | undefined;
   /** The last failure, which is logged once. */
@@ -141,25 +132,20 @@ export class Ipv6Ports {
 
   async #ask(text: string): Promise<string> {
     const socket = this.#socket ?? (await this.#connect()) ?? this.#start();
+    const timer = setTimeout(() => socket.destroy(), answerMsMax);
     return new Promise<string>((resolve, reject) => {
-      const timer = setTimeout(() => socket.destroy(), answerMsMax);
-      const settled = (): void => clearTimeout(timer);
-      this.#waiter = {
-        resolve: (answer) => (settled(), resolve(answer)),
-        reject: (error) => (settled(), reject(error)),
-      };
+      this.#waiter = { resolve, reject };
       socket.write(text);
-    });
+    }).finally(() => clearTimeout(timer));
   }
 
   /** Connects to a relay started by an earlier agent. Returns undefined if there is none. */
   async #connect(): Promise<Socket | undefined> {
     const socket = createConnection(this.#program.socketPath);
-    const isThere = await new Promise<boolean>((resolve) => {
-      socket.once('connect', () => resolve(true));
-      socket.once('error', () => resolve(false));
-    });
-    return isThere ? this.#use(socket) : undefined;
+    return once(socket, 'connect').then(
+      () => this.#use(socket),
+      () => undefined,
+    );
   }
 
   /** The program inherits its first connection as a descriptor. */
@@ -185,9 +171,7 @@ export class Ipv6Ports {
       text += chunk.toString();
       const end = text.indexOf('\n');
       if (end < 0) return;
-      const waiter = this.#waiter;
-      this.#waiter = undefined;
-      waiter?.resolve(text.slice(0, end));
+      this.#waiter?.resolve(text.slice(0, end));
       text = text.slice(end + 1);
     });
     socket.on('error', (error) => {
@@ -196,9 +180,7 @@ export class Ipv6Ports {
     socket.on('close', () => {
       if (this.#socket === socket) this.#socket = undefined;
       this.#list = undefined;
-      const waiter = this.#waiter;
-      this.#waiter = undefined;
-      waiter?.reject(
+      this.#waiter?.reject(
         new EnxameError('unavailable', `${this.#program.binaryPath} is not running`, { cause: failure }),
       );
     });

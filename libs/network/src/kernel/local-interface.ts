@@ -1,5 +1,11 @@
 /** Computes the interface of a standalone container on a node-local network. Pure. */
-import { EnxameError, isEnxameError, type ContainerInterface, type NetworkPlace } from '#libs/model';
+import {
+  EnxameError,
+  invalidArgument,
+  isEnxameError,
+  type ContainerInterface,
+  type NetworkPlace,
+} from '#libs/model';
 import type { AddressPlan, BridgePlan, LocalInterfaceRequest, LocalNetworkItem } from '../contract.js';
 import { isIpv6 } from '../ipv6.js';
 import { chooseIpv6Address, ipv6Gateway } from './local-ipv6.js';
@@ -29,8 +35,7 @@ export function localInterfaceOf(
     );
   }
   if (network?.isIpv6Only && request.wanted !== undefined)
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `no configured subnet contains IP address ${request.wanted}: the network is IPv6-only`,
     );
   const { plan, address } = chooseFrom([first, ...furtherOf(network, 'ipv4')], (each) =>
@@ -64,10 +69,7 @@ export function localInterfaceOf(
   // All ipvlan interfaces share their parent's MAC address.
   const sharesMac = kind.startsWith('ipvlan');
   if (sharesMac && request.macAddress !== undefined)
-    throw new EnxameError(
-      'invalid-argument',
-      'ipvlan interfaces do not support custom mac address assignment',
-    );
+    throw invalidArgument('ipvlan interfaces do not support custom mac address assignment');
   return {
     ...common,
     ...(sharesMac ? {} : { macAddress }),
@@ -84,7 +86,7 @@ function ipv6PlaceOf(
   const { ipv6 } = network ?? bridge ?? {};
   if (ipv6 === undefined) {
     if (wantedIpv6 === undefined) return undefined;
-    throw new EnxameError('invalid-argument', `no configured subnet contains IP address ${wantedIpv6}`);
+    throw invalidArgument(`no configured subnet contains IP address ${wantedIpv6}`);
   }
   const wanted = wantedIpv6 === undefined ? {} : { wanted: wantedIpv6 };
   const { plan, address } = chooseFrom([ipv6, ...furtherOf(network, 'ipv6')], (each) =>

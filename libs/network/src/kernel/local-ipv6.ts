@@ -1,6 +1,5 @@
 /** Chooses IPv6 subnets and container addresses for node-local networks. */
-import { EnxameError, type OwnNetworkDefaults } from '#libs/model';
-import { readFileSync } from 'node:fs';
+import { EnxameError, invalidArgument, type OwnNetworkDefaults } from '#libs/model';
 import { hostname } from 'node:os';
 import { hash32 } from '../hash.js';
 import {
@@ -14,7 +13,10 @@ import {
   type Ipv6Prefix,
 } from '../ipv6.js';
 import type { AddressPlan } from '../contract.js';
-import { mustRun } from './command.js';
+import { listJson } from './command.js';
+import type { RouteJson } from './observed-state.js';
+import { poolOverlap } from '../address-config.js';
+import { readOrEmpty } from '../read-or-empty.js';
 
 /** The node's address on each container's link. The host end of every interface has it. */
 export const ipv6Gateway = 'fe80::1';
@@ -25,11 +27,7 @@ const networksMax = 65_536;
 /** More addresses than a node has containers. A larger range would only make them longer to read. */
 const addressBitsMax = 16;
 
-/** Yields this node's unique local subnets (RFC 4193): `fd`, 40 bits derived from the node's name, and an index. */
-export function* ownIpv6Subnets(nodeName: string): Generator<Ipv6Prefix> {
-  for (let index = 0; index < networksMax; index++) yield ownIpv6Subnet(nodeName, index);
-}
-
+/** One of this node's unique local subnets (RFC 4193): `fd`, 40 bits derived from the node's name, and an index. */
 function ownIpv6Subnet(nodeName: string, index: number): Ipv6Prefix {
   const own = (BigInt(hash32(nodeName)) << 8n) | BigInt(hash32(`${nodeName}#`) & 0xff);
   const site = (0xfdn << 40n) | own;
@@ -38,11 +36,7 @@ function ownIpv6Subnet(nodeName: string, index: number): Ipv6Prefix {
 
 /** Returns false if the kernel has no IPv6, or disables it for new devices. */
 export function canHaveIpv6(): boolean {
-  try {
-    return readFileSync('/proc/sys/net/ipv6/conf/default/disable_ipv6', 'utf8').trim() === '0';
-  } catch {
-    return false;
-  }
+  return readOrEmpty('/proc/sys/net/ipv6/conf/default/disable_ipv6').trim() === '0';
 }
 
 /**
@@ -73,13 +67,14 @@ export function chooseIpv6Subnet(
 ): string {
   const isFree = (candidate: Ipv6Prefix): boolean => !taken.some((other) => ipv6Overlap(candidate, other));
   if (wanted === undefined) {
-    for (const candidate of ownIpv6Subnets(nodeName))
+    for (let index = 0; index < networksMax; index++) {
+      const candidate = ownIpv6Subnet(nodeName, index);
       if (isFree(candidate)) return formatIpv6Prefix(candidate);
+    }
     throw new EnxameError('resource-exhausted', 'all predefined address pools have been fully subnetted');
   }
   const asked = parseIpv6Prefix(wanted);
-  if (asked === undefined)
-    throw new EnxameError('invalid-argument', `invalid subnet ${wanted}: not an IPv6 CIDR`);
+  if (asked === undefined) throw invalidArgument(`invalid subnet ${wanted}: not an IPv6 CIDR`);
   // Containers reach each other through the node, which does not forward packets between link-local addresses.
   if (ipv6Overlap(asked, linkLocal))
     throw new EnxameError(
@@ -87,10 +82,7 @@ export function chooseIpv6Subnet(
       `subnet ${wanted}: link-local subnets are not implemented yet, use one in fd00::/8`,
     );
   if (isFree(asked)) return formatIpv6Prefix(asked);
-  throw new EnxameError(
-    'forbidden',
-    'invalid pool request: Pool overlaps with other one on this address space',
-  );
+  throw poolOverlap();
 }
 
 /**
@@ -98,8 +90,7 @@ export function chooseIpv6Subnet(
  * `containers`.
  */
 export async function routedIpv6(containers: string): Promise<Ipv6Prefix[]> {
-  const text = await mustRun('ip', ['-j', '-6', 'route', 'show', 'table', 'all']);
-  const routes = JSON.parse(text || '[]') as { type?: string; dst?: string; dev?: string }[];
+  const routes = await listJson<RouteJson>('ip', ['-6', 'route', 'show', 'table', 'all']);
   return routes.flatMap(({ type, dst = '', dev = '' }) => {
     if (type === 'multicast' || dev.startsWith(containers)) return [];
     const prefix = parseIpv6Prefix(dst.includes('/') ? dst : `${dst}/128`);
@@ -119,9 +110,9 @@ export function chooseIpv6Address(
   const subnet = parseIpv6Prefix(plan.subnet);
   if (wanted !== undefined) {
     const value = parseIpv6(wanted);
-    if (value === undefined) throw new EnxameError('invalid-argument', `invalid IPv6 address: ${wanted}`);
+    if (value === undefined) throw invalidArgument(`invalid IPv6 address: ${wanted}`);
     if (subnet === undefined || !ipv6Contains(subnet, value))
-      throw new EnxameError('invalid-argument', `no configured subnet contains IP address ${wanted}`);
+      throw invalidArgument(`no configured subnet contains IP address ${wanted}`);
     const address = formatIpv6(value);
     if (isUsed(address)) throw new EnxameError('conflict', 'Address already in use');
     return address;

@@ -6,10 +6,10 @@
  * the route and choose another subnet. The route also stops packets for unassigned addresses from taking the default
  * route.
  */
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceDurably } from '#libs/files';
-import { EnxameError, type OwnNetworkDefaults } from '#libs/model';
+import { EnxameError, invalidArgument, type OwnNetworkDefaults } from '#libs/model';
 import { hash32 } from '../hash.js';
 import {
   contains,
@@ -24,8 +24,11 @@ import {
 import type { Prefix } from '../ipv4.js';
 import { gatewayOf, probe, withEnds } from '../allocation/address-plan.js';
 import type { AddressPlan, BridgePlan, LocalInterfaceRequest } from '../contract.js';
-import { mustRun, runCommand } from './command.js';
+import { listJson, runCommand } from './command.js';
 import { bridgeIpv6Of } from './local-ipv6.js';
+import type { RouteJson } from './observed-state.js';
+import { poolOverlap } from '../address-config.js';
+import { readOrEmpty } from '../read-or-empty.js';
 
 const file = 'local-subnet';
 const attemptsMax = 8;
@@ -82,9 +85,9 @@ export function chooseAddress(
     );
   }
   const value = parseIpv4(wanted);
-  if (value === undefined) throw new EnxameError('invalid-argument', `invalid IPv4 address: ${wanted}`);
+  if (value === undefined) throw invalidArgument(`invalid IPv4 address: ${wanted}`);
   if (!range || !contains(range, value)) {
-    throw new EnxameError('invalid-argument', `no configured subnet contains IP address ${wanted}`);
+    throw invalidArgument(`no configured subnet contains IP address ${wanted}`);
   }
   if (isUsed(wanted) || isOfAll(value)) throw new EnxameError('conflict', 'Address already in use');
   return wanted;
@@ -107,15 +110,13 @@ export async function findLocalSubnet(
   wanted: string | undefined,
   { taken, pools, containers, own }: SubnetSurroundings,
 ): Promise<string> {
-  const text = await mustRun('ip', ['-j', '-4', 'route', 'show', 'table', 'all']);
   const used = taken.flatMap((subnet) => parsePrefix(subnet) ?? []);
   const avoided = pools.flatMap((subnet) => parsePrefix(subnet) ?? []);
-  for (const { type, dst = '', dev = '' } of JSON.parse(text || '[]') as RouteJson[]) {
-    if (dev.startsWith(containers)) continue;
-    const prefix = dst.includes('/') ? parsePrefix(dst) : hostPrefix(dst);
+  for (const { type, prefix, dev } of await readRoutes()) {
+    if (dev?.startsWith(containers)) continue;
     // An unreachable route is another cluster's claim on the subnet. Even a requested subnet must not overlap it,
     // because the machine can route a subnet to only one cluster's containers.
-    if (prefix && prefix.length > 0) (type === 'unreachable' ? used : avoided).push(prefix);
+    (type === 'unreachable' ? used : avoided).push(prefix);
   }
   if (wanted === undefined) {
     const chosen = chooseLocalSubnet(undefined, [...used, ...avoided], localSubnets(own?.addressPools));
@@ -123,20 +124,18 @@ export async function findLocalSubnet(
     throw new EnxameError('resource-exhausted', 'all predefined address pools have been fully subnetted');
   }
   const asked = parsePrefix(wanted);
-  if (asked === undefined)
-    throw new EnxameError('invalid-argument', `invalid subnet ${wanted}: not an IPv4 CIDR`);
+  if (asked === undefined) throw invalidArgument(`invalid subnet ${wanted}: not an IPv4 CIDR`);
   if (!used.some((other) => overlap(asked, other))) return formatPrefix(asked);
-  throw new EnxameError(
-    'forbidden',
-    'invalid pool request: Pool overlaps with other one on this address space',
-  );
+  throw poolOverlap();
 }
 
-interface RouteJson {
-  type?: string;
-  dst?: string;
-  dev?: string;
-  metric?: number;
+/** The IPv4 routes of all tables, except default routes. */
+async function readRoutes(): Promise<(RouteJson & { prefix: Prefix })[]> {
+  const routes = await listJson<RouteJson>('ip', ['-4', 'route', 'show', 'table', 'all']);
+  return routes.flatMap(({ dst = '', ...route }) => {
+    const prefix = parsePrefix(dst.includes('/') ? dst : `${dst}/32`);
+    return prefix && prefix.length > 0 ? { ...route, prefix } : [];
+  });
 }
 
 export class LocalNetwork {
@@ -180,7 +179,8 @@ export class LocalNetwork {
     if (own && !prefixes.some((prefix) => overlap(prefix, own))) return;
     const { bridgeAddress, addressPools } = this.#options.own ?? {};
     const wanted = bridgeAddress === undefined ? undefined : parsePrefix(bridgeAddress);
-    const remembered = wanted ?? own ?? (await this.#remembered());
+    // Without the file, as on the first start, any free subnet will do.
+    const remembered = wanted ?? own ?? parsePrefix(readOrEmpty(join(this.#options.stateDir, file)).trim());
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const { others, claims } = await this.#readRoutes();
       const candidates = wanted === undefined ? localSubnets(addressPools) : [];
@@ -208,19 +208,8 @@ export class LocalNetwork {
 
   /** Releases the subnet. */
   async destroy(): Promise<void> {
-    const { claims } = await this.#readRoutes();
-    for (const claim of claims) await this.#release(claim);
+    await this.#giveUp((await this.#readRoutes()).claims);
     await rm(join(this.#options.stateDir, file), { force: true });
-    this.#subnet = undefined;
-  }
-
-  async #remembered(): Promise<Prefix | undefined> {
-    try {
-      return parsePrefix((await readFile(join(this.#options.stateDir, file), 'utf8')).trim());
-    } catch {
-      // The file is missing on the first start, or was lost. Any free subnet will do.
-      return undefined;
-    }
   }
 
   async #remember(subnet: Prefix): Promise<void> {
@@ -234,12 +223,9 @@ export class LocalNetwork {
   }
 
   async #readRoutes(): Promise<{ others: Prefix[]; claims: string[] }> {
-    const text = await mustRun('ip', ['-j', '-4', 'route', 'show', 'table', 'all']);
     const others: Prefix[] = [];
     const claims: string[] = [];
-    for (const { type, dst = '', metric } of JSON.parse(text || '[]') as RouteJson[]) {
-      const prefix = dst.includes('/') ? parsePrefix(dst) : hostPrefix(dst);
-      if (!prefix || prefix.length === 0) continue;
+    for (const { type, prefix, metric } of await readRoutes()) {
       if (type === 'unreachable' && metric === this.#options.markBase) claims.push(formatPrefix(prefix));
       else others.push(prefix);
     }
@@ -273,9 +259,4 @@ export class LocalNetwork {
   #route(subnet: string): string[] {
     return ['unreachable', subnet, 'metric', String(this.#options.markBase)];
   }
-}
-
-function hostPrefix(text: string): Prefix | undefined {
-  const address = parseIpv4(text);
-  return address === undefined ? undefined : prefixAt(address, 32);
 }

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { describeError } from '#libs/model';
 import type { CallReport, ContainerInterface, TaskNetwork } from '#libs/model';
 import type { LocalInterfaceRequest, LocalProgram, NetworkProgram, NodeNetworkOptions } from '../contract.js';
-import { createNodeNetwork } from './node-network.js';
+import { NodeNetwork } from './node-network.js';
 
 export type NetworkCommand =
   | { verb: 'apply'; program: NetworkProgram }
@@ -28,7 +28,7 @@ export type NetworkCommand =
 export type NetworkReply = { value: unknown } | { error: string };
 
 async function main(options: NodeNetworkOptions): Promise<void> {
-  const network = createNodeNetwork(options);
+  const network = new NodeNetwork(options);
   await network.start();
   const calls: CallReport[] = [];
   network.watchCalls((report) => calls.push(report));

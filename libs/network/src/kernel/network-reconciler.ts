@@ -1,11 +1,18 @@
 /** Makes the kernel match the node's desired network, and repairs changes that others make to it. */
 import { setImmediate as othersHaveTheirTurn } from 'node:timers/promises';
-import { buildRuleset, readGeneration, removalScript, tableName } from '#libs/balancer';
+import {
+  buildIpv6Ruleset,
+  buildRuleset,
+  readGeneration,
+  removalScript,
+  tableName,
+  underlayTable,
+} from '#libs/balancer';
 import type { BalancerProgram, Ruleset } from '#libs/balancer';
 import { containerTable, describeError, EnxameError, type NetworkItem } from '#libs/model';
 import type { NetworkProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
 import { balancerProgramOf, ipv6ProgramOf } from './balancer-program.js';
-import { removeObjects, runBatch, runCommand } from './command.js';
+import { runBatch } from './command.js';
 import type { ConnectionTable } from './connection-table.js';
 import { desiredKernelState, desiredLocalState, emptyKernelState } from './desired-state.js';
 import type { KernelState } from './desired-state.js';
@@ -16,12 +23,11 @@ import { hostRoutesKey, isFreeOnHost, isFreeOnSite, readHostRoutes } from './hos
 import { claimBridges } from './interface-managers.js';
 import { partsOf } from '../subnet-parts.js';
 import { hasOwnIpv6, Ipv6Ports, ipv6PortsOf } from './ipv6-ports.js';
-import { Ipv6Table } from './ipv6-table.js';
 import { linkedNodes } from './link-plan.js';
 import type { LocalNetwork } from './local-network.js';
 import { LostEndpoints } from './lost-endpoints.js';
 import { containerPrefix, deviceAlias } from './names.js';
-import { NftScripts } from './nft-scripts.js';
+import { NftScripts, OptionalTable } from './nft-scripts.js';
 import { containerDevices, hasDevice, hasRules, readKernelState } from './observed-state.js';
 import { PacedWork } from './paced-work.js';
 import type { SharedPorts } from './shared-ports.js';
@@ -31,8 +37,8 @@ import { RefusedOverlays } from './refused-overlays.js';
 import { RelayGuard } from './relay-guard.js';
 import type { RoutingGuard } from './routing-guard.js';
 import { SingleRouteTable } from './single-routes.js';
-import { acceptAnySource, applySysctls, repairDeviceSysctls } from './sysctls.js';
-import { UnderlayGuard } from './underlay-guard.js';
+import { acceptAnySource, applyIpv6Sysctls, applySysctls, repairDeviceSysctls } from './sysctls.js';
+import { underlayGuardOf } from './underlay-guard.js';
 import { usedAddresses, usedAddressIn, type UsedAddress } from './used-addresses.js';
 import type { WantedNetwork } from './wanted-network.js';
 import type { Withdrawals } from './withdrawals.js';
@@ -70,14 +76,15 @@ export class NetworkReconciler {
   #balancer: { program: BalancerProgram; ruleset: Ruleset } | undefined;
   /** Containers waiting for the balancer. */
   readonly #waiting = new Set<() => void>();
-  readonly #ipv6: Ipv6Table;
+  /** A separate table, so that a node without IPv6 networks needs no IPv6 support. */
+  readonly #ipv6: OptionalTable;
   readonly #lost = new LostEndpoints();
   readonly #staleFlows: Record<'ipv4' | 'ipv6', StaleFlows>;
   /** The nodes that were unreachable when the balancer was last programmed. */
   #unreachable: ReadonlySet<string> = new Set();
   readonly #flows: FlowTable;
   readonly #relayGuard: RelayGuard;
-  readonly #underlayGuard: UnderlayGuard;
+  readonly #underlayGuard: OptionalTable;
   /** Undefined if this node has no IPv6 addresses or no relay program. */
   readonly #ipv6Ports: Ipv6Ports | undefined;
   readonly #refused: RefusedOverlays;
@@ -95,7 +102,7 @@ export class NetworkReconciler {
     const { node, wanted, links } = options;
     const warn = (reason: string): void => node.warn?.(reason);
     this.#nft = new NftScripts(node.stateDir);
-    this.#ipv6 = new Ipv6Table(node, this.#nft, options.routing);
+    this.#ipv6 = new OptionalTable(tableName(node.tag), this.#nft);
     this.#staleFlows = {
       ipv4: new StaleFlows('ipv4', options.connections, warn),
       ipv6: new StaleFlows('ipv6', options.connections, warn),
@@ -106,7 +113,7 @@ export class NetworkReconciler {
       () => void this.reconcile().catch(() => undefined),
     );
     this.#relayGuard = new RelayGuard(node.tag, this.#nft);
-    this.#underlayGuard = new UnderlayGuard(node.tag, this.#nft);
+    this.#underlayGuard = new OptionalTable(underlayTable(node.tag), this.#nft);
     // The relay listens on all addresses, so a private guest's relay would keep ports from the machine's own node.
     if (node.ports !== undefined && node.guest !== 'private' && hasOwnIpv6())
       this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
@@ -155,14 +162,11 @@ export class NetworkReconciler {
     await this.#ipv6.remove();
     await this.#underlayGuard.remove();
     await this.#ipv6Ports?.end();
-    await this.#relayGuard.remove();
+    await this.#relayGuard.table.remove();
     const left = await readKernelState(tag, markBase);
     const changes = diffKernelStates(left, emptyKernelState(), false);
-    const lines = [
-      ...changes.removeIp,
-      ...(await containerDevices(tag)).map((device) => `link del ${device}`),
-    ];
-    if (lines.length > 0) await runCommand('ip', ['-force', '-batch', '-'], `${lines.join('\n')}\n`);
+    const devices = await containerDevices(tag);
+    await runBatch('ip', [...changes.removeIp, ...devices.map((device) => `link del ${device}`)]);
     await this.#nft.remove();
     this.#forget();
   }
@@ -245,12 +249,7 @@ export class NetworkReconciler {
     } catch (error) {
       this.#forget();
       if (!delta) throw error;
-      try {
-        await this.#reconcileOnce();
-      } catch (second) {
-        this.#forget();
-        throw second;
-      }
+      await this.#reconcile();
     }
   }
 
@@ -397,10 +396,15 @@ export class NetworkReconciler {
     const script = await this.#nft.between(this.#balancer?.ruleset, ruleset);
     await this.#relayGuard.applyWith(script, relayed, fresh);
     await this.#flows.follow(this.#balancer?.ruleset.fixed !== ruleset.fixed);
-    await this.#underlayGuard.reconcile(program, balancer, { address, linked, fresh });
+    await this.#underlayGuard.apply(underlayGuardOf(program, balancer, { address, linked }), fresh);
     const ipv6Options = { tag, own: node.own, ipv6Bridge: local.ipv6?.subnet };
     const ipv6 = ipv6ProgramOf(ipv6Options, wanted.local, program, balancer);
-    await this.#ipv6.reconcile(ipv6, fresh);
+    const ipv6Ruleset = buildIpv6Ruleset(ipv6);
+    if (ipv6Ruleset && (fresh || this.#ipv6.ruleset === undefined)) {
+      await this.#options.routing.prepare('ipv6');
+      await applyIpv6Sysctls(node.stateDir);
+    }
+    await this.#ipv6.apply(ipv6Ruleset, fresh);
     await othersHaveTheirTurn();
     await relay(relayed);
     await othersHaveTheirTurn();
@@ -426,7 +430,9 @@ export class NetworkReconciler {
     if (script !== '' || !this.#balancer) this.#balancer = { program: balancer, ruleset };
     for (const go of this.#waiting) go();
     this.#waiting.clear();
-    await removeObjects(changes.removeIp, forwardingRemovals(observed, next));
+    // Ignore errors, because the objects may already be gone with their device or removed by someone else.
+    await runBatch('ip', changes.removeIp);
+    await runBatch('bridge', forwardingRemovals(observed, next));
     this.#options.done(program, whole);
   }
 

@@ -2,16 +2,14 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { diffRulesets, isDelta, type Ruleset } from '#libs/balancer';
-import { mustRun } from './command.js';
+import { mustRun, runCommand } from './command.js';
 import { NftShell } from './nft-shell.js';
+import { entriesOf } from './firewall-plan.js';
 
 async function chainsOf(table: string): Promise<string[]> {
   const listing = await mustRun('nft', ['-j', '-t', 'list', 'chains']);
-  const { nftables } = JSON.parse(listing) as {
-    nftables: { chain?: { family: string; table: string; name: string } }[];
-  };
-  return nftables.flatMap(({ chain }) =>
-    chain && `${chain.family} ${chain.table}` === table ? chain.name : [],
+  return entriesOf<{ family: string; table: string; name: string }>(listing, 'chain').flatMap((chain) =>
+    `${chain.family} ${chain.table}` === table ? chain.name : [],
   );
 }
 
@@ -64,5 +62,36 @@ export class NftScripts {
 
   async remove(): Promise<void> {
     await rm(this.#file, { force: true });
+  }
+}
+
+/** An `ip6` table that exists only while the node needs it. */
+export class OptionalTable {
+  readonly #name: string;
+  readonly #nft: NftScripts;
+  /** Undefined if the table does not exist or its state is unknown. */
+  ruleset: Ruleset | undefined;
+
+  constructor(name: string, nft: NftScripts) {
+    this.#name = name;
+    this.#nft = nft;
+  }
+
+  /**
+   * Without a ruleset, removes the table. `fresh` means that the kernel's state cannot be trusted, because it is from an
+   * earlier run or was changed by others. `otherScript` runs in the same transaction as the table's changes.
+   */
+  async apply(ruleset: Ruleset | undefined, fresh: boolean, otherScript = ''): Promise<void> {
+    const before = fresh ? undefined : this.ruleset;
+    const script = otherScript + (ruleset === undefined ? '' : await this.#nft.between(before, ruleset));
+    if (script !== '') await this.#nft.run(script);
+    if (ruleset === undefined && (fresh || before !== undefined)) await this.remove();
+    this.ruleset = ruleset;
+  }
+
+  /** Ignores errors, because the table may not exist or the kernel may lack IPv6. */
+  async remove(): Promise<void> {
+    await runCommand('nft', ['delete', 'table', 'ip6', this.#name]);
+    this.ruleset = undefined;
   }
 }

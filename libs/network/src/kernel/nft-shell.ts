@@ -6,6 +6,7 @@
  * transaction. It is followed by the name of a nonexistent file as a marker. The marker's error arrives on the same
  * pipe after all earlier output, and signals that the script has finished.
  */
+import { Turns } from '#libs/concurrency';
 import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
 import { EnxameError } from '#libs/model';
@@ -30,13 +31,11 @@ export class NftShell {
   #output = '';
   #waiter: Waiter | undefined;
   #sequence = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #turns = new Turns();
 
   /** Applies the script in this file as one transaction. */
   run(file: string): Promise<void> {
-    const turn = this.#last.then(() => this.#run(file));
-    this.#last = turn.catch(() => undefined);
-    return turn;
+    return this.#turns.take(() => this.#run(file));
   }
 
   close(): void {
@@ -58,24 +57,14 @@ export class NftShell {
   #include(file: string): Promise<string> {
     const shell = (this.#shell ??= this.#start());
     const mark = `/enxame-script-${++this.#sequence}-ends`;
+    const timer = setTimeout(() => {
+      this.#end(new EnxameError('deadline-exceeded', `the nft command timed out while loading ${file}`));
+    }, answerMsMax);
     return new Promise<string>((resolve, reject) => {
-      const timer = setTimeout(() => {
-        this.#end(new EnxameError('deadline-exceeded', `the nft command timed out while loading ${file}`));
-      }, answerMsMax);
       this.#output = '';
-      this.#waiter = {
-        mark,
-        resolve: (output) => {
-          clearTimeout(timer);
-          resolve(output);
-        },
-        reject: (error) => {
-          clearTimeout(timer);
-          reject(error);
-        },
-      };
+      this.#waiter = { mark, resolve, reject };
       shell.stdin.write(`include "${file}"\ninclude "${mark}"\n`);
-    });
+    }).finally(() => clearTimeout(timer));
   }
 
   #start(): Shell {
@@ -105,18 +94,14 @@ export class NftShell {
       .filter((line) => !line.includes('/enxame-script-') && !/^\^*$/.test(line))
       .join('\n')
       .trim();
-    const waiter = this.#waiter;
+    this.#waiter.resolve(output);
     this.#waiter = undefined;
-    waiter?.resolve(output);
   }
 
   #end(error: Error): void {
-    const shell = this.#shell;
-    const waiter = this.#waiter;
-    this.#shell = undefined;
-    this.#waiter = undefined;
-    shell?.stdin.end();
-    shell?.kill('SIGKILL');
-    waiter?.reject(error);
+    this.#shell?.stdin.end();
+    this.#shell?.kill('SIGKILL');
+    this.#waiter?.reject(error);
+    this.#shell = this.#waiter = undefined;
   }
 }

@@ -1,8 +1,8 @@
 /** The node's network: applies programs to the kernel, and answers queries about the current state. */
 import { makeFolderSync } from '#libs/files';
-import { containerTable, describeError, EnxameError } from '#libs/model';
+import { containerTable, describeError, EnxameError, invalidArgument } from '#libs/model';
 import { contains, parseIpv4, parsePrefix } from '../ipv4.js';
-import { partsOf, twinOn } from '../subnet-parts.js';
+import { partsOf, withTwin } from '../subnet-parts.js';
 import type {
   CallReport,
   ContainerInterface,
@@ -23,7 +23,6 @@ import type {
   LocalInterfaceRequest,
   LocalProgram,
   NetworkProgram,
-  NodeNetwork,
   NodeNetworkOptions,
   NodePort,
   PeerLink,
@@ -68,7 +67,8 @@ const serversIntervalMs = 60_000;
 /** The longest that `keepReachable` waits for a DNS lookup. The connection that follows does its own lookup anyway. */
 const contactWaitMsMax = 3_000;
 
-class KernelNodeNetwork implements NodeNetwork {
+/** Call `start()` first, except that `destroy()` may be called alone to clean up after a crash. */
+export class NodeNetwork {
   readonly #options: NodeNetworkOptions;
   readonly #names: NameService;
   readonly #waker: Waker;
@@ -91,10 +91,10 @@ class KernelNodeNetwork implements NodeNetwork {
   constructor(options: NodeNetworkOptions) {
     this.#options = options;
     if (!tagPattern.test(options.tag)) {
-      throw new EnxameError('invalid-argument', 'network.tag must be 1 to 8 lowercase letters or digits');
+      throw invalidArgument('network.tag must be 1 to 8 lowercase letters or digits');
     }
     if ((options.markBase & 0xfff) !== 0) {
-      throw new EnxameError('invalid-argument', 'network.markBase must be a multiple of 4096');
+      throw invalidArgument('network.markBase must be a multiple of 4096');
     }
     this.#wanted = new WantedNetwork(options);
     this.#local = new LocalNetwork(options);
@@ -148,6 +148,7 @@ class KernelNodeNetwork implements NodeNetwork {
     );
   }
 
+  /** Creates the table, the rules and the DNS server, and recovers any state left by an earlier run. */
   async start(): Promise<void> {
     const { linkLocalGateway, stateDir, tag } = this.#options;
     this.#reconciler.open();
@@ -190,6 +191,11 @@ class KernelNodeNetwork implements NodeNetwork {
       await this.#reconciler.reconcile({ isUrgent: true }).catch(() => undefined);
   }
 
+  /**
+   * Call before connecting to a server that is not in the node's or the cluster's settings, so that an overlay with the
+   * same addresses does not capture the connection. Resolves when the routes are updated, or after a few seconds. Never
+   * rejects.
+   */
   async keepReachable(server: OutsideHost): Promise<void> {
     const isDone = this.#outside.contact(server).then(() => this.#followServers());
     await Promise.race([isDone, sleep(contactWaitMsMax, undefined, { ref: false })]);
@@ -207,11 +213,16 @@ class KernelNodeNetwork implements NodeNetwork {
     }
   }
 
+  /**
+   * Changes the node's underlay address and, if it differs, the advertised address at which it is also reached. Takes
+   * effect with the next program.
+   */
   useAddress(address: string, advertisedAddress = address): void {
     this.#names.useAddresses([address, advertisedAddress]);
     this.#wanted.address = address;
   }
 
+  /** Stops the DNS server and all background work. The kernel's state stays, so it keeps balancing. */
   async close(): Promise<void> {
     clearInterval(this.#outsideTimer);
     this.#peers.stop();
@@ -224,6 +235,7 @@ class KernelNodeNetwork implements NodeNetwork {
     await this.#names.close();
   }
 
+  /** Removes every kernel object of this node. */
   async destroy(): Promise<void> {
     await this.close();
     const { tag, stateDir, linkLocalGateway } = this.#options;
@@ -242,6 +254,10 @@ class KernelNodeNetwork implements NodeNetwork {
     this.#wanted.program = undefined;
   }
 
+  /**
+   * Applies the program to the kernel, atomically for the balancer, and resolves when done. Of several queued calls,
+   * only the newest program is applied.
+   */
   async apply(program: NetworkProgram): Promise<void> {
     const isUrgent = this.#withdrawals.follow(program);
     const hasNewHosts =
@@ -253,6 +269,7 @@ class KernelNodeNetwork implements NodeNetwork {
     await this.#saved.removalsWritten();
   }
 
+  /** Sets up links to the managers as one of them reports them, for a node that has not reached the leader yet. */
   learnLinks({ self, settings, peers }: LearnedLinks): Promise<void> {
     const { program } = this.#wanted;
     const { peers: present = [] } = program ?? {};
@@ -263,10 +280,15 @@ class KernelNodeNetwork implements NodeNetwork {
     return this.apply({ ...rest, self, settings, peers: [...known, ...peers] });
   }
 
+  /**
+   * Call when no manager responds. During a WireGuard key rotation, switches between the node's old and new key,
+   * because the other nodes may already expect the new one.
+   */
   async turnToOtherKey(): Promise<void> {
     if (await this.links.turnToOtherKey()) await this.#reconciler.reconcile();
   }
 
+  /** Like `apply`, for node-local networks. Before the first cluster program, it only stores the program. */
   applyLocal(program: LocalProgram): Promise<void> {
     this.#wanted.local = program;
     // Urgent, because a released port must not forward to the next container that gets the address.
@@ -275,6 +297,10 @@ class KernelNodeNetwork implements NodeNetwork {
       : this.#reconciler.reconcile({ isUrgent: true });
   }
 
+  /**
+   * Returns a free subnet for a new local network, or `wanted` if that is given. Throws `forbidden` if `wanted`
+   * overlaps another container network. It may overlap the machine's own routes.
+   */
   findSubnet(wanted?: string): Promise<string> {
     const { settings, networks = [] } = this.#wanted.program ?? {};
     const own = [...networks.flatMap(partsOf), ...this.#wanted.local.networks, this.#local];
@@ -300,11 +326,20 @@ class KernelNodeNetwork implements NodeNetwork {
     );
   }
 
+  /**
+   * Returns a name for a new network's Linux bridge. Undefined if the machine already routes that subnet to other
+   * hosts. Containers on a bridge would treat those hosts as on-link and could not reply, so such a network must be
+   * routed.
+   */
   findBridge({ id, subnet }: { id: string; subnet: string }): string | undefined {
     const isFree = isFreeOnHost(subnet, readHostRoutes(this.#wanted.bridges));
     return isFree ? bridgeDevice(this.#options.tag, id) : undefined;
   }
 
+  /**
+   * Chooses the address pool for a cluster that is created on this node, avoiding addresses that the site or the node
+   * uses.
+   */
   findAddressPool(): string {
     return freeAddressPool(this.#wanted.local.networks, {
       site: this.#options.siteNetworks,
@@ -312,11 +347,20 @@ class KernelNodeNetwork implements NodeNetwork {
     });
   }
 
+  /**
+   * Removes a dead local endpoint from this node's balancer immediately, before the leader knows. It stays removed even
+   * if later programs still list it.
+   */
   withdraw(taskId: string): Promise<void> {
     if (this.#wanted.program === undefined || !this.#withdrawals.add(taskId)) return Promise.resolve();
     return this.#reconciler.reconcile({ isUrgent: true });
   }
 
+  /**
+   * Called when the machine shuts down. Makes all nodes stop sending new connections to its tasks, if their services
+   * have other tasks. Needs no leader. Resolves once the nodes have had time to notice. Open connections and forwarding
+   * are not affected.
+   */
   async announceStopping(): Promise<void> {
     this.#withdrawals.isStopping = true;
     const { program } = this.#wanted;
@@ -325,18 +369,22 @@ class KernelNodeNetwork implements NodeNetwork {
     if (program.peers.length > 1) await sleep(noticeMsMax);
   }
 
+  /** Sets the names that each stack declares. For the stack's tasks, they never resolve to anything outside it. */
   declareNames(byStack: ReadonlyMap<string, StackNames>): void {
-    this.#names.declare(byStack);
+    this.#names.declared.follow(byStack);
   }
 
+  /** Tells the DNS server which service a container belongs to. The program lists a task only once it is healthy. */
   rememberService(containerId: string, task: NamedTask): void {
     this.#names.rememberService(containerId, task);
   }
 
+  /** True while the `docker stack deploy` that made the container's revision may still add names to its stack. */
   isAheadOfStack(containerId: string): boolean {
-    return this.#names.isAheadOfStack(containerId);
+    return this.#names.declared.isAhead(containerId);
   }
 
+  /** Interfaces of a task's container, for `ContainerConfig.network.interfaces`. */
   interfacesFor(request: { containerId: string; networks: readonly TaskNetwork[] }): ContainerInterface[] {
     const items = request.networks.map(({ networkId, address }) => {
       const item = this.#wanted.program?.networks.find((network) => network.id === networkId);
@@ -354,18 +402,28 @@ class KernelNodeNetwork implements NodeNetwork {
     return taskInterfaces(items, { ...request, tag, gateway, mtu: this.#wanted.overlayMtu() });
   }
 
+  /** Returns the MTU of the device with the node's underlay address. All nodes use the smallest MTU in the cluster. */
   underlayMtu(): number {
     return this.#wanted.underlayMtu;
   }
 
+  /**
+   * Returns the node's `bridge` network for standalone containers. Undefined until the first program is applied, and if
+   * the bridge is turned off or no subnet is free.
+   */
   localNetwork(): BridgePlan | undefined {
     return this.#local.plan;
   }
 
+  /** Resolves when `localInterface` can be called, or after a timeout. */
   ready(): Promise<void> {
     return this.#reconciler.ready();
   }
 
+  /**
+   * Returns the interface for a standalone container. `network` defaults to the node's `bridge`. `taken` holds the
+   * addresses of the node's other containers, and `wanted` is a requested address.
+   */
   localInterface(request: LocalInterfaceRequest): ContainerInterface {
     // Without the balancer's rules, the node would forward a container's packets without masquerading or filtering
     // them.
@@ -390,14 +448,22 @@ class KernelNodeNetwork implements NodeNetwork {
     return wanted ?? this.#wanted.localMtu;
   }
 
+  /**
+   * Adds an interface to a running container. `others` are its existing interfaces, and `pid` is one of its processes.
+   */
   plug(pid: number, link: ContainerInterface, others: readonly ContainerInterface[]): Promise<void> {
     return plug({ pid, link, others, table: containerTable(this.#options.markBase) });
   }
 
+  /**
+   * Removes an interface from a container. `left` are the remaining interfaces, with the default routes that they
+   * should have afterwards.
+   */
   unplug(pid: number, link: ContainerInterface, left: readonly ContainerInterface[]): Promise<void> {
     return unplug(pid, link, left);
   }
 
+  /** Counts the connections to an address and its IPv6 twin that conntrack knows of. */
   countConnections(address: string, idleMs: number): Promise<ConnectionCount> {
     const subnetsOf = (network: NetworkItem) =>
       partsOf(network).flatMap(({ subnet }) => parsePrefix(subnet) ?? []);
@@ -405,10 +471,9 @@ class KernelNodeNetwork implements NodeNetwork {
     const network = this.clusterNetworks().find((each) =>
       subnetsOf(each).some((subnet) => contains(subnet, own)),
     );
-    const twin = network && twinOn(network, address);
     const subnets = network === undefined ? [] : subnetsOf(network);
     return this.#connections.count({
-      addresses: twin === undefined ? [address] : [address, twin],
+      addresses: withTwin(network, address),
       idleMs,
       // Published ports reach services only over IPv4, so every IPv6 client is a container.
       isContainer: (client) => {
@@ -418,6 +483,7 @@ class KernelNodeNetwork implements NodeNetwork {
     });
   }
 
+  /** Returns the link-local gateway, at which the node's DNS server answers. */
   nameservers(): string[] {
     return [this.#options.linkLocalGateway];
   }
@@ -430,33 +496,46 @@ class KernelNodeNetwork implements NodeNetwork {
     return this.#wanted.publishedPorts;
   }
 
+  /** Published ports that something else on this node uses too. */
   portConflicts(): Promise<PortConflict[]> {
     return this.#sharedPorts.conflicts(this.#wanted.program?.balance ?? []);
   }
 
+  /** Throws `conflict`, and names the holder, if a program or a container of this node uses one of these ports. */
   requireFreePorts(ports: readonly Pick<PortConflict, 'protocol' | 'port'>[]): Promise<void> {
     return this.#sharedPorts.requireFree(ports);
   }
 
+  /** The programs and containers of this node that use these TCP ports. */
   portHolders(ports: readonly number[]): Promise<PortHolder[]> {
     return this.#sharedPorts.holdersOf(new Set(ports.map((port) => portName({ protocol: 'tcp', port }))));
   }
 
+  /** Updates the machine's firewall to match `gatewayPorts`. */
   async updateFirewall(): Promise<void> {
     // Check twice, because the first call may join a check that began before the change.
     await this.#firewall.look();
     await this.#firewall.look();
   }
 
+  /**
+   * Calls the listener after each kernel update with the tasks that this node's balancer leaves out: dead tasks, tasks
+   * on unreachable nodes, and local tasks while the node shuts down. Returns a function that stops watching.
+   */
   watchWithdrawn(listener: (taskIds: ReadonlySet<string>) => void): () => void {
     this.#withdrawnListeners.add(listener);
     return () => this.#withdrawnListeners.delete(listener);
   }
 
+  /** Calls the listener while containers use or wait for services that may sleep. Returns a function that stops watching. */
   watchCalls(listener: (report: CallReport) => void): () => void {
     return this.#waker.watch(listener);
   }
 
+  /**
+   * Returns warnings about ports that the machine's firewall blocks for other nodes. `tcpPorts` are the ports on which
+   * other nodes connect to this one.
+   */
   firewallWarnings(tcpPorts: readonly number[]): string[] {
     if (this.#wanted.program === undefined) return [];
     const needed = tcpPortsBesideLinks(this.#wanted.program, tcpPorts).map(
@@ -466,6 +545,7 @@ class KernelNodeNetwork implements NodeNetwork {
     return this.#firewall.warnings(needed, openIpv6Ports(this.publishedPorts(), this.#wanted.local));
   }
 
+  /** Returns warnings about overlay networks whose subnets contain an address that the node uses. */
   subnetWarnings(): string[] {
     const { networks = [], peers = [] } = this.#wanted.program ?? {};
     const host = readHostRoutes(this.#wanted.bridges);
@@ -476,15 +556,8 @@ class KernelNodeNetwork implements NodeNetwork {
     return peerLinks(this.#wanted.program, this.#options.markBase, this.#wanted.overlayMtu());
   }
 
+  /** Returns true if published ports also accept IPv6 clients. */
   answersIpv6(): boolean {
     return this.#reconciler.answersIpv6;
   }
-}
-
-/**
- * Creates a node's network. Call `start()` first, except that `destroy()` may be called alone to clean up after a
- * crash.
- */
-export function createNodeNetwork(options: NodeNetworkOptions): NodeNetwork {
-  return new KernelNodeNetwork(options);
 }

@@ -1,7 +1,6 @@
 /** Reads the kernel state that an earlier run of this node left. Used at the start and after a failure. */
 import { existsSync } from 'node:fs';
-import { EnxameError } from '#libs/model';
-import { mustRun, runCommand } from './command.js';
+import { listJson, runCommand } from './command.js';
 import {
   emptyKernelState,
   unreachableKey,
@@ -50,18 +49,16 @@ interface ForwardingJson {
   dst?: string;
   viaIf?: string;
 }
-interface RouteJson {
+export interface RouteJson {
   type?: string;
   metric?: number;
   dst?: string;
   dev?: string;
   table?: string;
   gateway?: string;
-  prefsrc?: string;
 }
 interface RuleJson {
   priority?: number;
-  ipproto?: string;
   dport?: number;
   fwmark?: string;
   fwmask?: string;
@@ -80,31 +77,20 @@ interface AddressJson {
   addr_info?: { family?: string; local?: string }[];
 }
 
-async function list<T>(program: 'ip' | 'bridge', args: readonly string[]): Promise<T[]> {
-  const text = await mustRun(program, ['-j', ...args]);
-  if (text.trim() === '') return [];
-  try {
-    // iproute2 prints empty objects for entries that a filter excluded.
-    return JSON.parse(text) as T[];
-  } catch (cause) {
-    throw new EnxameError('internal', `${program} ${args.join(' ')} printed invalid JSON`, { cause });
-  }
-}
-
 export async function readKernelState(tag: string, markBase: number): Promise<KernelState> {
   const prefix = overlayPrefix(tag);
   const ours = (device: string | undefined): device is string => device?.startsWith(prefix) === true;
   const containers = (device = ''): boolean => device.startsWith(containerPrefix(tag));
   const [links, every, neighbours, ipv6Neighbours, forwarding, routes, ipv6Routes, rules] = await Promise.all(
     [
-      list<LinkJson>('ip', ['-d', 'link', 'show', 'type', 'vxlan']),
-      list<LinkJson>('ip', ['link', 'show']),
-      list<NeighbourJson>('ip', ['-4', 'neigh', 'show', 'nud', 'permanent']),
-      list<NeighbourJson>('ip', ['-6', 'neigh', 'show', 'nud', 'permanent']),
-      list<ForwardingJson>('bridge', ['fdb', 'show']),
-      list<RouteJson>('ip', ['-4', 'route', 'show', 'table', 'all']),
-      list<RouteJson>('ip', ['-6', 'route', 'show', 'table', 'all']),
-      list<RuleJson>('ip', ['-4', 'rule', 'show']),
+      listJson<LinkJson>('ip', ['-d', 'link', 'show', 'type', 'vxlan']),
+      listJson<LinkJson>('ip', ['link', 'show']),
+      listJson<NeighbourJson>('ip', ['-4', 'neigh', 'show', 'nud', 'permanent']),
+      listJson<NeighbourJson>('ip', ['-6', 'neigh', 'show', 'nud', 'permanent']),
+      listJson<ForwardingJson>('bridge', ['fdb', 'show']),
+      listJson<RouteJson>('ip', ['-4', 'route', 'show', 'table', 'all']),
+      listJson<RouteJson>('ip', ['-6', 'route', 'show', 'table', 'all']),
+      listJson<RuleJson>('ip', ['-4', 'rule', 'show']),
     ],
   );
   const state = emptyKernelState();
@@ -189,7 +175,7 @@ function rowRuleText(priority: number, { fwmark, fwmask, goto, src, srclen = 32,
 
 /** Returns true if every rule is present. Other programs on the machine may remove rules that they do not know. */
 export async function hasRules(wanted: ReadonlySet<string>, markBase: number): Promise<boolean> {
-  const rules = await list<RuleJson>('ip', ['-4', 'rule', 'show']);
+  const rules = await listJson<RuleJson>('ip', ['-4', 'rule', 'show']);
   const found = new Set(rules.map((rule) => ruleText(rule, markBase)));
   return [...wanted].every((rule) => found.has(rule));
 }
@@ -204,20 +190,20 @@ export function hasDevice(name: string): boolean {
 
 /** Returns the names of the host ends of containers' interfaces. */
 export async function containerDevices(tag: string): Promise<string[]> {
-  const links = await list<LinkJson>('ip', ['link', 'show', 'type', 'veth']);
+  const links = await listJson<LinkJson>('ip', ['link', 'show', 'type', 'veth']);
   const prefix = containerPrefix(tag);
   return links.flatMap((link) => (link.ifname?.startsWith(prefix) ? [link.ifname] : []));
 }
 
 /** Returns the names of all VXLAN devices in this namespace that are up. */
 export async function overlayDevicesUp(): Promise<Set<string>> {
-  const links = await list<LinkJson>('ip', ['link', 'show', 'type', 'vxlan', 'up']);
+  const links = await listJson<LinkJson>('ip', ['link', 'show', 'type', 'vxlan', 'up']);
   return new Set(links.flatMap((link) => link.ifname ?? []));
 }
 
 /** Returns the MTU of the device with this address, or Ethernet's 1500 if there is none. */
 export async function underlayMtu(address: string): Promise<number> {
-  const entries = await list<AddressJson>('ip', ['addr', 'show']);
+  const entries = await listJson<AddressJson>('ip', ['addr', 'show']);
   const entry = entries.find((candidate) => candidate.addr_info?.some((info) => info.local === address));
   return entry?.mtu ?? 1500;
 }

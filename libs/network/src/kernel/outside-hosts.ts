@@ -2,6 +2,7 @@
 import type { OutsideHost } from '#libs/model';
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
+import { keepNewest } from '../keep-newest.js';
 
 const lookupIntervalMs = 5 * 60_000;
 /** A server that is not in the settings is forgotten a day after its last use, which is longer than any download. */
@@ -39,10 +40,7 @@ export class OutsideHosts {
 
   /** Resolves when the server's addresses are known, or cannot be found. */
   contact(server: OutsideHost): Promise<void> {
-    this.#contacts.delete(server.host);
-    this.#contacts.set(server.host, { ...server, atMs: this.#options.nowMs() });
-    const [oldest = ''] = this.#contacts.keys();
-    if (this.#contacts.size > contactsMax) this.#contacts.delete(oldest);
+    keepNewest(this.#contacts, server.host, { ...server, atMs: this.#options.nowMs() }, contactsMax);
     return this.#lookUp(server.host);
   }
 

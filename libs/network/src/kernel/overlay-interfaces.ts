@@ -65,13 +65,8 @@ export function routesBeside(
 
 /** Strips IPv6 from the program, for a node without IPv6. Its containers join the networks with IPv4 only. */
 export function withoutIpv6(program: NetworkProgram): NetworkProgram {
-  const networks = program.networks.map((network) => {
-    const rest = { ...network };
-    delete rest.ipv6Subnet;
-    const { moreSubnets } = rest;
-    return moreSubnets === undefined
-      ? rest
-      : { ...rest, moreSubnets: moreSubnets.map(({ subnet }) => ({ subnet })) };
-  });
+  const networks = program.networks.map(({ ipv6Subnet: _dropped, moreSubnets, ...rest }) =>
+    moreSubnets ? { ...rest, moreSubnets: moreSubnets.map(({ subnet }) => ({ subnet })) } : rest,
+  );
   return { ...program, networks };
 }

@@ -1,19 +1,17 @@
 /** Maintains the table that filters IPv6 clients of private ports. It exists only while there are such ports. */
-import { buildRelayRuleset, relayTable, type Ruleset } from '#libs/balancer';
+import { buildRelayRuleset, relayTable } from '#libs/balancer';
 import type { ServicePort } from '../contract.js';
-import { runCommand } from './command.js';
 import { isRelayed } from './ipv6-ports.js';
-import type { NftScripts } from './nft-scripts.js';
+import { OptionalTable, type NftScripts } from './nft-scripts.js';
 import type { RuleListings } from './rule-listings.js';
 
 export class RelayGuard {
   readonly #tag: string;
-  readonly #nft: NftScripts;
-  #ruleset: Ruleset | undefined;
+  readonly table: OptionalTable;
 
   constructor(tag: string, nft: NftScripts) {
     this.#tag = tag;
-    this.#nft = nft;
+    this.table = new OptionalTable(relayTable(tag), nft);
   }
 
   /**
@@ -22,25 +20,21 @@ export class RelayGuard {
    */
   async applyWith(balancerScript: string, ports: readonly ServicePort[], fresh: boolean): Promise<void> {
     const limits = ports.filter((port) => (port.allowedClients ?? port.addresses) && isRelayed(port));
-    const before = fresh ? undefined : this.#ruleset;
     const ruleset = limits.length === 0 ? undefined : buildRelayRuleset(this.#tag, limits);
-    const script = balancerScript + (ruleset === undefined ? '' : await this.#nft.between(before, ruleset));
-    if (script !== '') await this.#nft.run(script);
-    if (ruleset === undefined && (fresh || before !== undefined)) await this.remove();
-    this.#ruleset = ruleset;
+    await this.table.apply(ruleset, fresh, balancerScript);
   }
 
   /** False for a private port that the table does not check yet. */
   covers({ protocol, publishedPort, allowedClients, addresses }: ServicePort): boolean {
     if ((allowedClients ?? addresses) === undefined) return true;
-    return [...(this.#ruleset?.sets.values() ?? [])].some(({ elements }) =>
+    return [...(this.table.ruleset?.sets.values() ?? [])].some(({ elements }) =>
       elements.has(`${protocol} . ${publishedPort}`),
     );
   }
 
   /** False if another program has removed or flushed the table. */
   async isWhole(listings: RuleListings): Promise<boolean> {
-    if (this.#ruleset === undefined) return true;
+    if (this.table.ruleset === undefined) return true;
     const { stdout } = await listings.list('nft', [
       'list',
       'chain',
@@ -49,11 +43,5 @@ export class RelayGuard {
       'incoming',
     ]);
     return stdout.includes('vmap');
-  }
-
-  /** Ignores errors, because the table may not exist or the kernel may lack IPv6. */
-  async remove(): Promise<void> {
-    await runCommand('nft', ['delete', 'table', 'ip6', relayTable(this.#tag)]);
-    this.#ruleset = undefined;
   }
 }

@@ -5,7 +5,6 @@
  * Whoever was first keeps the port. A port that was in use when it was published is reserved: the service gets it only
  * while nobody else uses it. Reservations are stored, because after a reboot the agent may start before the program.
  */
-import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { dnsServerPort } from '#libs/balancer';
@@ -13,6 +12,7 @@ import { replaceWhole } from '#libs/files';
 import { describeError, EnxameError, type BalanceItem, type PortConflict } from '#libs/model';
 import type { LocalProgram, NodeNetworkOptions, ServicePort } from '../contract.js';
 import { containerPorts, portName, readListeners, type PortHolder } from './port-holders.js';
+import { readOrEmpty } from '../read-or-empty.js';
 
 /** How often reserved ports are checked for a program that has started or exited. */
 const checkIntervalMs = 2_000;
@@ -58,11 +58,7 @@ export class SharedPorts {
    * with their service, because any program that uses one came later.
    */
   restore(ports: readonly ServicePort[]): void {
-    try {
-      this.#reserved = new Set(readFileSync(this.#file, 'utf8').split('\n').filter(Boolean));
-    } catch {
-      // No port was ever reserved.
-    }
+    this.#reserved = new Set(readOrEmpty(this.#file).split('\n').filter(Boolean));
     for (const name of this.#reserved) this.#withoutRelay.set(name, performance.now());
     // Treat reserved ports as newly published, so that `follow` checks them before it publishes anything.
     const settled = ports.filter((port) => !this.#reserved.has(nameOf(port)));

@@ -5,7 +5,7 @@
  */
 import { portKey, targetPortOf, type BalancerProgram, type PublishedPort } from '#libs/balancer';
 import { describeError } from '#libs/model';
-import { mustRun, runCommand } from './command.js';
+import { listJson, runCommand } from './command.js';
 import type { ConnectionTable } from './connection-table.js';
 import { isTranslated, parseConnections, type Connection, type Family } from './connections.js';
 
@@ -99,8 +99,8 @@ export function staleSelectors(
 
 /** Reads the kernel's local routes, because the gateway addresses of container networks are on no interface. */
 async function readOwnAddresses(family: Family): Promise<(address: string) => boolean> {
-  const args = ['-j', family === 'ipv4' ? '-4' : '-6', 'route', 'show', 'table', 'local', 'type', 'local'];
-  const routes = JSON.parse((await mustRun('ip', args)) || '[]') as { dst: string }[];
+  const args = [family === 'ipv4' ? '-4' : '-6', 'route', 'show', 'table', 'local', 'type', 'local'];
+  const routes = await listJson<{ dst: string }>('ip', args);
   const addresses = new Set(routes.map(({ dst }) => dst));
   return (address) => addresses.has(address) || address.startsWith('127.');
 }

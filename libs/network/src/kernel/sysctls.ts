@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { replaceWhole } from '#libs/files';
 import { anySourceSysctls, EnxameError } from '#libs/model';
-import { mustRun } from './command.js';
+import { listJson } from './command.js';
 import { isContainerDevice } from './host-routes.js';
 import { containerPrefix, encryptedDevice, overlayPrefix } from './names.js';
 
@@ -61,8 +61,8 @@ export async function applyIpv6Sysctls(stateDir: string): Promise<void> {
   const wanted: Record<string, string> = {};
   // Only for devices with a learned default route. A container's device must never accept advertisements, which could
   // redirect the node's traffic.
-  const learned = await mustRun('ip', ['-j', '-6', 'route', 'show', 'default', 'proto', 'ra']);
-  const routes = JSON.parse(learned || '[]') as { dev?: string; nexthops?: { dev?: string }[] }[];
+  const learned = ['-6', 'route', 'show', 'default', 'proto', 'ra'];
+  const routes = await listJson<{ dev?: string; nexthops?: { dev?: string }[] }>('ip', learned);
   for (const { dev } of routes.flatMap((route) => route.nexthops ?? [route]))
     if (dev !== undefined) wanted[`conf/${dev}/accept_ra`] = '2';
   await setAll(stateDir, 'ipv6', { ...wanted, 'conf/all/forwarding': '1' });

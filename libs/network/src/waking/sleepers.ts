@@ -4,7 +4,7 @@ import type { ServiceId, TaskNetwork } from '#libs/model';
 import type { NetworkProgram } from '../contract.js';
 import { contains, parseIpv4, parsePrefix, type Prefix } from '../ipv4.js';
 import type { Connection } from '../kernel/connections.js';
-import { partsOf, twinOn } from '../subnet-parts.js';
+import { partsOf, withTwin } from '../subnet-parts.js';
 
 export class Sleepers {
   /** Services without an endpoint. */
@@ -21,17 +21,14 @@ export class Sleepers {
   constructor(program?: NetworkProgram) {
     if (program === undefined || !hasSleepers(program)) return;
     const networks = new Map(program.networks.map((network) => [network.id, network]));
-    const withTwin = ({ networkId, address }: TaskNetwork): string[] => {
-      const network = networks.get(networkId);
-      const twin = network && twinOn(network, address);
-      return twin === undefined ? [address] : [address, twin];
-    };
+    const both = ({ networkId, address }: TaskNetwork): string[] =>
+      withTwin(networks.get(networkId), address);
     for (const { id, sleepsAfterMs, endpoint, endpoints } of program.balance) {
       if (sleepsAfterMs === undefined) continue;
       if (endpoints.length === 0) this.asleep.add(id);
-      for (const address of endpoint.virtualIps.flatMap(withTwin)) this.byVirtualAddress.set(address, id);
+      for (const address of endpoint.virtualIps.flatMap(both)) this.byVirtualAddress.set(address, id);
       for (const task of endpoints) {
-        const addresses = task.networks.flatMap(withTwin);
+        const addresses = task.networks.flatMap(both);
         for (const address of addresses) this.#byTaskAddress.set(address, id);
         if (task.nodeId !== program.self) continue;
         this.localAddresses.push(...addresses);

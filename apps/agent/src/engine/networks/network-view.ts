@@ -7,7 +7,7 @@ import {
   partsOf,
   type AddressPlan,
   type BridgePlan,
-  type ShownSubnet,
+  type AddressConfig,
 } from '#libs/network';
 import type { LocalNetworkRecord } from './local-networks.js';
 import type { NetworkConfigRecord } from './network-configs.js';
@@ -78,7 +78,7 @@ export function presentNetwork(
 export function presentStatus(own: OwnNetwork, bridge: BridgePlan | undefined): { Status?: object } {
   if (own.item !== undefined || own.settings !== undefined) return {};
   const used = own.users().flatMap(({ link }) => [link.address, link.ipv6?.address ?? '']);
-  return { Status: addressUsage((addressing(own, bridge) ?? []) as ShownSubnet[], used) };
+  return { Status: addressUsage((addressing(own, bridge) ?? []) as AddressConfig[], used) };
 }
 
 function presentSettings({ id, name, createdAtMs, body }: NetworkConfigRecord): Record<string, unknown> {
